@@ -36,7 +36,14 @@ function encodeEntries(keyCount: number): Uint8Array[] {
     for (let i = 0; i < COMMANDS_PER_ENTRY; i++) {
       const key = utf8(`key:${String(random.below(keyCount)).padStart(12, "0")}`);
       const range = { bytes: key, start: 0, end: key.length };
-      const end = encodeCommand(entry, view, offset, CommandType.put, 0, 1, range, value, 0);
+      const end = encodeCommand(entry, view, offset, {
+        type: CommandType.put,
+        modifiers: 0,
+        bucket: 1,
+        key: range,
+        value,
+        expiryMs: 0,
+      });
       clock.next(1_700_000_000_000 + index);
       sealCommand(entry, view, offset, end, 1, clock.high, clock.low);
       offset = end;

@@ -90,7 +90,11 @@ export class EnvelopeStore implements BenchStore {
     keyRange.end = key.length;
     valueRange.bytes = value;
     valueRange.end = value.length;
-    this.#batch.add(CommandType.put, 0, BENCH_BUCKET, keyRange, valueRange, 0, this.#durability, Date.now());
+    this.#batch.add(
+      { type: CommandType.put, modifiers: 0, bucket: BENCH_BUCKET, key: keyRange, value: valueRange, expiryMs: 0 },
+      this.#durability,
+      Date.now(),
+    );
   }
 
   /** Writes the entry. It is applied when this returns. */

@@ -62,7 +62,7 @@ export class SharedState {
    * Whether everything up to `index` is applied and visible here. Compares the low words, modulo 2^32. This is right if the two
    * are less than 2^31 apart, as they are for any read, whose index comes from a log that is being applied.
    */
-  readable(index: LogIndex): boolean {
+  readable(index: number): boolean {
     const isApplied = ((Atomics.load(this.#words, APPLIED) - (index % 0x1_0000_0000)) | 0) >= 0;
     return isApplied && Atomics.load(this.#words, HIDDEN) === 0;
   }

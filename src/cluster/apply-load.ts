@@ -4,7 +4,7 @@
  * go ahead. An entry writes a long value once, however often its commands change it (shard/open-versions.ts). Main thread only.
  */
 import type { MemtableSet } from "../bridge/memtable-set.ts";
-import { type ByteRange, CommandType } from "../record/command-format.ts";
+import { type Command, CommandType } from "../record/command-format.ts";
 import { CopyWeight } from "./copy-weight.ts";
 
 /** Copying so much takes some tens of milliseconds. */
@@ -17,6 +17,11 @@ interface EntryLoad {
   byteCount: number;
   /** The long versions that it writes: their bytes, by the hash of the key. */
   readonly written: Map<number, number>;
+}
+
+/** False for a command that need not be weighed. */
+export function mayBeHeavy({ type, value }: Command): boolean {
+  return type !== CommandType.put || value.end - value.start >= LONG_PUT_BYTES_MIN;
 }
 
 export class ApplyLoad {
@@ -32,10 +37,8 @@ export class ApplyLoad {
   }
 
   /** Bytes that a command adds to the entry at this index. Call it directly before `added`. */
-  weigh(index: number, type: CommandType, modifiers: number, bucket: number, key: ByteRange, value: ByteRange): number {
-    this.#addedBytes = 0;
-    if (type === CommandType.put && value.end - value.start < LONG_PUT_BYTES_MIN) return 0;
-    const { written, readBytes } = this.#weight.of(type, modifiers, bucket, key, value);
+  weigh(index: number, command: Command): number {
+    const { written, readBytes } = this.#weight.of(command);
     const entry = this.#entries.at(-1);
     this.#addedBytes = readBytes;
     for (const [hash, byteCount] of written) {

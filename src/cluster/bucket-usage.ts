@@ -15,12 +15,12 @@
  *
  * Values longer than the limit in the shard's log are refused here too. Main thread only.
  */
+import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import type { Clock } from "../env/clock.ts";
-import { type ByteRange, CommandReader, CommandType } from "../record/command-format.ts";
+import { type Command, CommandType } from "../record/command-format.ts";
 import { errorResult, type Result } from "../record/result.ts";
-import type { BucketQuota } from "./coordinator.ts";
+import type { BucketQuota, Waiter } from "./coordinator.ts";
 import type { ShardLimits } from "./log-limits.ts";
-import type { ShardGroup } from "./shard-group.ts";
 import { WriteGrowth } from "./write-growth.ts";
 
 const PAGE_KEYS = 512;
@@ -75,8 +75,18 @@ interface Fullness {
   readonly most: number;
 }
 
+export interface UsageLimits {
+  readonly quotas: QuotaSource;
+  readonly shardCount: number;
+  readonly limits: ShardLimits;
+}
+
 /** The used part of the group. */
-export type UsageGroup = Pick<ShardGroup, "accepting" | "term" | "openIndex" | "self" | "read">;
+export interface UsageGroup {
+  readonly term: number;
+  /** Reads after all writes so far. False if this node does not accept operations. */
+  readLatest(request: ReadRequest, waiter: Waiter): boolean;
+}
 
 export class BucketUsage {
   readonly #group: UsageGroup;
@@ -85,12 +95,11 @@ export class BucketUsage {
   readonly #partOfShard: number;
   readonly #limits: ShardLimits;
   readonly #growth = new WriteGrowth();
-  readonly #command = new CommandReader();
   readonly #usages = new Map<number, Usage>();
   /** From this number of entries on, those of buckets that are gone or have a new id are removed. */
   #sweepCount = SWEEP_COUNT_MIN;
 
-  constructor(group: UsageGroup, quotas: QuotaSource, clock: Clock, shardCount: number, limits: ShardLimits) {
+  constructor(group: UsageGroup, clock: Clock, { quotas, shardCount, limits }: UsageLimits) {
     this.#group = group;
     this.#quotas = quotas;
     this.#clock = clock;
@@ -99,12 +108,13 @@ export class BucketUsage {
   }
 
   /** The error with which a write to the bucket is refused; null if it is accepted, and then counted. */
-  refusal(type: CommandType, bucket: number, keyBytes: number, { bytes, start, end }: ByteRange): Result | null {
-    if (end - start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
+  refusal(command: Command): Result | null {
+    const { type, bucket, value } = command;
+    if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
     if (!this.#quotas.hasQuotas) return null;
     const quota = this.#quotas.quotaOf(bucket);
     if (quota === null) return null;
-    const growth = this.#growth.of(type, keyBytes, bytes, start, end);
+    const growth = this.#growth.of(command);
     if (!growth.isAny) return null;
     const usage = this.#usageOf(bucket);
     const fullness = this.#fullness(usage, quota);
@@ -117,15 +127,6 @@ export class BucketUsage {
     usage.underwayKeys += growth.keyCount;
     usage.underwayCopies += growth.copyCount;
     return null;
-  }
-
-  /** The same for an encoded command. */
-  refusalOf(command: Uint8Array): Result | null {
-    if (!this.#quotas.hasQuotas && command.length <= this.#limits.valueBytesMax) return null;
-    const reader = this.#command.over(command);
-    reader.read(0, command.length);
-    const { type, bucket, keyStart, keyEnd, valueStart, valueEnd } = reader;
-    return this.refusal(type, bucket, keyEnd - keyStart, { bytes: command, start: valueStart, end: valueEnd });
   }
 
   /** The used fraction of this shard's part, of bytes or keys, whichever is more: as counted, now, and at most. */
@@ -208,9 +209,8 @@ export class BucketUsage {
     giveUp: () => void,
   ): void {
     const group = this.#group;
-    if (!group.accepting || group.term !== term) return giveUp();
     const walk = { type: "page", bucket, after, examineMax: PAGE_KEYS, bytesMax: PAGE_BYTES_MAX } as const;
     const waiter = { resolve: (_tag: number, result: Result) => take(result) };
-    group.read({ ...walk, pattern: null, mode: "count" }, group.openIndex, group.self, "linearizable", waiter, 0);
+    if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiter)) giveUp();
   }
 }

@@ -37,7 +37,8 @@ export class ClusterTime implements Clock {
   #baseMs: number;
   /** The wall clock at the last comparison; one per millisecond is enough. */
   #comparedMs = 0;
-  #aheadMs = 0;
+  /** Lead of the cluster's time over this node's wall clock; 0 unless a clock is or was wrong. */
+  aheadMs = 0;
   /** Whether the others take their time from this node. */
   #isLeading = false;
   #nearedMs = 0;
@@ -60,25 +61,20 @@ export class ClusterTime implements Clock {
     return this.own.missesSuspension === true;
   }
 
-  /** Lead of the cluster's time over this node's wall clock; 0 unless a clock is or was wrong. */
-  get aheadMs(): number {
-    return this.#aheadMs;
-  }
-
   /** Cluster time. */
   wallMs(): number {
     const wallMs = this.own.wallMs();
-    if (wallMs === this.#comparedMs) return wallMs + this.#aheadMs;
+    if (wallMs === this.#comparedMs) return wallMs + this.aheadMs;
     this.#comparedMs = wallMs;
     const monotonicMs = this.own.monotonicMs();
     const partedMs = wallMs - monotonicMs - this.#baseMs;
     if (partedMs > STEP_MS || partedMs < -STEP_MS) return this.#lookCloser();
-    if (this.#aheadMs !== 0 && this.#isLeading && monotonicMs - this.#nearedMs >= NEARER_PAUSE_MS) {
+    if (this.aheadMs !== 0 && this.#isLeading && monotonicMs - this.#nearedMs >= NEARER_PAUSE_MS) {
       // The wall clock has advanced by a millisecond, so time does not go back.
-      this.#aheadMs -= Math.sign(this.#aheadMs);
+      this.aheadMs -= Math.sign(this.aheadMs);
       this.#nearedMs = monotonicMs;
     }
-    return wallMs + this.#aheadMs;
+    return wallMs + this.aheadMs;
   }
 
   monotonicMs(): number {
@@ -96,13 +92,13 @@ export class ClusterTime implements Clock {
   /** The time in a report of the leader of shard 0. */
   heard(timeMs: number): void {
     this.#isLeading = false;
-    const heardMs = timeMs - this.wallMs() + this.#aheadMs;
+    const heardMs = timeMs - this.wallMs() + this.aheadMs;
     const isFirst = !this.#hasHeard;
     this.#hasHeard = true;
-    if (heardMs >= this.#aheadMs - EQUAL_MS) {
+    if (heardMs >= this.aheadMs - EQUAL_MS) {
       this.#lowerCount = 0;
       this.#lowerMs = Number.NEGATIVE_INFINITY;
-      if (heardMs > this.#aheadMs + EQUAL_MS) this.#differsBy(heardMs);
+      if (heardMs > this.aheadMs + EQUAL_MS) this.#differsBy(heardMs);
       return;
     }
     this.#lowerCount += 1;
@@ -117,7 +113,7 @@ export class ClusterTime implements Clock {
   stamped(timeMs: number): void {
     this.#isLeading = true;
     const nowMs = this.wallMs();
-    if (timeMs > nowMs + EQUAL_MS) this.#differsBy(timeMs - nowMs + this.#aheadMs);
+    if (timeMs > nowMs + EQUAL_MS) this.#differsBy(timeMs - nowMs + this.aheadMs);
   }
 
   /** Called at every tick, because the wall clock may have been set, and the two clocks may have slightly different rates. */
@@ -129,10 +125,10 @@ export class ClusterTime implements Clock {
 
   #differsBy(aheadMs: number): void {
     const isEqual = Math.abs(aheadMs) <= EQUAL_MS;
-    this.#aheadMs = isEqual ? 0 : Math.round(aheadMs);
+    this.aheadMs = isEqual ? 0 : Math.round(aheadMs);
     if (isEqual || !this.#mayLog) return;
     this.#log.warn("this node's wall clock is not that of the cluster", {
-      behindMs: this.#aheadMs,
+      behindMs: this.aheadMs,
     });
   }
 
@@ -147,7 +143,7 @@ export class ClusterTime implements Clock {
       if (Math.abs(stepMs) > STEP_MS) this.#stepped(stepMs);
       break;
     }
-    return wallMs + this.#aheadMs;
+    return wallMs + this.aheadMs;
   }
 
   #stepped(ms: number): void {
@@ -156,9 +152,9 @@ export class ClusterTime implements Clock {
     this.#lowerMs = Number.NEGATIVE_INFINITY;
     this.stepCount += 1;
     this.lastStepMs = ms;
-    const evenMs = this.#aheadMs - ms;
-    const aheadMs = ms < 0 ? evenMs : Math.max(evenMs, Math.min(this.#aheadMs, 0));
-    this.#aheadMs = Math.abs(aheadMs) <= EQUAL_MS ? 0 : aheadMs;
+    const evenMs = this.aheadMs - ms;
+    const aheadMs = ms < 0 ? evenMs : Math.max(evenMs, Math.min(this.aheadMs, 0));
+    this.aheadMs = Math.abs(aheadMs) <= EQUAL_MS ? 0 : aheadMs;
     if (this.#mayLog) {
       this.#log.warn("the wall clock of this machine was set", {
         byMs: ms,

@@ -4,12 +4,13 @@
  * Main thread only.
  */
 import type { Features } from "./features.ts";
-import type { ScanRequest, ShardStats } from "../bridge/shard-protocol.ts";
-import type { ByteRange, CommandType } from "../record/command-format.ts";
+import type { ReadRequest, ScanRequest, ShardStats } from "../bridge/shard-protocol.ts";
+import type { ByteRange } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { DiskCondition } from "./disk-latency.ts";
 import type { NodeReport } from "./node-report-format.ts";
+import type { Write, WriteOptions } from "./write.ts";
 
 export type { ShardStats } from "../bridge/shard-protocol.ts";
 
@@ -70,6 +71,9 @@ export type ReadMode = "linearizable" | "lease" | "follower" | "stale";
 
 /** One page of a walk over keys and values, see ScanRequest. */
 export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
+
+/** One page of a walk over keys, see ReadRequest. */
+export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax">;
 
 export interface BucketInfo {
   readonly name: string;
@@ -139,40 +143,8 @@ export interface Coordinator {
   /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */
   renewBucket(name: string, waiter: Waiter, tag: number): void;
 
-  /** Proposes a command on one key. `value` and `modifiers` are what the CommandType says; `expiryMs` 0: none. */
-  write(
-    ordering: Ordering,
-    type: CommandType,
-    modifiers: number,
-    bucket: BucketRef,
-    key: ByteRange,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): void;
-  /** As `write`, and the result tells the version: `written`, unless it is an error or some member runs an older build. */
-  writeVersioned(...write: Parameters<Coordinator["write"]>): void;
-  /**
-   * As `write`, carried out once however often it is asked for under the same session and sequence: a retry gets what the
-   * first one came to, or SESSION_GONE. Sequences of a session count from 1, and no more than SESSION_WINDOW of them
-   * may be without an answer (core/session-window.ts).
-   * `isVersioned`: the result is as of `writeVersioned`.
-   */
-  writeOnce(
-    ordering: Ordering,
-    session: number,
-    sequence: number,
-    type: CommandType,
-    modifiers: number,
-    bucket: BucketRef,
-    key: ByteRange,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-    isVersioned?: boolean,
-  ): void;
+  /** Proposes a command on one key. The caller may reuse `write` and its bytes after the call. */
+  write(ordering: Ordering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void;
   /**
    * Several operations on keys of one bucket and one shard, carried out as one command: all or none, with nothing between
    * them. Result: `results`, one for each operation in order, where one that fails has its error in its place and undoes
@@ -185,18 +157,7 @@ export interface Coordinator {
     transaction: Transaction,
     waiter: Waiter,
     tag: number,
-    isVersioned?: boolean,
-  ): void;
-  /** The same carried out once, as `writeOnce`. */
-  transactOnce(
-    ordering: Ordering,
-    session: number,
-    sequence: number,
-    bucket: BucketRef,
-    transaction: Transaction,
-    waiter: Waiter,
-    tag: number,
-    isVersioned?: boolean,
+    options?: WriteOptions,
   ): void;
   /**
    * Opens a session that ends when it has not been used for `ttlMs`; integer: its number, as its owner knows it. Everybody
@@ -224,16 +185,7 @@ export interface Coordinator {
   /** No more reads are to be expected soon: those that memory can answer are answered. */
   settleReads(): void;
   /** One page of the keys of one shard (0 ≤ shard < shardCount), see ReadRequest. */
-  page(
-    bucket: BucketRef,
-    shard: number,
-    after: Uint8Array | null,
-    examineMax: number,
-    pattern: Uint8Array | null,
-    mode: "keys" | "count",
-    waiter: Waiter,
-    tag: number,
-  ): void;
+  page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
   /** One page of the keys and values of one shard: entries. */
   scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Some key of one shard: bytes or nil. */

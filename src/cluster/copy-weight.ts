@@ -9,9 +9,17 @@ import type { MemtableSet } from "../bridge/memtable-set.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { decodeCombinedBits } from "../record/bit-combination-format.ts";
-import { answersValue, type ByteRange, CommandReader, CommandType } from "../record/command-format.ts";
+import {
+  answersValue,
+  type ByteRange,
+  type Command,
+  CommandReader,
+  CommandType,
+  rangeOf,
+} from "../record/command-format.ts";
 import { transactionIn } from "../record/transaction-format.ts";
 import { WriteGrowth } from "./write-growth.ts";
+import { NO_BYTES } from "./write.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
 const LONG_BYTES_MIN = 64 * 1024;
@@ -34,12 +42,11 @@ export class CopyWeight {
     this.#memtables = memtables;
   }
 
-  of(type: CommandType, modifiers: number, bucket: number, key: ByteRange, value: ByteRange): this {
+  of(command: Command): this {
     this.written.clear();
     this.readBytes = 0;
-    this.#bucket = bucket;
-    if (type === CommandType.transaction) this.#addTransaction(value.bytes.subarray(value.start, value.end), 0);
-    else this.#add(type, modifiers, key, value);
+    this.#bucket = command.bucket;
+    this.#add(command, 0);
     return this;
   }
 
@@ -48,9 +55,12 @@ export class CopyWeight {
     for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
   }
 
-  #add(type: CommandType, modifiers: number, key: ByteRange, value: ByteRange): void {
+  #add(command: Command, depth: number): void {
+    const { type, modifiers, key, value } = command;
     const valueBytes = value.end - value.start;
     switch (type) {
+      case CommandType.transaction:
+        return this.#addTransaction(value.bytes.subarray(value.start, value.end), depth);
       case CommandType.put:
         return this.#writes(key, valueBytes);
       case CommandType.conditionalPut:
@@ -61,7 +71,7 @@ export class CopyWeight {
       case CommandType.setRange:
       case CommandType.setBit:
       case CommandType.bitField: {
-        const { byteCount } = this.#growth.of(type, 0, value.bytes, value.start, value.end);
+        const { byteCount } = this.#growth.of({ ...command, key: NO_BYTES });
         return this.#writes(key, Math.max(this.#lengthOf(key), byteCount));
       }
       case CommandType.expire:
@@ -84,7 +94,7 @@ export class CopyWeight {
 
   #addCombination(key: ByteRange, value: ByteRange): void {
     let longest = 0;
-    for (const source of combinedKeys(value).map(whole)) {
+    for (const source of combinedKeys(value).map(rangeOf)) {
       this.#reads(source);
       longest = Math.max(longest, this.#lengthOf(source));
     }
@@ -98,17 +108,12 @@ export class CopyWeight {
     if (transaction instanceof EnvelopeError || reader === undefined) return;
     for (const operation of transaction.operations) {
       if (operation.kind === "read") {
-        if (!operation.metadataOnly) this.#reads(whole(operation.key));
+        if (!operation.metadataOnly) this.#reads(rangeOf(operation.key));
         continue;
       }
       const { command } = operation;
       reader.over(command).read(0, command.length);
-      const { type, modifiers, keyStart, keyEnd, valueStart, valueEnd } = reader;
-      if (type === CommandType.transaction) this.#addTransaction(reader.value(), depth + 1);
-      else {
-        const key = { bytes: command, start: keyStart, end: keyEnd };
-        this.#add(type, modifiers, key, { bytes: command, start: valueStart, end: valueEnd });
-      }
+      this.#add(reader.command(), depth + 1);
     }
   }
 
@@ -145,10 +150,6 @@ export class CopyWeight {
     if (oldest !== undefined) this.#known.delete(oldest);
     this.#known.set(hash, byteCount);
   }
-}
-
-function whole(bytes: Uint8Array): ByteRange {
-  return { bytes, start: 0, end: bytes.length };
 }
 
 /** None if the value is invalid: the command changes nothing then. */

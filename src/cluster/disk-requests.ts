@@ -10,6 +10,7 @@ import type { Ready } from "../raft/ready.ts";
 export class DiskRequests {
   readonly #link: ShardLink;
   readonly #retainedBytes: number;
+  /** The shard knows that it may apply all entries up to this one. */
   #sentCommit: number;
   /** Below any index, so that the first release is sent. */
   #sentRelease = -1;
@@ -34,14 +35,15 @@ export class DiskRequests {
     if (hardState !== null) link.send({ type: "saveHardState", term: hardState.term, vote: hardState.vote });
     const last = entries[entries.length - 1];
     if (last !== undefined) {
+      const applyThrough = decidesAlone ? last.index : commitIndex;
       link.send({
         type: "append",
         entries: entries.map((entry) => entry.bytes),
         commitIndex,
-        applyThrough: decidesAlone ? last.index : commitIndex,
+        applyThrough,
         wantResults,
       });
-      this.#sentCommit = commitIndex;
+      this.#sentCommit = applyThrough;
     } else if (commitIndex > this.#sentCommit) {
       this.#sentCommit = commitIndex;
       link.send({ type: "commit", commitIndex });

@@ -10,8 +10,10 @@
  */
 import { text, viewOf } from "../core/bytes.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
+import { errorResult } from "../record/result.ts";
 
 const PREFIX = "fence/";
+export const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
 
 export class FenceSet {
   readonly #applied = new Set<number>();

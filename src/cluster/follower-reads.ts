@@ -19,13 +19,13 @@
  */
 import { assert } from "../core/assert.ts";
 import type { Clock } from "../env/clock.ts";
-import type { ByteRange } from "../record/command-format.ts";
-import { errorResult, type Result } from "../record/result.ts";
+import { rangeOf } from "../record/command-format.ts";
+import type { Result } from "../record/result.ts";
 import type { Waiter } from "./coordinator.ts";
+import { FENCED } from "./fence-set.ts";
 import { ABANDONED, type ConnectionOrdering, isAbandoned, type Operation } from "./operation.ts";
+import type { KeyRead } from "./read-batch.ts";
 import type { ShardGroup } from "./shard-group.ts";
-
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
 
 /** The used part of the group. */
 export type FollowingGroup = Pick<
@@ -120,17 +120,10 @@ export class FollowerReads {
   }
 
   /** Reads one key at once if the known state is at most `staleMs` old; otherwise returns false. */
-  readStale(
-    bucket: number,
-    key: ByteRange,
-    metadataOnly: boolean,
-    staleMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): boolean {
-    if (!this.#group.isWhole || this.#group.isFenced(bucket) || !this.#isFresh(staleMs)) return false;
+  readStale(read: KeyRead, staleMs: number, waiter: Waiter, tag: number): boolean {
+    if (!this.#group.isWhole || this.#group.isFenced(read.bucket) || !this.#isFresh(staleMs)) return false;
     this.staleCount += 1;
-    this.#group.getApplied(bucket, key, metadataOnly, this.#freshIndex, waiter, tag);
+    this.#group.getApplied(read, this.#freshIndex, waiter, tag);
     return true;
   }
 
@@ -206,7 +199,7 @@ export class FollowerReads {
       return;
     }
     this.#asked = this.#asked.filter((one) => one !== batch);
-    for (const operation of batch.reads) this.#settle(operation, result);
+    for (const operation of batch.reads) this.#answer(operation, result);
   }
 
   #readBatch({ reads, index, madeMs }: Batch): void {
@@ -220,15 +213,15 @@ export class FollowerReads {
     const { work } = operation;
     assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
     const { bucket, key, metadataOnly } = work.read;
-    if (isAbandoned(operation)) return this.#settle(operation, ABANDONED);
-    if (this.#group.isFenced(bucket)) return this.#settle(operation, FENCED);
-    const waiter = { resolve: (_: number, result: Result) => this.#settle(operation, result) };
+    if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
+    if (this.#group.isFenced(bucket)) return this.#answer(operation, FENCED);
+    const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
     // Not before everything sent to the shard: the next read of the connection, from memory, might otherwise see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
-    this.#group.getApplied(bucket, { bytes: key, start: 0, end: key.length }, metadataOnly, minIndex, waiter, 0);
+    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly }, minIndex, waiter, 0);
   }
 
-  #settle(operation: Operation, result: Result): void {
+  #answer(operation: Operation, result: Result): void {
     this.#events.settled(operation, result);
     this.#leave(operation);
   }

@@ -15,13 +15,14 @@
 import { decodeRead, encodeRead } from "../bridge/read-request-format.ts";
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
-import { SYSTEM_BUCKET } from "../core/ids.ts";
-import type { CommandReader, CommandType } from "../record/command-format.ts";
+import { type CommandReader, writeCommandBlob } from "../record/command-format.ts";
 import { isInPlace } from "../record/command-place.ts";
 import type { Result } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 import type { ReadMode } from "./coordinator.ts";
 import type { Operation, Work } from "./operation.ts";
+import { type Proof, PROOF_OF } from "./pending-reads.ts";
+import { Write } from "./write.ts";
 
 const KIND_WRITE = 1;
 const KIND_READ = 2;
@@ -39,55 +40,42 @@ export function encodeForwarded(
   into.u32(requestId);
   into.u8(kindOf(work, readMode));
   into.u8(afterOwnWrite ? 1 : 0);
-  if (work.kind === "write") into.blob(work.command);
+  if (work.kind === "write") writeCommandBlob(work, into);
   else if (work.kind === "read") encodeRead(work.read, into);
 }
 
-/** A leader with a lease satisfies any bound on staleness. A `follower` read that is handed over is linearizable. */
 function kindOf(work: Work, readMode: ReadMode): number {
-  if (work.kind === "write") return work.isVersioned === true ? KIND_VERSIONED_WRITE : KIND_WRITE;
+  if (work.kind === "write") return work.isVersioned ? KIND_VERSIONED_WRITE : KIND_WRITE;
   if (work.kind === "index") return KIND_INDEX;
-  return readMode === "lease" || readMode === "stale" ? KIND_LEASE_READ : KIND_READ;
+  return PROOF_OF[readMode] === "lease" ? KIND_LEASE_READ : KIND_READ;
 }
 
 export interface Forwarded {
   readonly requestId: number;
   readonly work: Work;
   readonly afterOwnWrite: boolean;
-  /** Of a write: its type and bucket, read from the command. */
-  readonly commandType: CommandType | null;
-  readonly bucket: number;
-  readonly readMode: ReadMode;
+  readonly proof: Proof;
 }
 
-/** Decodes one operation, which owns its bytes. Throws PROTOCOL if it is invalid. */
+/** Decodes one operation. A read owns its bytes; a write points into the frame. Throws PROTOCOL if it is invalid. */
 export function decodeForwarded(reader: ByteReader, command: CommandReader): Forwarded {
   const requestId = reader.u32();
   const kind = reader.u8();
   const afterOwnWrite = reader.flag();
-  if (kind === KIND_READ || kind === KIND_LEASE_READ) {
-    const read = decodeRead(reader);
-    const readMode = kind === KIND_READ ? "linearizable" : "lease";
-    return { requestId, work: { kind: "read", read }, afterOwnWrite, commandType: null, bucket: read.bucket, readMode };
-  }
-  if (kind === KIND_INDEX) {
-    const work = { kind: "index" } as const;
-    return { requestId, work, afterOwnWrite, commandType: null, bucket: SYSTEM_BUCKET, readMode: "linearizable" };
-  }
+  const proof = kind === KIND_LEASE_READ ? "lease" : "round";
+  return { requestId, work: decodeWork(kind, reader, command), afterOwnWrite, proof };
+}
+
+function decodeWork(kind: number, reader: ByteReader, command: CommandReader): Work {
+  if (kind === KIND_READ || kind === KIND_LEASE_READ) return { kind: "read", read: decodeRead(reader) };
+  if (kind === KIND_INDEX) return { kind: "index" };
   const isVersioned = kind === KIND_VERSIONED_WRITE;
   if (kind !== KIND_WRITE && !isVersioned) throw reader.invalid("a forwarded operation of unknown kind");
-  const bytes = reader.blob().slice();
-  if (command.over(bytes).read(0, bytes.length) !== bytes.length)
+  const start = reader.skip(reader.u32());
+  if (command.over(reader.bytes).read(start, reader.offset) !== reader.offset)
     throw reader.invalid("a forwarded command that does not parse");
   if (!isInPlace(command.type, command.bucket)) throw reader.invalid("a forwarded command out of its place");
-  return {
-    requestId,
-    work: { kind: "write", command: bytes, isVersioned },
-    afterOwnWrite,
-    commandType: command.type,
-    bucket: command.bucket,
-    readMode: "linearizable",
-  };
+  return Write.of(command.command(), isVersioned);
 }
 
 /** `result` null: this node does not lead the shard and has done nothing. */

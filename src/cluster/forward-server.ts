@@ -1,30 +1,23 @@
 /**
- * The leader's side of forwarding: carries out the operations of other nodes' clients as if they were its own, and
- * gathers the results of a turn into frames of bounded size. While the shard is congested, or this node elected and not
- * yet ready, or the bucket's fence under way (fence-set.ts), operations wait here, as those of its own clients do, and no
- * longer than their askers wait. Once one
- * is refused, because this node does not lead, all that follow in the same round are: they must not overtake it (see
- * forwarder.ts). Main thread only.
+ * The leader's side of forwarding: passes the operations of one peer to the admission, and gathers the results of a turn into
+ * frames of bounded size. Operations wait here while the admission delays them, or while this node is elected but not ready, and
+ * never longer than the peer waits. If this node does not lead, it refuses an operation and the rest of its round (forwarder.ts).
+ * Main thread only.
  */
-import type { BucketUsage } from "./bucket-usage.ts";
-import type { ReadRequest } from "../bridge/shard-protocol.ts";
+import { OVERLOADED } from "./admission.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
-import { CommandReader, CommandType } from "../record/command-format.ts";
-import { errorResult, type Result } from "../record/result.ts";
+import { CommandReader } from "../record/command-format.ts";
+import type { Result } from "../record/result.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import type { Waiter } from "./coordinator.ts";
 import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
 import type { ForwardTransport } from "./forwarder.ts";
 import { workBytes } from "./operation.ts";
+import type { ReadTerms } from "./read-batch.ts";
 import type { ShardGroup } from "./shard-group.ts";
-import { withVersion } from "./version-waiter.ts";
 
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
-const DISK_FULL = errorResult("DISKFULL", "the disk of the leader is full; writes are refused until there is room");
-const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
-const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 const KEEP_BYTES_MAX = 1024 * 1024;
 /** Bytes of results in one frame; a single one may be larger and then travels alone or at the end. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
@@ -34,41 +27,21 @@ const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
 /** What a server needs of the group it serves. */
-type ServedGroup = Pick<
-  ShardGroup,
-  | "shard"
-  | "term"
-  | "accepting"
-  | "role"
-  | "isStopped"
-  | "congested"
-  | "writable"
-  | "isFenced"
-  | "awaitsFence"
-  | "isTooHeavyEncoded"
-  | "get"
-  | "read"
-  | "readIndex"
-  | "writeEncoded"
-  | "newestStamp"
-  | "commandBytesMax"
-  | "expectFence"
->;
+type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "role" | "isStopped">;
 
 interface WaitingOperation {
   readonly round: number;
   /** In which the asking node followed this one. */
   readonly followedTerm: number;
   readonly operation: Forwarded;
-  /** When somebody first looked how long it has waited; null: nobody has. */
+  /** The first tick at which it was waiting; null if there was none. */
   sinceMs: number | null;
 }
 
 export class ForwardServer {
   readonly #group: ServedGroup;
-  readonly #usage: Pick<BucketUsage, "refusalOf">;
-  readonly #peer: NodeId;
-  readonly #session: number;
+  readonly peer: NodeId;
+  readonly session: number;
   readonly #transport: ForwardTransport;
   readonly #wake: () => void;
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded operation");
@@ -77,49 +50,33 @@ export class ForwardServer {
   readonly #waiter: Waiter;
   /** Where the asking node's newest write stands: its reads that follow a write of their own wait for it. */
   #lastWriteIndex = 0;
-  /** The term in which it was taken: in a later one its fate is sealed before anything is read. */
+  /** The term of that write. In a later term it is committed or lost before any read. */
   #lastWriteTerm = 0;
   /**
-   * The newest of these writes that a read has waited for in this term. No later read may wait for less, whoever's it
-   * is: its connection may be that of the earlier one, and would then see the past after the present.
+   * The newest of these writes that a read has waited for in this term. No later read may wait for less: it may
+   * come from the same connection, which would then see an older state after a newer one.
    */
   #readFloorIndex = 0;
   /** The newest round of which something was refused. */
   #refusedRound = -1;
-  /** In order, the first of them for a reason. */
+  /** In order of arrival. */
   #waiting: WaitingOperation[] = [];
   #waitingBytes = 0;
 
   /** `session` is the asking process; answers to it are of no use to another one. */
-  constructor(
-    group: ServedGroup,
-    usage: Pick<BucketUsage, "refusalOf">,
-    peer: NodeId,
-    session: number,
-    transport: ForwardTransport,
-    wake: () => void,
-  ) {
+  constructor(group: ServedGroup, peer: NodeId, session: number, transport: ForwardTransport, wake: () => void) {
     this.#group = group;
-    this.#usage = usage;
-    this.#peer = peer;
-    this.#session = session;
+    this.peer = peer;
+    this.session = session;
     this.#transport = transport;
     this.#wake = wake;
     this.#waiter = { resolve: (requestId, result) => this.#answer(requestId, result) };
   }
 
-  get peer(): NodeId {
-    return this.#peer;
-  }
-
-  get session(): number {
-    return this.#session;
-  }
-
   /** Carries out a frame of operations. Throws PROTOCOL when it does not parse. */
   onForward(body: Uint8Array): void {
     const reader = this.#reader.over(body);
-    if (reader.u32() !== this.#session) return;
+    if (reader.u32() !== this.session) return;
     const round = reader.u32();
     const followedTerm = reader.u64();
     while (reader.remaining > 0) {
@@ -131,11 +88,8 @@ export class ForwardServer {
   pump(): void {
     if (this.#waiting.length === 0) return;
     let count = 0;
-    while (count < this.#waiting.length && !this.#mustWait(this.#waiting[count]!.operation)) {
-      const waiting = this.#waiting[count]!;
-      count += 1;
-      this.#waitingBytes -= workBytes(waiting.operation.work);
-      this.#carryOut(waiting);
+    for (; count < this.#waiting.length && this.#execute(this.#waiting[count]!); count++) {
+      this.#waitingBytes -= workBytes(this.#waiting[count]!.operation.work);
     }
     this.#waiting.splice(0, count);
   }
@@ -167,67 +121,54 @@ export class ForwardServer {
   flush(): void {
     const outcomes = this.#outcomes;
     if (outcomes.length === 0) return;
-    const taken = this.#transport.frame(this.#peer, FrameType.forwardReply, this.#group.shard, (writer) => {
-      writer.u32(this.#session);
+    const taken = this.#transport.frame(this.peer, FrameType.forwardReply, this.#group.shard, (writer) => {
+      writer.u32(this.session);
       writer.raw(outcomes.written());
     });
     if (taken || outcomes.length > LATE_ANSWERS_BYTES_MAX) outcomes.reset(KEEP_BYTES_MAX);
   }
 
-  /** Not at one that does not lead: that refuses at once. */
-  #mustWait({ bucket, work }: Forwarded): boolean {
-    const group = this.#group;
-    if (!group.accepting) return group.role === "leader" && !group.isStopped;
-    if (group.congested || group.awaitsFence(bucket)) return true;
-    return work.kind === "write" && group.isTooHeavyEncoded(work.command);
-  }
-
   #take(taken: WaitingOperation): void {
+    if (this.#waiting.length === 0 && this.#execute(taken)) return;
     const { operation } = taken;
-    if (this.#waiting.length === 0 && !this.#mustWait(operation)) return this.#carryOut(taken);
     if (this.#waitingBytes > WAITING_BYTES_MAX) return this.#answer(operation.requestId, OVERLOADED);
-    this.#waiting.push(taken);
-    this.#waitingBytes += workBytes(operation.work);
+    const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
+    this.#waiting.push({ ...taken, operation: { ...operation, work } });
+    this.#waitingBytes += workBytes(work);
   }
 
-  #carryOut({ round, followedTerm, operation }: WaitingOperation): void {
-    const { requestId, work, bucket } = operation;
+  /** Executes or refuses an operation; false if it has to wait. */
+  #execute({ round, followedTerm, operation }: WaitingOperation): boolean {
+    const { requestId, work } = operation;
     const group = this.#group;
-    if (!group.accepting || round <= this.#refusedRound) {
+    const { admission } = group;
+    if (admission === null && group.role === "leader" && !group.isStopped) return false;
+    if (admission === null || round <= this.#refusedRound) {
       this.#refusedRound = Math.max(this.#refusedRound, round);
-      return this.#answer(requestId, null);
+      this.#answer(requestId, null);
+      return true;
     }
-    if (group.isFenced(bucket)) return this.#answer(requestId, FENCED);
-    if (work.kind === "write") return this.#write(work.command, work.isVersioned === true, operation);
-    // Whoever only believes by hearsay that this node leads confirms nothing by asking it.
-    const asker = followedTerm === group.term ? this.#peer : NO_NODE;
-    const ownWrite = this.#ownWriteIndex(operation.afterOwnWrite);
-    if (work.kind === "index") return group.readIndex(ownWrite, asker, this.#waiter, requestId);
-    this.#read(work.read, operation, ownWrite, asker);
+    if (admission.mustWait(work) || admission.isTooHeavy(work)) return false;
+    const outcome =
+      work.kind === "write"
+        ? admission.write(work, this.#waiter, requestId)
+        : admission.read(work, this.#termsOf(operation, followedTerm), this.#waiter, requestId);
+    if (typeof outcome === "number") this.#wrote(outcome);
+    else if (outcome !== null) this.#answer(requestId, outcome);
+    return true;
   }
 
-  #write(command: Uint8Array, isVersioned: boolean, { requestId, commandType }: Forwarded): void {
-    const group = this.#group;
-    if (!group.writable) return this.#answer(requestId, DISK_FULL);
-    const type = commandType ?? CommandType.put;
-    // What no memtable can take would stop every replica, at each start. A transaction decides for itself.
-    if (command.length > group.commandBytesMax && type !== CommandType.transaction)
-      return this.#answer(requestId, TOO_LARGE);
-    const refusal = this.#usage.refusalOf(command);
-    if (refusal !== null) return this.#answer(requestId, refusal);
-    if (type === CommandType.fence) group.expectFence(fencedBucket(command));
-    if (this.#lastWriteTerm !== group.term) this.#readFloorIndex = 0;
-    this.#lastWriteTerm = group.term;
-    this.#lastWriteIndex = isVersioned
-      ? withVersion(group, this.#waiter, (waiter) => group.writeEncoded(type, command, waiter, requestId))
-      : group.writeEncoded(type, command, this.#waiter, requestId);
+  #wrote(index: number): void {
+    const { term } = this.#group;
+    if (this.#lastWriteTerm !== term) this.#readFloorIndex = 0;
+    this.#lastWriteTerm = term;
+    this.#lastWriteIndex = index;
   }
 
-  #read(read: ReadRequest, { requestId, bucket, readMode }: Forwarded, ownWrite: number, asker: NodeId): void {
-    const group = this.#group;
-    if (read.type !== "get") return group.read(read, ownWrite, asker, readMode, this.#waiter, requestId);
-    const key = { bytes: read.key, start: 0, end: read.key.length };
-    group.get(bucket, key, read.metadataOnly, ownWrite, asker, readMode, this.#waiter, requestId);
+  #termsOf({ afterOwnWrite, proof }: Forwarded, followedTerm: number): ReadTerms {
+    // A peer that knows the leader only from gossip cannot confirm it.
+    const asker = followedTerm === this.#group.term ? this.peer : NO_NODE;
+    return { minIndex: this.#ownWriteIndex(afterOwnWrite), asker, proof };
   }
 
   #ownWriteIndex(afterOwnWrite: boolean): number {
@@ -241,9 +182,4 @@ export class ForwardServer {
     if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.flush();
     this.#wake();
   }
-}
-
-/** The bucket a fence command names: the u32 at the end of the command. */
-function fencedBucket(command: Uint8Array): number {
-  return new DataView(command.buffer, command.byteOffset + command.length - 4, 4).getUint32(0, true);
 }

@@ -1,14 +1,13 @@
 /**
- * The operations of this node's clients that somebody else leads: held while nobody does, sent to the leader, answered
- * by it. Four rules keep them honest:
+ * Operations of this node's clients on a shard that another node leads. They wait here while there is no leader, and are then sent
+ * to it, those of a turn in one frame.
  *
  *   - A write that may have reached a leader is never sent again: if its answer is lost, its outcome is unknown.
  *   - An operation that was refused ("not the leader") was not executed and goes back to the head of the queue.
- *   - Operations of one shard leave in the order of arrival, and nothing is sent to a new leader before everything sent
- *     to the old one is settled, so that a connection's commands cannot overtake each other. Nor can they at one that
- *     becomes the leader between two frames: everything sent belongs to a *round*, whoever refuses an operation refuses
- *     all that follow in its round, and the next round begins when everything of this one is settled.
- *   - What a connection still has here when it ends is dropped: nobody waits for it, and nobody expects it later.
+ *   - Operations leave in the order of arrival. Nothing is sent to a new leader until everything sent to the old one is answered.
+ *   - A node that becomes leader between two frames must not reorder them either. So every frame belongs to a *round*. A node that
+ *     refuses an operation refuses the rest of its round, and the next round begins when all of this one is answered.
+ *   - Waiting operations of a connection that has ended are dropped.
  *
  * Main thread only.
  */
@@ -19,6 +18,7 @@ import { FrameType } from "../wire/peer-frame-format.ts";
 import { decodeForwardOutcome, encodeForwarded } from "./forward-format.ts";
 import { ABANDONED, isAbandoned, type Operation, workBytes } from "./operation.ts";
 import type { PeerTransport } from "./peer-transport.ts";
+import { Write } from "./write.ts";
 
 /** What a forwarder needs of the transport. */
 export type ForwardTransport = Pick<PeerTransport, "connected" | "frame" | "tellsVersions">;
@@ -224,6 +224,5 @@ export class Forwarder {
 /** As older builds know it: the leader carries the write out, and its result tells no version. */
 function withoutVersion(operation: Operation): Operation {
   const { work } = operation;
-  if (work.kind !== "write" || work.isVersioned !== true) return operation;
-  return { ...operation, work: { kind: "write", command: work.command } };
+  return work.kind === "write" && work.isVersioned ? { ...operation, work: Write.of(work) } : operation;
 }

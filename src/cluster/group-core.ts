@@ -2,14 +2,13 @@
 import type { ShardBoot } from "../bridge/shard-protocol.ts";
 import { logIndex } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
-import type { Clock } from "../env/clock.ts";
 import { type Configuration, NOBODY } from "../raft/configuration.ts";
 import { Raft } from "../raft/raft.ts";
 import type { RaftBoot } from "../raft/ready.ts";
 import { emptyEntry } from "../record/entry-format.ts";
 import { DiskRequests } from "./disk-requests.ts";
 import { Gathering } from "./gathering.ts";
-import type { GroupEvents, GroupOptions } from "./group-events.ts";
+import type { GroupContext } from "./group-events.ts";
 import { LocalReader } from "./local-reader.ts";
 import { Proposer } from "./proposer.ts";
 import { configurationIn } from "./raft-message-format.ts";
@@ -35,23 +34,17 @@ export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot
   return { ...boot, term: boot.hardTerm, vote: boot.hardVote, configurations };
 }
 
-export function openGroupCore(
-  options: GroupOptions,
-  boot: ShardBoot,
-  port: ShardPort,
-  clock: Clock,
-  seed: number,
-  events: GroupEvents,
-): GroupCore {
-  const { shard, firstMembers, logRetainBytes, ...limits } = options;
+export function openGroupCore(context: GroupContext, boot: ShardBoot, port: ShardPort, seed: number): GroupCore {
+  const { options, clock, events } = context;
+  const { shard, firstMembers, logRetainBytes, usage, ...limits } = options;
   const raft = new Raft(
     { ...limits, emptyEntry, preVote: true },
     raftBoot(boot, firstMembers),
     new Random(seed + shard),
   );
-  const gathering = new Gathering(clock, () => events.wake());
-  const pace = new WritePace(port.state, clock, () => events.wake());
-  const proposer = new Proposer(raft, limits.id, gathering, pace, () => events.turnWallMs());
+  const gathering = new Gathering(clock, events.wake);
+  const pace = new WritePace(port.state, clock, events.wake);
+  const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs);
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const reader = new LocalReader(raft, port, clock, proposer);
   const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);

@@ -3,11 +3,13 @@ import type { SystemChange } from "../bridge/shard-protocol.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
 import type { ErrorCode } from "../core/errors.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { Clock } from "../env/clock.ts";
+import type { Logger } from "../env/environment.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { RaftMessage } from "../raft/messages.ts";
 import type { RaftOptions } from "../raft/ready.ts";
 import type { FrameType } from "../wire/peer-frame-format.ts";
-import type { Features } from "./features.ts";
+import type { UsageLimits } from "./bucket-usage.ts";
 
 /** The options of the core, except those that the driver itself provides. */
 export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
@@ -16,8 +18,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly firstMembers: Configuration;
   /** Log that is kept for members that are behind, once it is in tables. */
   readonly logRetainBytes: number;
-  /** Which commands may be proposed. */
-  readonly features: Features;
+  readonly usage: UsageLimits;
 };
 
 export interface GroupEvents {
@@ -28,13 +29,23 @@ export interface GroupEvents {
   readonly touched: () => void;
   /** The group has work and needs a turn soon. */
   readonly wake: () => void;
+  /** As `wake`, for a write that has joined the open entry and cannot have congested the group. */
+  readonly gathered: () => void;
   /** The shard has sent a reply. During a turn it is handled before the turn ends. */
   replied(): void;
   /** Wall-clock milliseconds at which the first event of this turn came. */
-  turnWallMs(): number;
+  readonly turnWallMs: () => number;
   /** This node has begun or stopped to lead the shard and accept operations. */
   leadershipChanged(): void;
   /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
   systemChanged(shard: number, changes: readonly SystemChange[], isWhole: boolean): void;
   failed(shard: number, code: ErrorCode, message: string): void;
+}
+
+/** What all parts of a group share. */
+export interface GroupContext {
+  readonly options: GroupOptions;
+  readonly events: GroupEvents;
+  readonly clock: Clock;
+  readonly log: Logger;
 }

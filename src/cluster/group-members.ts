@@ -30,7 +30,7 @@ import { configurationEntry } from "../record/entry-format.ts";
 import type { MemberRecord } from "../record/member-format.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import { encodeFarewell, type Farewell } from "./farewell-format.ts";
-import type { GroupEvents, GroupOptions } from "./group-events.ts";
+import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts";
 import { type Aim, nextStep, type Standing } from "./reconciler.ts";
 import type { ShardQuestions } from "./shard-questions.ts";
 
@@ -70,10 +70,8 @@ export class GroupMembers {
    */
   constructor(
     raft: Raft,
-    options: GroupOptions,
+    { options, log, events }: GroupContext,
     questions: ShardQuestions,
-    log: Logger,
-    events: GroupEvents,
     closesEntry: () => boolean,
     emptied: (boot: ShardBoot) => void,
   ) {
@@ -150,7 +148,7 @@ export class GroupMembers {
   asked(from: NodeId): void {
     const raft = this.#raft;
     const { configuration, configurationIndex: index } = raft;
-    const isSure = raft.role === "leader" && raft.commitIndex >= Math.max(raft.termStartIndex, index) && index > 0;
+    const isSure = raft.leads(raft.commitIndex) && raft.commitIndex >= index && index > 0;
     if (!isSure || isMember(configuration, from)) return;
     this.#events.frame(from, FrameType.farewell, this.#options.shard, (writer) =>
       encodeFarewell({ index, term: raft.term }, writer),

@@ -3,12 +3,10 @@
  * provides to others. For the latter it only passes questions to its shard, and the answers back. Main thread only.
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
-import type { Clock } from "../env/clock.ts";
-import type { Logger } from "../env/environment.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { ShardLink } from "../bridge/shard-protocol.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
-import type { GroupEvents, GroupOptions } from "./group-events.ts";
+import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { RangeFetch } from "./range-fetch.ts";
 import { REPAIR_ASK, REPAIR_GIVEN, type RepairAsk, type RepairGiven } from "./repair-frame-format.ts";
 import { type Answer, type ShardQuestions, whyNot } from "./shard-questions.ts";
@@ -23,12 +21,9 @@ export class GroupRepair {
   /** `handTo`: this node leads and should hand over to that one, if it is a voter. */
   constructor(
     raft: Raft,
-    { shard, id }: GroupOptions,
+    { options: { shard, id }, clock, log, events }: GroupContext,
     questions: ShardQuestions,
     link: ShardLink,
-    clock: Clock,
-    log: Logger,
-    events: GroupEvents,
     handTo: (node: NodeId) => void,
   ) {
     this.#shard = shard;

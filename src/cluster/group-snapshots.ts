@@ -3,15 +3,13 @@
  * the one that it fetches from its leader (snapshot-fetch.ts). This file connects them with Raft, the shard and the peers. Main
  * thread only.
  */
-import type { ShardBoot } from "../bridge/shard-protocol.ts";
+import type { ShardBoot, ShardLink } from "../bridge/shard-protocol.ts";
 import type { NodeId } from "../core/ids.ts";
-import type { Clock } from "../env/clock.ts";
-import type { Logger } from "../env/environment.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Ready } from "../raft/ready.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
-import type { GroupEvents, GroupOptions } from "./group-events.ts";
+import type { GroupContext } from "./group-events.ts";
 import { configurationIn } from "./raft-message-format.ts";
 import type { ShardQuestions } from "./shard-questions.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
@@ -24,15 +22,12 @@ export class GroupSnapshots {
   readonly #source: SnapshotSource;
   readonly #fetch: SnapshotFetch;
 
-  /** `drop`: the shard can delete the snapshot. `installed`: the state of the shard begins anew. */
+  /** `installed`: the state of the shard begins anew. */
   constructor(
     raft: Raft,
-    { shard, firstMembers }: GroupOptions,
+    { options: { shard, firstMembers }, clock, log, events }: GroupContext,
     questions: ShardQuestions,
-    clock: Clock,
-    log: Logger,
-    events: GroupEvents,
-    drop: (id: number) => void,
+    link: ShardLink,
     installed: (boot: ShardBoot) => void,
   ) {
     this.#raft = raft;
@@ -40,7 +35,10 @@ export class GroupSnapshots {
     const { frame, wake } = events;
     this.#source = new SnapshotSource(shard, clock, log, {
       ask: (question, done) => questions.ask(question, done),
-      drop,
+      drop: (id) => {
+        link.send({ type: "snapshotDrop", id });
+        wake();
+      },
       offer: (to, snapshot) => {
         raft.offerSnapshot(to, { ...snapshot, configuration: this.#configurationOf(snapshot) });
         wake();

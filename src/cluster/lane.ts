@@ -1,22 +1,21 @@
 /**
- * The way to one shard: its group, if this node leads it, or the forwarder to whoever does; and for reads that a follower
- * may answer, the group as well. Main thread only.
+ * The queues before one shard, for operations that cannot be executed at once: those that wait for a leader or travel to one,
+ * reads that this follower answers, and heavy writes. Main thread only.
  */
-import { CommandReader, CommandType } from "../record/command-format.ts";
-import { errorResult, type Result } from "../record/result.ts";
-import { viewOf } from "../core/bytes.ts";
+import { assert } from "../core/assert.ts";
+import type { Result } from "../record/result.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
-import type { BucketUsage } from "./bucket-usage.ts";
+import type { Admission } from "./admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Forwarder, type ForwardTransport } from "./forwarder.ts";
 import { HeavyWrites } from "./heavy-writes.ts";
-import { bucketOf, type Operation } from "./operation.ts";
+import type { ConnectionOrdering, Operation } from "./operation.ts";
+import { PROOF_OF } from "./pending-reads.ts";
 import type { ShardGroup } from "./shard-group.ts";
-import { withVersion } from "./version-waiter.ts";
 
-export const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
-const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
+/** Operations that may wait in a lane before clients are paused. */
+const WAITING_MAX = 100_000;
 
 /** Who leads the shard by what other nodes say. */
 export interface LeaderHint {
@@ -24,38 +23,34 @@ export interface LeaderHint {
   readonly term: number;
 }
 
+/** What a lane needs of its node. */
+export interface LaneHost {
+  /** Identifies this process to leaders. */
+  readonly session: number;
+  readonly transport: ForwardTransport;
+  readonly clock: Clock;
+  readonly requestTimeoutMs: number;
+  hint(): LeaderHint | null;
+  settled(operation: Operation, result: Result): void;
+  /** Asks for a turn in which the lane is pumped. */
+  readonly wake: () => void;
+}
+
 export class Lane {
   readonly group: ShardGroup;
   readonly forwarder: Forwarder;
   readonly followerReads: FollowerReads;
   readonly heavyWrites: HeavyWrites;
-  /** What buckets with a quota hold here, while this node leads. */
-  readonly usage: BucketUsage;
-  readonly #clock: Clock;
-  readonly #requestTimeoutMs: number;
-  readonly #hint: () => LeaderHint | null;
-  readonly #settled: (operation: Operation, result: Result) => void;
-  readonly #command = new CommandReader();
+  readonly #host: LaneHost;
+  /** Submitted operations without a result. */
+  #openCount = 0;
 
-  constructor(
-    group: ShardGroup,
-    session: number,
-    transport: ForwardTransport,
-    clock: Clock,
-    requestTimeoutMs: number,
-    hint: () => LeaderHint | null,
-    settled: (operation: Operation, result: Result) => void,
-    wake: () => void,
-    usage: BucketUsage,
-  ) {
+  constructor(group: ShardGroup, host: LaneHost) {
+    const { session, transport, clock, requestTimeoutMs, wake } = host;
     this.group = group;
-    this.usage = usage;
-    this.#clock = clock;
-    this.#requestTimeoutMs = requestTimeoutMs;
-    this.#hint = hint;
-    this.#settled = settled;
+    this.#host = host;
     this.forwarder = new Forwarder(group.shard, session, transport, {
-      settled: (operation, result) => this.#settle(operation, result),
+      settled: (operation, result) => this.#answer(operation, result),
       local: (operation) => this.#carryOut(operation),
       followedTerm: () => group.followedTerm,
       mustWait: (operation) => this.#mustWait(operation),
@@ -63,13 +58,13 @@ export class Lane {
     this.followerReads = new FollowerReads(group, clock, requestTimeoutMs, {
       forward: (operation) => this.forwarder.hold(operation),
       resume: (operation) => this.#dispatch(operation),
-      settled: (operation, result) => this.#settle(operation, result),
+      settled: (operation, result) => this.#answer(operation, result),
       wake,
     });
     this.heavyWrites = new HeavyWrites(clock, {
       mustWait: (operation) => this.#mustWait(operation) || this.#isTooHeavy(operation),
       execute: (operation) => this.#execute(operation),
-      settled: (operation, result) => this.#settle(operation, result),
+      settled: (operation, result) => this.#answer(operation, result),
       wake,
     });
     group.onApplied = () => {
@@ -79,40 +74,50 @@ export class Lane {
 
   /**
    * Who leads the shard: by this node's own replica, or, where it has none or others know of a later term, by what they
-   * say. Whoever is asked and does not lead refuses; so this need not be right.
+   * say. This may be wrong: a node that does not lead refuses operations.
    */
   get leader(): NodeId {
     const { group } = this;
     const { leader } = group;
-    const hint = this.#hint();
+    const hint = this.#host.hint();
     if (hint === null || (leader !== NO_NODE && hint.term <= group.term)) return leader;
     return hint.term >= group.term || !group.isMember ? hint.node : NO_NODE;
   }
 
-  /** Whether this node carries out operations itself, with nothing queued before them. */
-  get open(): boolean {
-    return this.group.accepting && !this.forwarder.busy && !this.followerReads.busy;
+  /** The admission, if this node leads the shard and nothing is queued before an operation of this connection. */
+  admissionFor(ordering: ConnectionOrdering | null): Admission | null {
+    const isQueued =
+      this.#openCount > 0 && (this.forwarder.busy || this.followerReads.busy || this.heavyWrites.has(ordering));
+    return isQueued ? null : this.group.admission;
   }
 
-  /** Whether anything waits here or is under way to somebody else. */
+  /** Whether clients have to be paused. */
+  get congested(): boolean {
+    if (this.group.congested) return true;
+    return this.#openCount > 0 && (this.waitingCount > WAITING_MAX || this.heavyWrites.isFull);
+  }
+
+  /** Whether anything waits here or is under way to another node. */
   get isWaiting(): boolean {
     return this.forwarder.busy || this.followerReads.busy || this.heavyWrites.count > 0;
   }
 
-  /** Operations that wait here or are under way to somebody else. */
+  /** Operations that wait here or are under way to another node. */
   get waitingCount(): number {
     return this.forwarder.count + this.followerReads.count + this.heavyWrites.count;
   }
 
   submit(operation: Operation): void {
+    this.#openCount += 1;
     if (operation.work.kind === "write") operation.ordering?.underway(this.group.shard, 1);
     this.#dispatch(operation);
+    this.#host.wake();
   }
 
   /** Gives up what has waited too long. */
-  expire(nowMs: number, self: NodeId, electionMs: number, requestTimeoutMs: number): void {
-    const leader = this.group.accepting ? self : this.leader;
-    this.forwarder.expire(nowMs, leader, electionMs, requestTimeoutMs);
+  expire(nowMs: number, electionMs: number): void {
+    const leader = this.group.accepting ? this.group.self : this.leader;
+    this.forwarder.expire(nowMs, leader, electionMs, this.#host.requestTimeoutMs);
     this.followerReads.expire(electionMs);
   }
 
@@ -126,7 +131,7 @@ export class Lane {
   #pumpHeavyWrites(): void {
     if (this.group.accepting) return this.heavyWrites.pump();
     for (const operation of this.heavyWrites.takeAll()) {
-      operation.deadlineMs = this.#clock.monotonicMs() + this.#requestTimeoutMs;
+      operation.deadlineMs = this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs;
       this.forwarder.hold(operation);
     }
   }
@@ -134,17 +139,16 @@ export class Lane {
   #dispatch(operation: Operation): void {
     if (this.followerReads.take(operation)) return;
     if (this.heavyWrites.has(operation.ordering)) return this.heavyWrites.add(operation);
-    if (this.open && !this.#mustWait(operation)) this.#carryOut(operation);
+    if (this.admissionFor(null)?.mustWait(operation.work) === false) this.#carryOut(operation);
     else this.forwarder.hold(operation);
   }
 
-  /** In a congested group an own read would wait together with writes that came after it. */
   #mustWait({ work }: Operation): boolean {
-    return this.group.congested || this.group.awaitsFence(bucketOf(work));
+    return this.group.admission?.mustWait(work) ?? true;
   }
 
   #isTooHeavy({ work }: Operation): boolean {
-    return work.kind === "write" && this.group.isTooHeavyEncoded(work.command);
+    return this.group.admission?.isTooHeavy(work) === true;
   }
 
   #carryOut(operation: Operation): void {
@@ -154,35 +158,23 @@ export class Lane {
   }
 
   #execute(operation: Operation): void {
-    const { group } = this;
+    const { admission, shard, term, self: asker, openIndex } = this.group;
+    assert(admission !== null, "operations are given to a group that accepts them");
     const { work, ordering, readMode } = operation;
-    const waiter = { resolve: (_: number, result: Result) => this.#settle(operation, result) };
-    if (work.kind === "index") return group.readIndex(0, group.self, waiter, 0);
-    if (work.kind === "read") {
-      const { read } = work;
-      // Not only writes that came this way count: the connection's last one may have taken the short way.
-      const ownWrite = ordering === null ? group.openIndex : ordering.ownWriteIndex(group.shard, group.term);
-      if (group.isFenced(read.bucket)) return this.#settle(operation, FENCED);
-      if (read.type !== "get") return group.read(read, ownWrite, group.self, readMode, waiter, 0);
-      const key = { bytes: read.key, start: 0, end: read.key.length };
-      return group.get(read.bucket, key, read.metadataOnly, ownWrite, group.self, readMode, waiter, 0);
-    }
-    const command = this.#command.over(work.command);
-    command.read(0, work.command.length);
-    if (group.isFenced(command.bucket)) return this.#settle(operation, FENCED);
-    if (!group.writable) return this.#settle(operation, DISK_FULL);
-    const refusal = this.usage.refusalOf(work.command);
-    if (refusal !== null) return this.#settle(operation, refusal);
-    if (command.type === CommandType.fence) group.expectFence(viewOf(command.value()).getUint32(0, true));
-    const index =
-      work.isVersioned === true
-        ? withVersion(group, waiter, (own) => group.writeEncoded(command.type, work.command, own, 0))
-        : group.writeEncoded(command.type, work.command, waiter, 0);
-    ordering?.wrote(group.shard, index, group.term);
+    const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
+    const minIndex = work.kind === "read" ? (ordering?.ownWriteIndex(shard, term) ?? openIndex) : 0;
+    const outcome =
+      work.kind === "write"
+        ? admission.write(work, waiter, 0)
+        : admission.read(work, { minIndex, asker, proof: PROOF_OF[readMode] }, waiter, 0);
+    if (typeof outcome === "number") ordering?.wrote(shard, outcome, term);
+    else if (outcome !== null) this.#answer(operation, outcome);
   }
 
-  #settle(operation: Operation, result: Result): void {
+  #answer(operation: Operation, result: Result): void {
+    // Questions for the read index begin in this lane, and were not submitted.
+    if (operation.work.kind !== "index") this.#openCount -= 1;
     if (operation.work.kind === "write") operation.ordering?.underway(this.group.shard, -1);
-    this.#settled(operation, result);
+    this.#host.settled(operation, result);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The reading half of a group. Reads are executed from memory if it has the answer, otherwise by the shard. Answers leave when
  * the leader is confirmed (pending-reads.ts), or at once if a follower has learned the index from which on it may answer. Reads
- * of single keys are gathered and looked up together by `settle`, before later writes can be applied. Main thread only.
+ * of single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread only.
  *
  * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at the
  * clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like any other. There
@@ -10,19 +10,19 @@
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import type { MemtableReader } from "../bridge/memtable-reader.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
-import { type LogIndex, logIndex, type NodeId } from "../core/ids.ts";
-import { murmur3 } from "../core/murmur3.ts";
+import { logIndex, type NodeId } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { ByteRange } from "../record/command-format.ts";
 import { NIL, type Result, ValueInPlace } from "../record/result.ts";
 import { isVisible } from "../record/version.ts";
 import type { Waiter } from "./coordinator.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "./proposer.ts";
-import { ReadBatch } from "./read-batch.ts";
+import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
 import type { ShardPort } from "./shard-port.ts";
+
+type Asked = Pick<GatheredRead, "minIndex" | "waiter" | "tag">;
 
 export class LocalReader {
   readonly #raft: Raft;
@@ -58,38 +58,28 @@ export class LocalReader {
     if (this.#raft.role === "leader") this.#committedIndex = this.#raft.commitIndex;
   }
 
-  /**
-   * Reads one key, at the next `settle` or before, as of `atLeastIndex` or later, and of everything committed if the leader must
-   * be confirmed. True if the answer needs nothing else.
-   */
-  get(
-    bucket: number,
-    key: ByteRange,
-    metadataOnly: boolean,
-    atLeastIndex: number,
-    asker: NodeId,
-    proof: Proof,
-    waiter: Waiter,
-    tag: number,
-  ): boolean {
-    const minIndex = proof === "index" ? logIndex(atLeastIndex) : this.#minIndex(atLeastIndex);
-    const needsNoRound = proof === "index" || this.#raft.isConfirmedBy(asker) || this.#isOnLease(proof);
-    if (this.#gathered.add(bucket, key, metadataOnly, minIndex, asker, proof, waiter, tag)) return needsNoRound;
-    const settled = this.settle();
-    if (this.#gathered.add(bucket, key, metadataOnly, minIndex, asker, proof, waiter, tag))
-      return settled && needsNoRound;
-    const hash = murmur3(key.bytes, key.start, key.end, bucket);
-    return this.#evaluate(bucket, key, hash, metadataOnly, minIndex, asker, proof, waiter, tag) && settled;
+  /** Reads one key, at the next `executeGathered` or before. True if the answer needs nothing else. */
+  get(key: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): boolean {
+    const read = this.#gathered.add(key, terms, waiter, tag);
+    if (read.proof !== "index") {
+      read.minIndex = this.#minIndex(read.minIndex);
+      // Nothing newer than this index can have been acknowledged when the read arrived.
+      if (this.#raft.isConfirmedBy(read.asker)) read.proof = "index";
+    }
+    if (this.#gathered.isFull) return this.executeGathered();
+    return read.proof === "index" || this.#isOnLease(read.proof);
   }
 
   /** Executes all gathered reads. False if some wait for the shard or for confirmation. */
-  settle(): boolean {
+  executeGathered(): boolean {
     let resolved = true;
     while (this.#gathered.count > 0) {
       const batch = this.#gathered;
       // A client that gets its answer may read again at once.
       this.#gathered = this.#emptyBatches.pop() ?? new ReadBatch();
-      if (!this.#evaluateBatch(batch)) resolved = false;
+      const { count, reads, hashes } = batch;
+      if (count > 1) this.#port.memtables.warm(hashes, count);
+      for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!)) resolved = false;
       batch.clear();
       this.#emptyBatches.push(batch);
     }
@@ -97,15 +87,15 @@ export class LocalReader {
   }
 
   /** Any other read; the request owns its bytes. */
-  read(request: ReadRequest, ownWriteIndex: number, asker: NodeId, proof: Proof, waiter: Waiter, tag: number): void {
+  read(request: ReadRequest, { minIndex, asker, proof }: ReadTerms, waiter: Waiter, tag: number): void {
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
-    this.#ask(request, this.#minIndex(ownWriteIndex), gate, onLease, waiter, tag);
+    this.#ask(request, { minIndex: this.#minIndex(minIndex), waiter, tag }, gate, onLease);
   }
 
-  /** For a leader: the index from which on a replica shows everything acknowledged until now, at least `ownWriteIndex`. */
-  readIndex(ownWriteIndex: number, asker: NodeId, waiter: Waiter, tag: number): void {
-    const result: Result = { kind: "integer", value: BigInt(this.#minIndex(ownWriteIndex)) };
+  /** For a leader: the index from which on a replica shows everything acknowledged until now, at least `minIndex`. */
+  readIndex({ minIndex, asker }: ReadTerms, waiter: Waiter, tag: number): void {
+    const result: Result = { kind: "integer", value: BigInt(this.#minIndex(minIndex)) };
     const gate = this.#gateFor("round", asker);
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);
@@ -134,7 +124,7 @@ export class LocalReader {
    * executed first, with the present state.
    */
   expire(askedMs: number): void {
-    this.settle();
+    this.executeGathered();
     // The open gate may be among the failed ones, so no later read may join it.
     this.closeGate();
     this.#reads.expire(askedMs);
@@ -142,55 +132,28 @@ export class LocalReader {
     this.#reads.writesGivenUp((index) => index > commitIndex && this.#proposer.awaitedIndex(index) === 0);
   }
 
-  #evaluateBatch(batch: ReadBatch): boolean {
-    const { count, hashes, buckets, keyStarts, tags, waiters } = batch;
-    const key = { bytes: batch.keys, start: 0, end: 0 };
-    let resolved = true;
-    this.#port.memtables.warm(hashes, count);
-    for (let i = 0; i < count; i++) {
-      key.start = keyStarts[i]!;
-      key.end = keyStarts[i + 1]!;
-      const metadataOnly = batch.metadataOnly(i);
-      const minIndex = batch.minIndex(i);
-      const asker = batch.asker(i);
-      const proof = batch.proof(i);
-      if (!this.#evaluate(buckets[i]!, key, hashes[i]!, metadataOnly, minIndex, asker, proof, waiters[i]!, tags[i]!))
-        resolved = false;
-    }
-    return resolved;
-  }
-
-  #evaluate(
-    bucket: number,
-    key: ByteRange,
-    hash: number,
-    metadataOnly: boolean,
-    minIndex: LogIndex,
-    asker: NodeId,
-    proof: Proof,
-    waiter: Waiter,
-    tag: number,
-  ): boolean {
-    const onLease = this.#isOnLease(proof);
-    let gate = onLease ? null : this.#gateFor(proof, asker);
+  #evaluate(read: GatheredRead, hash: number): boolean {
+    const { bucket, key, metadataOnly, proof } = read;
+    const isProven = proof === "index";
+    const onLease = !isProven && this.#isOnLease(proof);
+    let gate = isProven || onLease ? null : this.#roundGate();
     const { state, memtables } = this.#port;
-    if (state.readable(minIndex)) {
+    if (state.readable(read.minIndex)) {
       const found = memtables.find(bucket, key.bytes, key.start, key.end, hash);
       if (found !== null || state.missIsFinal) {
         this.memoryCount += 1;
         if (onLease) gate = this.#gateAfterLease();
-        this.#answer(found, metadataOnly, gate, waiter, tag);
+        this.#answer(read, found, gate);
         return gate === null;
       }
     }
     this.shardCount += 1;
-    const copy = key.bytes.slice(key.start, key.end);
-    this.#ask({ type: "get", bucket, key: copy, metadataOnly }, minIndex, gate, onLease, waiter, tag);
+    this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
     return false;
   }
 
-  #minIndex(ownWriteIndex: number): LogIndex {
-    return logIndex(Math.max(this.#raft.commitIndex, ownWriteIndex));
+  #minIndex(ownWriteIndex: number): number {
+    return Math.max(this.#raft.commitIndex, ownWriteIndex);
   }
 
   /** The round that the reads of this turn share; null if none is needed. */
@@ -214,13 +177,7 @@ export class LocalReader {
     return gate;
   }
 
-  #answer(
-    found: MemtableReader | null,
-    metadataOnly: boolean,
-    gate: ReadGate | null,
-    waiter: Waiter,
-    tag: number,
-  ): void {
+  #answer({ metadataOnly, waiter, tag }: GatheredRead, found: MemtableReader | null, gate: ReadGate | null): void {
     let result: Result = NIL;
     if (found !== null && isVisible(found.kind, found.expiryMs, found.expiryMs === 0 ? 0 : this.#readingMs)) {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
@@ -242,14 +199,9 @@ export class LocalReader {
     return Math.max(this.#clock.wallMs(), stampMilliseconds(high, low));
   }
 
-  #ask(
-    read: ReadRequest,
-    minIndex: LogIndex,
-    gate: ReadGate | null,
-    onLease: boolean,
-    waiter: Waiter,
-    tag: number,
-  ): void {
+  #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
+    const { waiter, tag } = asked;
+    const minIndex = logIndex(asked.minIndex);
     const requestId = this.#reads.ask(waiter, tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#clock.wallMs(), read });
   }

@@ -36,6 +36,8 @@ export class NodeHealth {
   #hadRoom = true;
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
+  /** Whether the others need a report before the next round. */
+  hasNews = false;
 
   /** `session` is that of this process. */
   constructor(
@@ -70,19 +72,20 @@ export class NodeHealth {
 
   /** Reports the shards that this node leads to all others at once. */
   announce(): void {
+    this.hasNews = false;
     this.#keepTime();
     this.#gossip.announce(this.#report, this.#connected);
   }
 
   /**
-   * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. True if this
-   * node's own disks have become full or have room again, which the others should learn.
+   * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The others
+   * learn at once when this node's disks become full or have room again.
    */
-  lookAtRoom(): boolean {
+  lookAtRoom(): void {
     for (const { group } of this.#lanes) group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
     const hadRoom = this.#hadRoom;
     this.#hadRoom = this.#hasRoom;
-    return hadRoom !== this.#hadRoom;
+    if (hadRoom !== this.#hadRoom) this.hasNews = true;
   }
 
   get #hasRoom(): boolean {

@@ -3,18 +3,15 @@
  * Most operations never become one, because this node leads their shard. Main thread only.
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
-import { viewOf } from "../core/bytes.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
-import { type ByteRange, type CommandType, commandBytes, encodeCommand } from "../record/command-format.ts";
+import { type ByteRange, encodedBytes, rangeOf } from "../record/command-format.ts";
 import { errorResult } from "../record/result.ts";
 import type { BucketRef, Ordering, ReadMode, Waiter } from "./coordinator.ts";
-
-/** Where a command has the id of its bucket (record/command-format.ts). */
-const BUCKET_OFFSET = 16;
+import type { Proof } from "./pending-reads.ts";
+import { Write } from "./write.ts";
 
 export type Work =
-  /** A command without stamp and checksum. `isVersioned`: the result is to be `written`. */
-  | { readonly kind: "write"; readonly command: Uint8Array; readonly isVersioned?: boolean }
+  | Write
   | { readonly kind: "read"; readonly read: ReadRequest }
   /** The index from which on a replica shows everything that was acknowledged by now. Its result is an integer. */
   | { readonly kind: "index" };
@@ -56,6 +53,7 @@ export class ConnectionOrdering implements Ordering {
   hasEnded = false;
   /** How its reads are answered, and how old what they show may be in the mode `stale`. */
   readMode: ReadMode = "linearizable";
+  proof: Proof = "round";
   staleMs = 0;
 
   constructor(shardCount: number) {
@@ -98,7 +96,7 @@ export class ConnectionOrdering implements Ordering {
   }
 }
 
-/** What an operation comes to whose connection has ended before it was carried out. */
+/** The result of an operation whose connection ended before it was executed. */
 export const ABANDONED = errorResult("UNAVAILABLE", "the client has gone; the operation was not executed");
 
 /** Whether the connection that submitted it has ended. */
@@ -108,37 +106,27 @@ export function isAbandoned(operation: Operation): boolean {
 
 /** Bytes of memory an operation holds, roughly. */
 export function workBytes(work: Work): number {
-  if (work.kind === "write") return work.command.length + 128;
+  if (work.kind === "write") return encodedBytes(work) + 256;
   if (work.kind === "index") return 128;
   const { read } = work;
   return (read.type === "get" || read.type === "stamped" ? read.key.length : 64) + 128;
 }
 
-/** A command in bytes of its own. */
-export function detachedCommand(
-  type: CommandType,
-  modifiers: number,
-  bucket: number,
-  key: ByteRange,
-  value: ByteRange,
-  expiryMs: number,
-): Uint8Array {
-  const command = new Uint8Array(commandBytes(expiryMs === 0 ? 0 : 1, key.end - key.start, value.end - value.start));
-  encodeCommand(command, viewOf(command), 0, type, modifiers, bucket, key, value, expiryMs);
-  return command;
-}
-
 /** The id of the bucket that work is on. */
 export function bucketOf(work: Work): number {
   if (work.kind === "index") return SYSTEM_BUCKET;
-  return work.kind === "read" ? work.read.bucket : viewOf(work.command).getUint32(BUCKET_OFFSET, true);
+  return work.kind === "read" ? work.read.bucket : work.bucket;
 }
 
 /** The same work on a bucket that has another id by now. */
 export function withBucket(work: Work, bucket: number): Work {
   if (work.kind === "index") return work;
   if (work.kind === "read") return { kind: "read", read: { ...work.read, bucket } };
-  const command = work.command.slice();
-  viewOf(command).setUint32(BUCKET_OFFSET, bucket, true);
-  return { ...work, command };
+  return Write.of({ ...work, bucket }, work.isVersioned);
+}
+
+/** The user's key; null for work on a whole shard. */
+export function keyOf(work: Work): ByteRange | null {
+  if (work.kind !== "read") return work.kind === "write" ? work.key : null;
+  return work.read.type === "get" || work.read.type === "stamped" ? rangeOf(work.read.key) : null;
 }

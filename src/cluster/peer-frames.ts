@@ -4,17 +4,13 @@ import { ByteReader } from "../core/byte-reader.ts";
 import type { NodeId } from "../core/ids.ts";
 import { type Frame, FrameType } from "../wire/peer-frame-format.ts";
 import { decodeFarewell } from "./farewell-format.ts";
-import type { ForwardServers } from "./forward-servers.ts";
-import type { Heartbeats } from "./heartbeats.ts";
 import type { Lane } from "./lane.ts";
-import type { Membership } from "./membership.ts";
-import type { NodeHealth } from "./node-health.ts";
+import type { NodeParts } from "./node-parts.ts";
 import { decodeRaftMessage } from "./raft-message-format.ts";
 import { REPAIR_ASK, REPAIR_GIVEN } from "./repair-frame-format.ts";
 import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "./snapshot-frame-format.ts";
-import type { Transfers } from "./transfers.ts";
 
-/** The receivers of frames for one shard. */
+/** The frames that concern one shard. */
 type ShardFrameType = Exclude<
   FrameType,
   | typeof FrameType.report
@@ -29,29 +25,15 @@ type ShardFrameType = Exclude<
   | typeof FrameType.joined
 >;
 
-/** The receivers of frames. */
-export interface FrameReceivers {
-  readonly lanes: readonly Lane[];
-  readonly servers: ForwardServers;
-  readonly heartbeats: Heartbeats;
-  readonly health: NodeHealth;
-  readonly membership: Membership;
-  readonly transfers: Transfers;
-}
-
 export class PeerFrames {
-  readonly #self: NodeId;
-  readonly #to: FrameReceivers;
-  readonly #wake: () => void;
+  readonly #to: NodeParts;
   readonly #raftReader = new ByteReader("PROTOCOL", "a Raft message");
   readonly #farewellReader = new ByteReader("PROTOCOL", "a farewell");
   readonly #snapshotReader = new ByteReader("PROTOCOL", "a message about a snapshot");
   readonly #repairReader = new ByteReader("PROTOCOL", "a message about a repair");
 
-  constructor(self: NodeId, to: FrameReceivers, wake: () => void) {
-    this.#self = self;
+  constructor(to: NodeParts) {
     this.#to = to;
-    this.#wake = wake;
   }
 
   /** `session`: the sender's process. Throws PROTOCOL if the frame does not parse. */
@@ -83,12 +65,12 @@ export class PeerFrames {
     const { group } = lane;
     switch (type) {
       case FrameType.raft:
-        return group.step(decodeRaftMessage(this.#raftReader.over(body), from, this.#self));
+        return group.step(decodeRaftMessage(this.#raftReader.over(body), from, group.self));
       case FrameType.forward:
         return this.#to.servers.received(from, session, lane, body);
       case FrameType.forwardReply:
         lane.forwarder.onReply(from, body);
-        return this.#wake();
+        return this.#to.turns.wake();
       case FrameType.snapshotAsk:
         return group.snapshots?.asked(from, SNAPSHOT_ASK.read(this.#snapshotReader.over(body)));
       case FrameType.snapshotGiven:
@@ -103,7 +85,7 @@ export class PeerFrames {
         return group.repair?.given(from, REPAIR_GIVEN.read(this.#repairReader.over(body)));
       case FrameType.handOver:
         this.#to.transfers.asked(lane, body);
-        return this.#wake();
+        return this.#to.turns.wake();
       default:
         return unreachable(type);
     }
@@ -113,7 +95,7 @@ export class PeerFrames {
     const { health, membership } = this.#to;
     health.heard(from, body);
     // Waiting operations may have a leader now.
-    this.#wake();
+    this.#to.turns.wake();
     membership.heardVersion(from, health.membersVersionOf(from));
   }
 }

@@ -7,7 +7,7 @@
  */
 import type { Result } from "../record/result.ts";
 import { errorResult } from "../record/result.ts";
-import type { Waiter } from "./coordinator.ts";
+import type { ReadMode, Waiter } from "./coordinator.ts";
 
 const LEADER_LOST: Result = errorResult("UNAVAILABLE", "the leader changed during the read; it is safe to retry");
 const WRITE_UNKNOWN: Result = errorResult(
@@ -18,6 +18,14 @@ const TOO_LATE: Result = errorResult("UNAVAILABLE", "the read was not confirmed 
 
 /** The proof that a read sees everything it must: a round, the leader's lease instead, or the index at which it is executed. */
 export type Proof = "round" | "lease" | "index";
+
+/** How a leader answers in this mode. A lease satisfies every bound on staleness. */
+export const PROOF_OF: Readonly<Record<ReadMode, Proof>> = {
+  linearizable: "round",
+  follower: "round",
+  lease: "lease",
+  stale: "lease",
+};
 
 type GateState = "waiting" | "confirmed" | "failed";
 
@@ -94,11 +102,11 @@ export class PendingReads {
   }
 
   confirmed(context: number): void {
-    this.#settle(context, "confirmed", null);
+    this.#endRound(context, "confirmed", null);
   }
 
   failed(context: number): void {
-    this.#settle(context, "failed", LEADER_LOST);
+    this.#endRound(context, "failed", LEADER_LOST);
   }
 
   /**
@@ -130,7 +138,7 @@ export class PendingReads {
   expire(askedMs: number): void {
     for (const gate of this.#gates.values()) {
       if (gate.openedMs > askedMs) break;
-      this.#settle(gate.context, "failed", TOO_LATE);
+      this.#endRound(gate.context, "failed", TOO_LATE);
     }
     for (const [requestId, read] of this.#asked) {
       if (read.askedMs > askedMs) break;
@@ -139,7 +147,7 @@ export class PendingReads {
     }
   }
 
-  #settle(context: number, state: GateState, failure: Result | null): void {
+  #endRound(context: number, state: GateState, failure: Result | null): void {
     const gate = this.#gates.get(context);
     if (gate === undefined) return;
     this.#gates.delete(context);

@@ -7,13 +7,7 @@ import { assert } from "../core/assert.ts";
 import { viewOf } from "../core/bytes.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { HybridClock } from "../core/stamp.ts";
-import {
-  type ByteRange,
-  type CommandType,
-  commandBytes,
-  encodeCommand,
-  sealCommand,
-} from "../record/command-format.ts";
+import { type Command, encodeCommand, encodedBytes, sealCommand } from "../record/command-format.ts";
 import { OS_DECIDES } from "../record/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../record/entry-format.ts";
 
@@ -28,48 +22,28 @@ export class ProposalBatch {
   #start = 0;
   #end = ENTRY_HEADER_BYTES;
   commandCount = 0;
-  #durability = OS_DECIDES;
+  /** Bytes of the entry so far, including the header. */
+  byteCount = ENTRY_HEADER_BYTES;
+  /** The promise to the writers: the strongest of all (record/durability.ts). */
+  durability = OS_DECIDES;
 
   constructor(clock: HybridClock, origin: number) {
     this.#clock = clock;
     this.#origin = origin;
   }
 
-  /** The promise to the writers: the strongest of all (record/durability.ts). */
-  get durability(): number {
-    return this.#durability;
-  }
-
-  /** Bytes of the entry so far, including the header. */
-  get byteCount(): number {
-    return this.#end - this.#start;
-  }
-
   /** Adds a command; returns its ordinal in the entry. */
-  add(
-    type: CommandType,
-    modifiers: number,
-    bucket: number,
-    key: ByteRange,
-    value: ByteRange,
-    expiryMs: number,
-    durability: number,
-    wallMs: number,
-  ): number {
-    const flags = expiryMs === 0 ? 0 : 1;
-    this.#reserve(commandBytes(flags, key.end - key.start, value.end - value.start));
+  add(command: Command, durability: number, wallMs: number): number {
+    const byteCount = encodedBytes(command);
+    if (this.#end + byteCount > this.#slab.length) this.#move(byteCount);
     const offset = this.#end;
-    this.#end = encodeCommand(this.#slab, this.#view, offset, type, modifiers, bucket, key, value, expiryMs);
-    return this.#stamp(offset, durability, wallMs);
-  }
-
-  /** Adds an encoded command without a stamp. */
-  addEncoded(command: Uint8Array, durability: number, wallMs: number): number {
-    this.#reserve(command.length);
-    const offset = this.#end;
-    this.#slab.set(command, offset);
-    this.#end = offset + command.length;
-    return this.#stamp(offset, durability, wallMs);
+    this.#end = encodeCommand(this.#slab, this.#view, offset, command);
+    this.byteCount += byteCount;
+    if (durability < this.durability) this.durability = durability;
+    const clock = this.#clock;
+    clock.next(wallMs);
+    sealCommand(this.#slab, this.#view, offset, this.#end, this.#origin, clock.high, clock.low);
+    return this.commandCount++;
   }
 
   /** Closes the entry with the index and term that Raft has assigned, and begins the next one. */
@@ -85,7 +59,7 @@ export class ProposalBatch {
       term,
       this.commandCount,
       commands,
-      this.#durability,
+      this.durability,
     );
     const entry = this.#slab.subarray(this.#start, this.#end);
     this.#begin(this.#end);
@@ -102,20 +76,9 @@ export class ProposalBatch {
     this.#start = (start + 7) & ~7;
     this.#end = this.#start + ENTRY_HEADER_BYTES;
     this.commandCount = 0;
-    this.#durability = OS_DECIDES;
+    this.byteCount = ENTRY_HEADER_BYTES;
+    this.durability = OS_DECIDES;
     if (this.#end > this.#slab.length) this.#move(0);
-  }
-
-  #stamp(offset: number, durability: number, wallMs: number): number {
-    if (durability < this.#durability) this.#durability = durability;
-    const clock = this.#clock;
-    clock.next(wallMs);
-    sealCommand(this.#slab, this.#view, offset, this.#end, this.#origin, clock.high, clock.low);
-    return this.commandCount++;
-  }
-
-  #reserve(byteCount: number): void {
-    if (this.#end + byteCount > this.#slab.length) this.#move(byteCount);
   }
 
   /** Continues the open entry in a new slab; the old one lives as long as the entries cut from it. */

@@ -5,7 +5,7 @@
 import type { NodeId } from "../core/ids.ts";
 import { HybridClock } from "../core/stamp.ts";
 import type { Raft } from "../raft/raft.ts";
-import { type ByteRange, CommandType, hasSession } from "../record/command-format.ts";
+import { CommandType } from "../record/command-format.ts";
 import { SYNC } from "../record/durability.ts";
 import { errorResult, okAt, type Result } from "../record/result.ts";
 import type { LogIndex } from "../core/ids.ts";
@@ -13,7 +13,9 @@ import type { Waiter } from "./coordinator.ts";
 import type { Gathering } from "./gathering.ts";
 import { answerAll, newPendingEntry, type PendingEntry, PendingWrites, UNKNOWN } from "./pending-writes.ts";
 import { ProposalBatch } from "./proposal-batch.ts";
+import { VersionWaiter } from "./version-waiter.ts";
 import type { WritePace } from "./write-pace.ts";
+import type { Write } from "./write.ts";
 
 /** An entry is cut here, so that one frame of the peer link never holds a heartbeat back for long. */
 const ENTRY_BYTES_MAX = 256 * 1024;
@@ -30,7 +32,7 @@ export class Proposer {
   readonly #writes = new PendingWrites();
   readonly #gathering: Gathering;
   #entry: PendingEntry = newPendingEntry();
-  /** When somebody first looked how old the open entry is; null: nobody has, or nothing is open. */
+  /** The first tick at which the entry was open; null if there was none. */
   #openSinceMs: number | null = null;
   readonly #turnWallMs: () => number;
   readonly #pace: WritePace;
@@ -73,36 +75,31 @@ export class Proposer {
     return this.#batch.byteCount;
   }
 
-  /** Adds a write to the open entry; returns the index at which it will stand. `durability`: see record/durability.ts. */
-  write(
-    type: CommandType,
-    modifiers: number,
-    bucket: number,
-    key: ByteRange,
-    value: ByteRange,
-    expiryMs: number,
-    durability: number,
-    waiter: Waiter,
-    tag: number,
-  ): number {
-    const ordinal = this.#batch.add(type, modifiers, bucket, key, value, expiryMs, durability, this.#turnWallMs());
-    return this.#added(type === CommandType.put, ordinal, waiter, tag);
+  /** Adds a write to the open entry; returns the index at which it will stand. */
+  write(write: Write, waiter: Waiter, tag: number): number {
+    // Several voters acknowledge to each other only what is on disk.
+    const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
+    const ordinal = this.#batch.add(write, durability, this.#turnWallMs());
+    const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
+    const entry = this.#entry;
+    // Only the result of a plain put is known before it is applied.
+    if (write.type === CommandType.put && write.once === undefined) {
+      entry.commitWaiters.push(told);
+      entry.commitTags.push(tag);
+    } else {
+      entry.applyWaiters.push(told);
+      entry.applyTags.push(tag);
+      entry.applyOrdinals.push(ordinal);
+    }
+    return this.#raft.lastIndex + 1;
   }
 
-  /** The same for a command that is encoded already, on disk before it is answered. */
-  writeEncoded(type: CommandType, command: Uint8Array, waiter: Waiter, tag: number): number {
-    const isKnown = type === CommandType.put && !hasSession(command);
-    return this.#added(isKnown, this.#batch.addEncoded(command, SYNC, this.#turnWallMs()), waiter, tag);
-  }
-
-  /** Whether the open entry had better gather more before it is proposed, where others have to answer it. */
-  get gathers(): boolean {
-    return !this.entryIsFull && this.#gathering.waits(this.#batch.commandCount, this.#writes.uncommittedCount);
-  }
-
-  /** Whether the open entry had better wait because the shard is behind. A read of one's own write need not. */
-  get isHeld(): boolean {
-    return this.#batch.commandCount > 0 && this.#pace.isHolding;
+  /** Whether the open entry is proposed in this turn. It gathers more while other voters are busy, or the shard is behind. */
+  get isDue(): boolean {
+    const { commandCount } = this.#batch;
+    if (commandCount === 0) return false;
+    const mayGather = !this.entryIsFull && !this.#raft.isAlone;
+    return !(mayGather && this.#gathering.waits(commandCount, this.#writes.uncommittedCount)) && !this.#pace.isHolding;
   }
 
   /** Gives the open entry to Raft, if there is one and Raft takes it. */
@@ -132,8 +129,9 @@ export class Proposer {
   }
 
   /** Answers what has been decided by now. */
-  settle(): void {
+  answerCommitted(): void {
     const writes = this.#writes;
+    if (writes.uncommittedCount === 0) return;
     const before = writes.decidedCount;
     writes.committed(this.#raft.commitIndex, (index) => this.#raft.termAt(index));
     const answered = writes.decidedCount - before;
@@ -168,20 +166,6 @@ export class Proposer {
     this.#entry = newPendingEntry();
     this.#openSinceMs = null;
     return entry;
-  }
-
-  /** `isKnown`: what it comes to is known before it is applied. */
-  #added(isKnown: boolean, ordinal: number, waiter: Waiter, tag: number): number {
-    const entry = this.#entry;
-    if (isKnown) {
-      entry.commitWaiters.push(waiter);
-      entry.commitTags.push(tag);
-    } else {
-      entry.applyWaiters.push(waiter);
-      entry.applyTags.push(tag);
-      entry.applyOrdinals.push(ordinal);
-    }
-    return this.#raft.lastIndex + 1;
   }
 
   /** Whether the open entry should be proposed before the end of the turn. */

@@ -1,9 +1,10 @@
 /**
  * Reads of single keys that will be looked up together, so that their independent waits for memory overlap (`MemtableSet.warm`).
- * Numbers are in typed arrays and the keys in one array; a read allocates nothing. Main thread only.
+ * The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread only.
  */
+import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
-import { type LogIndex, logIndex, type NodeId, nodeId } from "../core/ids.ts";
+import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Waiter } from "./coordinator.ts";
@@ -12,70 +13,74 @@ import type { Proof } from "./pending-reads.ts";
 /** Enough to use all outstanding loads of a core several times. */
 const READS_MAX = 64;
 const KEY_BYTES_MAX = 8 * 1024;
+const NO_WAITER: Waiter = { resolve: () => undefined };
+
+/** A read of one key. Callers may reuse the object and its bytes after the call that takes it. */
+export interface KeyRead {
+  bucket: number;
+  key: ByteRange;
+  metadataOnly: boolean;
+}
+
+/** Which state a read must see, and the proof that it does. */
+export interface ReadTerms {
+  /** The read sees this entry. At a leader it also sees all committed ones. */
+  minIndex: number;
+  /** The voter that has forwarded the read to this leader, or this node. */
+  asker: NodeId;
+  proof: Proof;
+}
+
+export class GatheredRead implements KeyRead, ReadTerms {
+  bucket = 0;
+  readonly key = { bytes: EMPTY_BYTES as Uint8Array, start: 0, end: 0 };
+  metadataOnly = false;
+  minIndex = 0;
+  asker = NO_NODE;
+  proof: Proof = "round";
+  waiter = NO_WAITER;
+  tag = 0;
+}
 
 export class ReadBatch {
   count = 0;
-  readonly buckets = new Uint32Array(READS_MAX);
+  isFull = false;
+  readonly reads: readonly GatheredRead[] = Array.from({ length: READS_MAX }, () => new GatheredRead());
   readonly hashes = new Uint32Array(READS_MAX);
-  readonly #askers = new Uint32Array(READS_MAX);
-  readonly tags = new Float64Array(READS_MAX);
-  readonly waiters: (Waiter | null)[] = new Array<Waiter | null>(READS_MAX).fill(null);
-  /** The keys, one behind the other. */
-  readonly keys = new Uint8Array(KEY_BYTES_MAX);
-  /** Read i has the key at [keyStarts[i], keyStarts[i + 1]). */
-  readonly keyStarts = new Int32Array(READS_MAX + 1);
-  readonly #minIndexes = new Float64Array(READS_MAX);
-  readonly #metadataOnly = new Uint8Array(READS_MAX);
-  readonly #proofs = new Array<Proof>(READS_MAX).fill("round");
+  readonly #keys = new Uint8Array(KEY_BYTES_MAX);
+  #keyBytes = 0;
 
-  /** False if there is no room. */
-  add(
-    bucket: number,
-    key: ByteRange,
-    metadataOnly: boolean,
-    minIndex: LogIndex,
-    asker: NodeId,
-    proof: Proof,
-    waiter: Waiter,
-    tag: number,
-  ): boolean {
-    const place = this.count;
-    if (place === READS_MAX) return false;
-    const start = this.keyStarts[place]!;
-    const end = start + key.end - key.start;
-    if (end > KEY_BYTES_MAX) return false;
-    copyBytes(key.bytes, key.start, key.end, this.keys, start);
-    this.keyStarts[place + 1] = end;
-    this.buckets[place] = bucket;
-    this.hashes[place] = murmur3(this.keys, start, end, bucket);
-    this.#minIndexes[place] = minIndex;
-    this.#metadataOnly[place] = metadataOnly ? 1 : 0;
-    this.#proofs[place] = proof;
-    this.#askers[place] = asker;
-    this.waiters[place] = waiter;
-    this.tags[place] = tag;
-    this.count = place + 1;
-    return true;
-  }
-
-  minIndex(place: number): LogIndex {
-    return logIndex(this.#minIndexes[place]!);
-  }
-
-  asker(place: number): NodeId {
-    return nodeId(this.#askers[place]!);
-  }
-
-  proof(place: number): Proof {
-    return this.#proofs[place]!;
-  }
-
-  metadataOnly(place: number): boolean {
-    return this.#metadataOnly[place] === 1;
+  /** Takes a copy of the read. A key that does not fit gets its own array and fills the batch. */
+  add({ bucket, key, metadataOnly }: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): GatheredRead {
+    const read = this.reads[this.count]!;
+    const own = read.key;
+    const byteCount = key.end - key.start;
+    const fits = this.#keyBytes + byteCount <= KEY_BYTES_MAX;
+    own.bytes = fits ? this.#keys : new Uint8Array(byteCount);
+    own.start = fits ? this.#keyBytes : 0;
+    own.end = own.start + byteCount;
+    copyBytes(key.bytes, key.start, key.end, own.bytes, own.start);
+    read.bucket = bucket;
+    read.metadataOnly = metadataOnly;
+    read.minIndex = terms.minIndex;
+    read.asker = terms.asker;
+    read.proof = terms.proof;
+    read.waiter = waiter;
+    read.tag = tag;
+    this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);
+    this.#keyBytes += byteCount;
+    this.isFull = !fits || this.count === READS_MAX;
+    return read;
   }
 
   clear(): void {
-    for (let i = 0; i < this.count; i++) this.waiters[i] = null;
+    for (let i = 0; i < this.count; i++) {
+      const read = this.reads[i]!;
+      read.waiter = NO_WAITER;
+      read.key.bytes = EMPTY_BYTES;
+    }
     this.count = 0;
+    this.#keyBytes = 0;
+    this.isFull = false;
   }
 }

@@ -6,17 +6,16 @@ import { SESSION_BUCKET } from "../core/ids.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import type { Random } from "../core/random.ts";
 import { ownedSession } from "../core/session-owner.ts";
-import { type ByteRange, CommandType, withSession } from "../record/command-format.ts";
+import { CommandType, rangeOf } from "../record/command-format.ts";
 import { OK, type Result } from "../record/result.ts";
 import { encodeSessionTtl } from "../record/session-format.ts";
-import { detachedCommand } from "./operation.ts";
+import { NO_BYTES, Write } from "./write.ts";
 
 /** Bits of a session's number in addition to a u32: together as many as a number holds. */
 const HIGH_BITS = 21;
-const NOTHING: ByteRange = { bytes: EMPTY_BYTES, start: 0, end: 0 };
 
 /** Sends a command to a shard, wherever its leader is. */
-type SubmitCommand = (shard: number, command: Uint8Array, done: (result: Result) => void) => void;
+type SubmitCommand = (shard: number, command: Write, done: (result: Result) => void) => void;
 
 export class SessionAdmin {
   readonly #shardCount: number;
@@ -42,8 +41,9 @@ export class SessionAdmin {
   }
 
   #everywhere(type: CommandType, session: number, value: Uint8Array, done: (result: Result) => void): void {
-    const range = { bytes: value, start: 0, end: value.length };
-    const command = withSession(detachedCommand(type, 0, SESSION_BUCKET, NOTHING, range, 0), session, 0);
+    const command = new Write().set(type, NO_BYTES, rangeOf(value));
+    command.bucket = SESSION_BUCKET;
+    command.once = { session, sequence: 0 };
     let waiting = this.#shardCount;
     let failure: Result | null = null;
     for (let shard = 0; shard < this.#shardCount; shard++) {

@@ -10,12 +10,18 @@ export interface ShardPort {
   readonly link: ShardLink;
   readonly state: SharedState;
   readonly memtables: MemtableSet;
-  /** One bounded background step of a shard without its own thread. True if there is more to do. */
+  /** Null if the shard has a worker. */
+  readonly steps: ShardSteps | null;
+}
+
+/** The work that main does for a shard without a thread of its own. */
+export interface ShardSteps {
+  /** One bounded background step. True if there is more to do. */
   background(): boolean;
-  /** The shard has sent a reply, or its time has come: it gets another turn if it has no thread of its own. */
+  /** The shard has sent a reply, or its time has come: it gets another turn. */
   stir(): void;
   /** Milliseconds until the shard has work even without a request. */
-  dueInMs(): number;
+  readonly dueInMs: number;
 }
 
 /** Opens the shards of a node. Replies may come during the call. */

@@ -8,13 +8,13 @@ import type { ShardGroup } from "./shard-group.ts";
 /** The used part of a group. */
 export type ServedGroup = Pick<
   ShardGroup,
-  "shard" | "beginTurn" | "drive" | "flush" | "settle" | "background" | "dueInMs" | "stir"
+  "shard" | "beginTurn" | "drive" | "flush" | "endTurn" | "executeReads" | "steps"
 >;
 
 export class TouchedGroups {
   #groups: readonly ServedGroup[] = [];
   /** By number, in the order of their events. */
-  #touched: number[] = [];
+  shards: number[] = [];
   #emptyList: number[] = [];
   readonly #isTouched: Uint8Array;
   /** Groups with events since they were last driven; the present turn has not handled these. */
@@ -42,39 +42,47 @@ export class TouchedGroups {
     this.#hasNews[shard] = 1;
     if (this.#isTouched[shard] === 1) return;
     this.#isTouched[shard] = 1;
-    this.#touched.push(shard);
+    this.shards.push(shard);
   }
 
   get any(): boolean {
-    return this.#touched.length > 0;
+    return this.shards.length > 0;
   }
 
   beginTurn(): void {
-    for (const shard of this.#touched) this.#groups[shard]!.beginTurn();
+    for (const shard of this.shards) this.#groups[shard]!.beginTurn();
   }
 
-  /** False if there was no work. Groups that are touched meanwhile are driven too. */
+  /** Drives the groups with new events; false if there are none. Groups that are touched meanwhile are driven too. */
   drive(): boolean {
     let isBusy = false;
-    for (const shard of this.#touched) {
+    for (const shard of this.shards) {
+      if (this.#hasNews[shard] === 0) continue;
       this.#hasNews[shard] = 0;
-      if (this.#groups[shard]!.drive()) isBusy = true;
+      this.#groups[shard]!.drive();
+      isBusy = true;
     }
     return isBusy;
   }
 
+  executeReads(): void {
+    for (const shard of this.shards) this.#groups[shard]!.executeReads();
+  }
+
   flush(): void {
-    for (const shard of this.#touched) this.#groups[shard]!.flush();
+    for (const shard of this.shards) this.#groups[shard]!.flush();
   }
 
   /** Ends a turn. Events since a group was driven, and new replies of its shard, belong to the next turn. */
-  settle(): void {
-    const served = this.#touched;
-    this.#touched = this.#emptyList;
+  endTurn(): void {
+    const served = this.shards;
+    this.shards = this.#emptyList;
     for (const shard of served) this.#isTouched[shard] = 0;
     for (const shard of served) if (this.#hasNews[shard] === 1) this.touch(shard);
     for (const shard of served) {
-      this.#groups[shard]!.settle();
+      const group = this.#groups[shard]!;
+      if (group.steps === null) continue;
+      group.endTurn();
       if (this.#isOwing[shard] === 0) {
         this.#isOwing[shard] = 1;
         this.#owing.push(shard);
@@ -93,12 +101,12 @@ export class TouchedGroups {
     const owing = this.#owing;
     let count = 0;
     for (const shard of owing) {
-      const group = this.#groups[shard]!;
-      if (group.background()) owing[count++] = shard;
+      const { steps } = this.#groups[shard]!;
+      if (steps?.background() === true) owing[count++] = shard;
       else {
         this.#isOwing[shard] = 0;
         // An earlier due time stays, however often the group is touched meanwhile.
-        this.#dueMs[shard] = Math.min(this.#dueMs[shard]!, nowMs + group.dueInMs);
+        if (steps !== null) this.#dueMs[shard] = Math.min(this.#dueMs[shard]!, nowMs + steps.dueInMs);
       }
     }
     owing.length = count;
@@ -111,13 +119,14 @@ export class TouchedGroups {
     return nextMs;
   }
 
-  /** Stirs, and so touches, the groups whose time has come. */
+  /** Stirs and touches the groups whose time has come. */
   touchDue(nowMs: number): void {
     for (const group of this.#groups) {
       const { shard } = group;
       if (this.#dueMs[shard]! > nowMs) continue;
       this.#dueMs[shard] = Number.POSITIVE_INFINITY;
-      group.stir();
+      group.steps?.stir();
+      this.touch(shard);
     }
   }
 }

@@ -3,7 +3,7 @@
  * refused here, before anything is proposed. Main thread only.
  */
 import { EnvelopeError } from "../core/errors.ts";
-import { type ByteRange, CommandReader, CommandType } from "../record/command-format.ts";
+import { type ByteRange, type Command, CommandType, rangeOf } from "../record/command-format.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import {
   encodedKeys,
@@ -46,18 +46,16 @@ export function transactionCommand(
   const value = encodeTransaction(transaction);
   if (value.length > bytesMax)
     return errorResult("TOO_LARGE", `a transaction of ${value.length} bytes is too large, the limit is ${bytesMax}`);
-  return { key: whole(first), value: whole(value) };
+  return { key: rangeOf(first), value: rangeOf(value) };
 }
 
 /**
  * The reason why a command must not be sent to a bucket with this seed: it is a transaction that was encoded for another seed, and
  * now its keys are in several shards. Null if it may be sent.
  */
-export function splitRefusal(tokens: TokenTable, seed: number, command: Uint8Array): Result | null {
-  const reader = new CommandReader().over(command);
-  reader.read(0, command.length);
-  if (reader.type !== CommandType.transaction) return null;
-  return areTogether(tokens, seed, encodedKeys(reader.value())) ? null : CROSS_SHARD;
+export function splitRefusal(tokens: TokenTable, seed: number, { type, value }: Command): Result | null {
+  if (type !== CommandType.transaction) return null;
+  return areTogether(tokens, seed, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : CROSS_SHARD;
 }
 
 function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
@@ -71,8 +69,4 @@ function keysOf(transaction: Transaction): readonly Uint8Array[] | EnvelopeError
     if (cause instanceof EnvelopeError) return cause;
     throw cause;
   }
-}
-
-function whole(bytes: Uint8Array): ByteRange {
-  return { bytes, start: 0, end: bytes.length };
 }

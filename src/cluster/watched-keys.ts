@@ -8,7 +8,7 @@
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
-import { type ByteRange, CommandReader, CommandType, MODIFIER_XX } from "../record/command-format.ts";
+import { type Command, CommandReader, CommandType, MODIFIER_XX } from "../record/command-format.ts";
 import { RANGE_HEADER_BYTES } from "../record/part-format.ts";
 import { type EncodedTransaction, mayHaveConditions, transactionIn } from "../record/transaction-format.ts";
 
@@ -59,14 +59,7 @@ export class WatchedKeys {
   }
 
   /** Whether a write may be proposed. If so, the keys that it may create are forgotten. */
-  admits(
-    term: number,
-    type: CommandType,
-    modifiers: number,
-    bucket: number,
-    key: ByteRange,
-    value: ByteRange,
-  ): boolean {
+  admits(term: number, { type, modifiers, bucket, key, value }: Command): boolean {
     if (type !== CommandType.transaction) {
       const isMaking = mayMake(type, modifiers, value.end - value.start);
       if (isMaking) this.#forget(bucket, key.bytes, key.start, key.end);

@@ -1,9 +1,10 @@
 /**
- * How much larger a write may make its bucket at most, told by its bytes alone: of what is there already nothing is known, so
- * every key counts as new. Only the copy of a value says nothing about its size. Main thread only.
+ * The upper bound of what a write adds to its bucket, computed from the command alone, so every key counts as new. The size of a
+ * copied value is unknown; copies are only counted. Main thread only.
  */
+import { unreachable } from "../core/assert.ts";
 import { decodeBitFields, reachOf } from "../record/bit-field-format.ts";
-import { CommandReader, CommandType } from "../record/command-format.ts";
+import { type Command, CommandReader, CommandType } from "../record/command-format.ts";
 import { bitOffset, RANGE_HEADER_BYTES, rangeOffset } from "../record/part-format.ts";
 import { FLOAT_TEXT_BYTES_MAX } from "../core/extended-float.ts";
 import { viewOf } from "../core/bytes.ts";
@@ -29,17 +30,16 @@ export class WriteGrowth {
     return this.keyCount > 0 || this.byteCount > 0;
   }
 
-  /** Of a command whose value lies at [valueStart, valueEnd) of `bytes`. */
-  of(type: CommandType, keyBytes: number, bytes: Uint8Array, valueStart: number, valueEnd: number): this {
+  of(command: Command): this {
     this.byteCount = 0;
     this.keyCount = 0;
     this.copyCount = 0;
-    if (type === CommandType.transaction) this.#addTransaction(bytes.subarray(valueStart, valueEnd), 0);
-    else this.#addCommand(type, keyBytes, bytes, valueStart, valueEnd);
+    this.#addCommand(command, 0);
     return this;
   }
 
-  #addCommand(type: CommandType, keyBytes: number, bytes: Uint8Array, start: number, end: number): void {
+  #addCommand({ type, key, value: { bytes, start, end } }: Command, depth: number): void {
+    const keyBytes = key.end - key.start;
     switch (type) {
       case CommandType.put:
       case CommandType.conditionalPut:
@@ -70,8 +70,35 @@ export class WriteGrowth {
       case CommandType.copy:
         this.copyCount += 1;
         return this.#add(type === CommandType.copy ? end - start : keyBytes, 0);
-      default:
+      case CommandType.transaction:
+        return this.#addTransaction(bytes.subarray(start, end), depth);
+      case CommandType.delete:
+      case CommandType.commit:
+      case CommandType.rollback:
+      case CommandType.expire:
+      case CommandType.persist:
+      case CommandType.getDelete:
+      case CommandType.getExpire:
+      case CommandType.fence:
+      case CommandType.createBucket:
+      case CommandType.dropBucket:
+      case CommandType.renewBucket:
+      case CommandType.fenceDone:
+      case CommandType.openSession:
+      case CommandType.closeSession:
+      case CommandType.foundCluster:
+      case CommandType.admitMember:
+      case CommandType.retireMember:
+      case CommandType.forgetMember:
+      case CommandType.changeAccess:
+      case CommandType.removeAccess:
+      case CommandType.foundAccess:
+      case CommandType.alterBucket:
+      case CommandType.setLimits:
+      case CommandType.setReplication:
         return;
+      default:
+        return unreachable(type);
     }
   }
 
@@ -83,9 +110,7 @@ export class WriteGrowth {
     for (const operation of transaction.operations) {
       if (operation.kind === "read") continue;
       command.over(operation.command).read(0, operation.command.length);
-      const { type, keyStart, keyEnd, valueStart, valueEnd } = command;
-      if (type === CommandType.transaction) this.#addTransaction(command.value(), depth + 1);
-      else this.#addCommand(type, keyEnd - keyStart, operation.command, valueStart, valueEnd);
+      this.#addCommand(command.command(), depth + 1);
     }
   }
 

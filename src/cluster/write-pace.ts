@@ -26,6 +26,7 @@ export class WritePace {
 
   /** Whether the next entry has to wait. */
   get isHolding(): boolean {
+    if (this.#openAtMs === 0) return false;
     const waitMs = this.#openAtMs - this.#clock.monotonicMs();
     if (waitMs < WAIT_MS_MIN) return false;
     this.#wakeAfter(waitMs);

@@ -41,26 +41,26 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.bytes[this.#take(1)]!;
+    return this.bytes[this.skip(1)]!;
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#take(2), true);
+    return this.#view.getUint16(this.skip(2), true);
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4), true);
+    return this.#view.getUint32(this.skip(4), true);
   }
 
   /** A safe integer of eight bytes; a larger one is refused. */
   u64(): number {
-    const value = getU64(this.#view, this.#take(8));
+    const value = getU64(this.#view, this.skip(8));
     if (!Number.isSafeInteger(value)) throw this.invalid("an integer above 2^53");
     return value;
   }
 
   i64(): bigint {
-    return this.#view.getBigInt64(this.#take(8), true);
+    return this.#view.getBigInt64(this.skip(8), true);
   }
 
   /** A u8 that is 0 or 1. */
@@ -72,7 +72,7 @@ export class ByteReader {
 
   /** A view of the next `byteCount` bytes. */
   raw(byteCount: number): Uint8Array {
-    const start = this.#take(byteCount);
+    const start = this.skip(byteCount);
     return this.bytes.subarray(start, start + byteCount);
   }
 
@@ -114,7 +114,8 @@ export class ByteReader {
     return new EnvelopeError(this.#code, `${what} in ${this.#source} at offset ${this.offset}`);
   }
 
-  #take(byteCount: number): number {
+  /** Passes over `byteCount` bytes and returns their offset. */
+  skip(byteCount: number): number {
     const start = this.offset;
     if (start + byteCount > this.#end) throw this.invalid("a message cut short");
     this.offset = start + byteCount;

@@ -11,12 +11,12 @@ export class ByteWriter {
   bytes: Uint8Array;
   /** Bytes written since the last reset. */
   length = 0;
-  #view: DataView;
+  view: DataView;
 
   constructor(initialBytes = 256) {
     assert(initialBytes > 0, "a writer starts with room");
     this.bytes = new Uint8Array(initialBytes);
-    this.#view = new DataView(this.bytes.buffer);
+    this.view = new DataView(this.bytes.buffer);
   }
 
   /** Forgets what was written. Keeps the array unless it is longer than `keepBytesMax`. */
@@ -41,23 +41,23 @@ export class ByteWriter {
 
   u16(value: number): void {
     const offset = this.reserve(2);
-    this.#view.setUint16(offset, value, true);
+    this.view.setUint16(offset, value, true);
   }
 
   u32(value: number): void {
     const offset = this.reserve(4);
-    this.#view.setUint32(offset, value, true);
+    this.view.setUint32(offset, value, true);
   }
 
   /** A safe integer, not negative, as eight bytes. */
   u64(value: number): void {
     const offset = this.reserve(8);
-    setU64(this.#view, offset, value);
+    setU64(this.view, offset, value);
   }
 
   i64(value: bigint): void {
     const offset = this.reserve(8);
-    this.#view.setBigInt64(offset, value, true);
+    this.view.setBigInt64(offset, value, true);
   }
 
   /** The bytes without a length. */
@@ -69,7 +69,7 @@ export class ByteWriter {
   /** u32 length, then the bytes. */
   blob(bytes: Uint8Array): void {
     const offset = this.reserve(4 + bytes.length);
-    this.#view.setUint32(offset, bytes.length, true);
+    this.view.setUint32(offset, bytes.length, true);
     this.bytes.set(bytes, offset + 4);
   }
 
@@ -93,7 +93,7 @@ export class ByteWriter {
   /** Overwrites four bytes: a length that is known only after what follows it. */
   patchU32(offset: number, value: number): void {
     assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.#view.setUint32(offset, value, true);
+    this.view.setUint32(offset, value, true);
   }
 
   /** A view of what was written, valid until the next write or reset. */
@@ -113,6 +113,6 @@ export class ByteWriter {
 
   #replace(bytes: Uint8Array): void {
     this.bytes = bytes;
-    this.#view = new DataView(bytes.buffer);
+    this.view = new DataView(bytes.buffer);
   }
 }

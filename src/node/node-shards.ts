@@ -79,9 +79,7 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
       link,
       state,
       memtables: new MemtableSet(state, memory.arenas),
-      background: () => link.background(),
-      stir: () => link.stir(),
-      dueInMs: () => link.dueInMs,
+      steps: link,
     };
   };
   return { open, start: () => undefined, stop: threads.stop };
@@ -116,9 +114,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents): Running
       link,
       state,
       memtables: new MemtableSet(state, memory.arenas),
-      background: () => false,
-      stir: () => undefined,
-      dueInMs: () => Number.POSITIVE_INFINITY,
+      steps: null,
     };
   };
   return {

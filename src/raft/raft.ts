@@ -125,9 +125,13 @@ export class Raft {
   get isAlone(): boolean {
     return this.#log.configurations.isAlone(this.#options.id);
   }
-  /** Leader: the index of its own first entry. Otherwise 0. */
-  get termStartIndex(): LogIndex {
-    return this.#leadership?.startIndex ?? (0 as LogIndex);
+  /** Whether this member leads, and `appliedIndex` includes its own first entry. */
+  leads(appliedIndex: number): boolean {
+    return this.#leadership !== null && appliedIndex >= this.#leadership.startIndex;
+  }
+  /** As `leads`, and no transfer is in progress. */
+  accepts(appliedIndex: number): boolean {
+    return this.leads(appliedIndex) && this.#leadership?.isTransferring === false;
   }
   /** All entries below this index were on the disk of each member at that time. At most commitIndex + 1, never falls. */
   get releaseIndex(): LogIndex {

@@ -18,7 +18,7 @@
  * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends on the type
  * and is described at each CommandType. Numbers here are persisted: never reuse one.
  */
-import { assert } from "../core/assert.ts";
+import type { ByteWriter } from "../core/byte-writer.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 import { crc32Range } from "../core/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
@@ -149,6 +149,7 @@ const FLAGS_OFFSET = 5;
 const BUCKET_OFFSET = 16;
 const KEY_WORD_OFFSET = 20;
 const VALUE_BYTES_OFFSET = 24;
+const EXPIRY_BYTES = 8;
 const SESSION_BYTES = 12;
 const OPTIONAL_BYTES = [0, 8, 8, 16, 12, 20, 20, 28] as const;
 
@@ -163,24 +164,49 @@ export interface ByteRange {
   readonly end: number;
 }
 
+export function rangeOf(bytes: Uint8Array): ByteRange {
+  return { bytes, start: 0, end: bytes.length };
+}
+
+/** The bytes of a range in an array of their own. The `slice` of a Buffer would be a view. */
+export function copyOf({ bytes, start, end }: ByteRange): Uint8Array {
+  const copy = new Uint8Array(end - start);
+  copyBytes(bytes, start, end, copy, 0);
+  return copy;
+}
+
+/** Identifies a command that is executed once, however often it is sent (session-format.ts). */
+export interface Once {
+  readonly session: number;
+  readonly sequence: number;
+}
+
+/** A command before it is encoded. */
+export interface Command {
+  readonly type: CommandType;
+  readonly modifiers: number;
+  readonly bucket: number;
+  readonly key: ByteRange;
+  readonly value: ByteRange;
+  /** 0: none. */
+  readonly expiryMs: number;
+  readonly once?: Once | undefined;
+}
+
+export function encodedBytes({ key, value, expiryMs, once }: Command): number {
+  const optionalBytes = (expiryMs === 0 ? 0 : EXPIRY_BYTES) + (once === undefined ? 0 : SESSION_BYTES);
+  return COMMAND_HEADER_BYTES + optionalBytes + key.end - key.start + value.end - value.start;
+}
+
 /**
  * Writes a command without stamp and checksum at `offset` and returns the offset after it. The caller has checked the limits and
- * made room. `expiryMs` 0 means none.
+ * made room.
  */
-export function encodeCommand(
-  target: Uint8Array,
-  view: DataView,
-  offset: number,
-  type: CommandType,
-  modifiers: number,
-  bucket: number,
-  key: ByteRange,
-  value: ByteRange,
-  expiryMs: number,
-): number {
+export function encodeCommand(target: Uint8Array, view: DataView, offset: number, command: Command): number {
+  const { type, modifiers, bucket, key, value, expiryMs, once } = command;
   const keyBytes = key.end - key.start;
   const valueBytes = value.end - value.start;
-  const flags = expiryMs === 0 ? 0 : FLAG_EXPIRY;
+  const flags = (expiryMs === 0 ? 0 : FLAG_EXPIRY) | (once === undefined ? 0 : FLAG_SESSION);
   view.setUint32(offset, 0, true);
   view.setUint32(offset + 4, type | (flags << 8), true);
   view.setUint32(offset + 8, 0, true);
@@ -191,7 +217,12 @@ export function encodeCommand(
   let cursor = offset + COMMAND_HEADER_BYTES;
   if (expiryMs !== 0) {
     setU64(view, cursor, expiryMs);
-    cursor += 8;
+    cursor += EXPIRY_BYTES;
+  }
+  if (once !== undefined) {
+    setU64(view, cursor, once.session);
+    view.setUint32(cursor + 8, once.sequence, true);
+    cursor += SESSION_BYTES;
   }
   copyBytes(key.bytes, key.start, key.end, target, cursor);
   cursor += keyBytes;
@@ -199,19 +230,12 @@ export function encodeCommand(
   return cursor + valueBytes;
 }
 
-/** A copy of an encoded command, without stamp and checksum, with a session and a sequence. */
-export function withSession(command: Uint8Array, session: number, sequence: number): Uint8Array {
-  const reader = new CommandReader().over(command);
-  const isWhole = reader.read(0, command.length) === command.length;
-  assert(isWhole && (reader.flags & FLAG_SESSION) === 0, "a command becomes part of a session once");
-  const bytes = new Uint8Array(command.length + SESSION_BYTES);
-  bytes.set(command.subarray(0, reader.keyStart));
-  bytes.set(command.subarray(reader.keyStart), reader.keyStart + SESSION_BYTES);
-  const view = new DataView(bytes.buffer);
-  view.setUint8(FLAGS_OFFSET, reader.flags | FLAG_SESSION);
-  setU64(view, reader.keyStart, session);
-  view.setUint32(reader.keyStart + 8, sequence, true);
-  return bytes;
+/** Adds the u32 length of a command, and the command without stamp and checksum. */
+export function writeCommandBlob(command: Command, into: ByteWriter): void {
+  const byteCount = encodedBytes(command);
+  into.u32(byteCount);
+  const offset = into.reserve(byteCount);
+  encodeCommand(into.bytes, into.view, offset, command);
 }
 
 /** Whether an encoded command is part of a session. */
@@ -219,28 +243,9 @@ export function hasSession(command: Uint8Array): boolean {
   return (command[FLAGS_OFFSET]! & FLAG_SESSION) !== 0;
 }
 
-/** The id of the bucket that an encoded command is on. */
-export function commandBucket(command: Uint8Array): number {
-  return viewOf(command).getUint32(BUCKET_OFFSET, true);
-}
-
-/** A copy of an encoded command, without stamp and checksum, on another bucket. */
-export function commandOnBucket(command: Uint8Array, bucket: number): Uint8Array {
-  const copy = new Uint8Array(command);
-  viewOf(copy).setUint32(BUCKET_OFFSET, bucket, true);
-  return copy;
-}
-
-/** The key of an encoded command, as a range of the same bytes. */
-export function commandKey(command: Uint8Array): Uint8Array {
-  const view = viewOf(command);
-  const end = command.length - view.getUint32(VALUE_BYTES_OFFSET, true);
-  return command.subarray(end - (view.getUint32(KEY_WORD_OFFSET, true) & KEY_BYTES_LIMIT), end);
-}
-
-/** The id of the bucket that an encoded `fence` command drops: its value. */
-export function fencedBucket(fence: Uint8Array): number {
-  return viewOf(fence).getUint32(fence.length - 4, true);
+/** The id of the bucket that a `fence` command drops; null if its value is invalid. */
+export function fencedBucket({ value: { bytes, start, end } }: Command): number | null {
+  return end - start === 4 ? viewOf(bytes).getUint32(start, true) : null;
 }
 
 /** Gives an encoded command its origin and stamp, and seals it with the checksum. `end` is the offset behind it. */
@@ -284,6 +289,7 @@ export class CommandReader {
   sequence = 0;
 
   over(bytes: Uint8Array): this {
+    if (bytes === this.bytes) return this;
     this.bytes = bytes;
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     return this;
@@ -336,6 +342,15 @@ export class CommandReader {
       this.sequence = this.view.getUint32(cursor + 8, true);
     }
     return true;
+  }
+
+  /** The fields of the command; key and value are ranges of the same bytes. */
+  command(): Command {
+    const { bytes, type, modifiers, bucket, expiryMs } = this;
+    const key = { bytes, start: this.keyStart, end: this.keyEnd };
+    const value = { bytes, start: this.valueStart, end: this.valueEnd };
+    const once = (this.flags & FLAG_SESSION) === 0 ? undefined : { session: this.sessionId, sequence: this.sequence };
+    return { type, modifiers, bucket, key, value, expiryMs, once };
   }
 
   key(): Uint8Array {

@@ -23,14 +23,7 @@ import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { decodeCombinedBits } from "./bit-combination-format.ts";
-import {
-  type ByteRange,
-  CommandReader,
-  CommandType,
-  commandBytes,
-  encodeCommand,
-  FLAG_EXPIRY,
-} from "./command-format.ts";
+import { CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
 /** The limit applies to the conditions and to the operations of one transaction, each. */
 export const TRANSACTION_OPERATIONS_MAX = 1024;
@@ -220,10 +213,8 @@ function encodeOperation(operation: TransactionOperation, into: ByteWriter): voi
     return;
   }
   const { type, modifiers, key, value, expiryMs } = operation;
-  const command = new Uint8Array(commandBytes(expiryMs === 0 ? 0 : FLAG_EXPIRY, key.length, value.length));
-  encodeCommand(command, viewOf(command), 0, type, modifiers, 0, whole(key), whole(value), expiryMs);
   into.u8(OPERATION_WRITE);
-  into.blob(command);
+  writeCommandBlob({ type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs }, into);
 }
 
 function decodeOperation(from: ByteReader): EncodedOperation {
@@ -248,8 +239,4 @@ function checkCombination(command: Uint8Array): void {
   const reader = new CommandReader().over(command);
   reader.read(0, command.length);
   if (reader.type === CommandType.combineBits) decodeCombinedBits(reader.value());
-}
-
-function whole(bytes: Uint8Array): ByteRange {
-  return { bytes, start: 0, end: bytes.length };
 }

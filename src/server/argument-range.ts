@@ -18,5 +18,3 @@ export class ArgumentRange implements ByteRange {
     return this;
   }
 }
-
-export const NO_VALUE: ByteRange = { bytes: EMPTY_BYTES, start: 0, end: 0 };

@@ -9,6 +9,7 @@
  */
 import type { BucketRef, Coordinator, Waiter } from "../cluster/coordinator.ts";
 import type { Feature } from "../cluster/features.ts";
+import type { Write } from "../cluster/write.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ByteRange, CommandType } from "../record/command-format.ts";
 import type { Condition, Transaction } from "../record/transaction-format.ts";
@@ -67,16 +68,7 @@ export interface CommandClient {
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void;
   /** Reads one of several keys for a waiter, which replies when it has them all. */
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void;
-  writeFor(
-    type: CommandType,
-    modifiers: number,
-    request: RequestArguments,
-    keyIndex: number,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): void;
+  writeFor(write: Write, waiter: Waiter, tag: number): void;
   /** Carries out several operations as one; the result in this shape is the reply. */
   transact(transaction: Transaction, shape: ReplyShape): void;
   /** How a command on many keys takes turns with other clients. */

@@ -102,7 +102,13 @@ export class KeyWalk implements Waiter, TurnTaker {
       const examineMax = pagedKeys(this.#pace, EXAMINE_MAX);
       this.#asking = true;
       this.#answered = false;
-      this.#coordinator.page(this.#bucket, this.#shard, this.#after, examineMax, this.#pattern, this.#mode, this, 0);
+      this.#coordinator.page(
+        this.#bucket,
+        this.#shard,
+        { after: this.#after, examineMax, pattern: this.#pattern, mode: this.#mode },
+        this,
+        0,
+      );
       this.#asking = false;
     } while (this.#answered && !this.#ended);
   }

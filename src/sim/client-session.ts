@@ -5,6 +5,7 @@
  * while commands are open.
  */
 import type { Coordinator, Ordering, Waiter } from "../cluster/coordinator.ts";
+import { Write } from "../cluster/write.ts";
 import type { Result } from "../record/result.ts";
 import { SESSION_WINDOW } from "../core/session-window.ts";
 import {
@@ -154,9 +155,9 @@ export class ClientSession<C extends SessionConnection> {
     this.#host.send(connection, { settle, forsake, late }, (tag) => {
       const { coordinator, ordering } = connection;
       const [type, modifiers, value] = commandOf(call, input);
-      const once = [session, sequence, type, modifiers] as const;
-      const bucket = coordinator.bucket(call.bucket);
-      coordinator.writeOnce(ordering, ...once, bucket, keyRangeOf(call), value, expiryMs, this.#host, tag);
+      const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs);
+      write.once = { session, sequence };
+      coordinator.write(ordering, coordinator.bucket(call.bucket), write, this.#host, tag);
     });
   }
 

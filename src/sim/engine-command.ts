@@ -99,18 +99,7 @@ export function makeEntry(
   const commands: EngineCommand[] = [];
   let offset = ENTRY_HEADER_BYTES;
   for (const draft of drafts) {
-    const { type, modifiers, bucket, expiryMs } = draft;
-    const end = encodeCommand(
-      bytes,
-      view,
-      offset,
-      type,
-      modifiers,
-      bucket,
-      rangeOf(draft.key),
-      rangeOf(draft.value),
-      expiryMs,
-    );
+    const end = encodeCommand(bytes, view, offset, { ...draft, key: rangeOf(draft.key), value: rangeOf(draft.value) });
     clock.next(wallMs);
     sealCommand(bytes, view, offset, end, ORIGIN, clock.high, clock.low);
     const stamp = { high: clock.high, low: clock.low };

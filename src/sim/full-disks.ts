@@ -149,5 +149,11 @@ export class FullDisks {
 }
 
 function countKeys(coordinator: Coordinator, shard: number, waiter: Waiter): void {
-  coordinator.page(coordinator.bucket("0"), shard, null, 1, null, "count", waiter, 0);
+  coordinator.page(
+    coordinator.bucket("0"),
+    shard,
+    { after: null, examineMax: 1, pattern: null, mode: "count" },
+    waiter,
+    0,
+  );
 }

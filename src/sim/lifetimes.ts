@@ -3,6 +3,7 @@
  * and whatever their clocks show. While the first key lives, the clock of a node is set wrong; while the second one lives, it is
  * set right again. Keys may end early only after a clock was set forward.
  */
+import { Write } from "../cluster/write.ts";
 import { utf8 } from "../core/bytes.ts";
 import type { Random } from "../core/random.ts";
 import { type ByteRange, CommandType } from "../record/command-format.ts";
@@ -60,7 +61,7 @@ function put(node: SimNode, key: string, pass: Pass): string {
     const range = whole(key);
     const expiryMs = coordinator.timeOf(bucket, range) + LIFE_MS;
     const ordering = coordinator.newOrdering();
-    coordinator.write(ordering, CommandType.put, 0, bucket, range, range, expiryMs, { resolve }, 0);
+    coordinator.write(ordering, bucket, new Write().set(CommandType.put, range, range, 0, expiryMs), { resolve }, 0);
   });
 }
 

@@ -4,6 +4,7 @@
  * is gone, it abandons the connection with all its operations, whose outcomes stay unknown. Commands of a session are sent again
  * (client-session.ts).
  */
+import { Write } from "../cluster/write.ts";
 import { utf8 } from "../core/bytes.ts";
 import type { Random } from "../core/random.ts";
 import type { Result } from "../record/result.ts";
@@ -270,7 +271,8 @@ export class SimClient implements SessionHost<Connection> {
       const ref = coordinator.bucket(bucket);
       if (input.kind === "list") {
         const pattern = utf8(`${input.prefix}*`);
-        return coordinator.page(ref, input.shard, null, PAGE_KEYS_MAX, pattern, "keys", this, tag);
+        const page = { after: null, examineMax: PAGE_KEYS_MAX, pattern, mode: "keys" } as const;
+        return coordinator.page(ref, input.shard, page, this, tag);
       }
       if (input.kind === "get") {
         coordinator.setReadMode(ordering, choice.mode, choice.staleMs);
@@ -278,7 +280,7 @@ export class SimClient implements SessionHost<Connection> {
       }
       if (isPairInput(input)) return coordinator.transact(ordering, ref, pairTransaction(key, input), this, tag);
       const [type, modifiers, value] = commandOf(call, input);
-      coordinator.write(ordering, type, modifiers, ref, keyRangeOf(call), value, expiryMs, this, tag);
+      coordinator.write(ordering, ref, new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs), this, tag);
     });
   }
 

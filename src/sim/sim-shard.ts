@@ -73,9 +73,7 @@ export function openSimShard(
       link: new WatchedLink(link, log),
       state,
       memtables,
-      background: () => link.background(),
-      stir: () => link.stir(),
-      dueInMs: () => link.dueInMs,
+      steps: link,
     },
   };
 }

@@ -25,7 +25,14 @@ function whole(bytes: Uint8Array) {
 
 /** MiB that the command adds to the entry. */
 function add(load: ApplyLoad, index: number, type: CommandType, key: string, value = EMPTY_BYTES, modifiers = 0) {
-  const byteCount = load.weigh(index, type, modifiers, 1, whole(utf8(key)), whole(value));
+  const byteCount = load.weigh(index, {
+    type,
+    modifiers,
+    bucket: 1,
+    key: whole(utf8(key)),
+    value: whole(value),
+    expiryMs: 0,
+  });
   load.added(index);
   return byteCount / MIB;
 }

@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { BucketUsage, type UsageGroup } from "../../src/cluster/bucket-usage.ts";
 import type { BucketQuota } from "../../src/cluster/coordinator.ts";
-import type { NodeId } from "../../src/core/ids.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { type ByteRange, CommandType } from "../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../src/record/part-format.ts";
@@ -25,8 +24,6 @@ class Shard implements UsageGroup {
   accepting = true;
   term = 1;
   now = 0;
-  openIndex = 0;
-  readonly self = 1 as NodeId;
   quota: BucketQuota | null = { bytes: 1_000, keys: 0, rate: 0 };
   /** What is there. */
   bytes = 0;
@@ -48,10 +45,11 @@ class Shard implements UsageGroup {
       },
     };
     const quotas = { hasQuotas: true, quotaOf: (bucket: number) => (bucket === BUCKET ? this.quota : null) };
-    this.usage = new BucketUsage(this, quotas, clock, shardCount, { valueBytesMax: VALUE_BYTES_MAX });
+    this.usage = new BucketUsage(this, clock, { quotas, shardCount, limits: { valueBytesMax: VALUE_BYTES_MAX } });
   }
 
-  read(...[request, _index, _asker, _mode, waiter]: Parameters<UsageGroup["read"]>): void {
+  readLatest(request, waiter) {
+    if (!this.accepting) return false;
     const page = request.type === "page" && request.after !== null ? request.after[0]! : 0;
     const isLast = page + 1 === this.pages;
     const next = isLast ? null : Uint8Array.of(page + 1);
@@ -64,6 +62,7 @@ class Shard implements UsageGroup {
       byteCount: part(this.bytes),
       next,
     });
+    return true;
   }
 
   step(): void {
@@ -80,7 +79,9 @@ class Shard implements UsageGroup {
   }
 
   send(type: CommandType, value: Uint8Array, keyBytes = 0): boolean {
-    return this.usage.refusal(type, BUCKET, keyBytes, whole(value)) === null;
+    return (
+      this.usage.refusal({ type, bucket: BUCKET, key: whole(new Uint8Array(keyBytes)), value: whole(value) }) === null
+    );
   }
 
   transact(...operations: readonly TransactionOperation[]): boolean {
@@ -101,11 +102,14 @@ test("up to the quota writes go on, then they are refused, and what makes nothin
   }
   expect(written).toBe(1_000);
   const value = whole(new Uint8Array(100));
-  expect(shard.usage.refusal(put, BUCKET, 0, value)).toMatchObject({ kind: "error", code: "QUOTA_EXCEEDED" });
+  expect(shard.usage.refusal({ type: put, bucket: BUCKET, key: whole(new Uint8Array(0)), value })).toMatchObject({
+    kind: "error",
+    code: "QUOTA_EXCEEDED",
+  });
   for (const type of [CommandType.delete, CommandType.expire, CommandType.persist, CommandType.getDelete]) {
     expect(shard.write(100, type)).toBe(true);
   }
-  expect(shard.usage.refusal(put, BUCKET + 1, 0, value)).toBeNull();
+  expect(shard.usage.refusal({ type: put, bucket: BUCKET + 1, key: whole(new Uint8Array(0)), value })).toBeNull();
 });
 
 test("a key that is overwritten for ever uses up nothing", () => {

@@ -4,7 +4,7 @@ import type { ReadMode, Waiter } from "../../src/cluster/coordinator.ts";
 import { FollowerReads, type FollowingGroup } from "../../src/cluster/follower-reads.ts";
 import { ConnectionOrdering, type Operation } from "../../src/cluster/operation.ts";
 import { EMPTY_BYTES, utf8 } from "../../src/core/bytes.ts";
-import type { ByteRange } from "../../src/record/command-format.ts";
+import { rangeOf } from "../../src/record/command-format.ts";
 import { errorResult, NIL, type Result } from "../../src/record/result.ts";
 import { StillClock } from "./leading-group.ts";
 
@@ -26,7 +26,7 @@ class FakeReplica implements FollowingGroup {
     return bucket === this.fenced;
   }
 
-  getApplied(_bucket: number, key: ByteRange, _metadata: boolean, index: number, waiter: Waiter, tag: number): void {
+  getApplied({ key }, index: number, waiter: Waiter, tag: number): void {
     this.read.push(`${String.fromCharCode(...key.bytes.subarray(key.start, key.end))}@${index}`);
     this.#open.push(() => waiter.resolve(tag, NIL));
   }
@@ -71,7 +71,7 @@ function setUp() {
   };
   const stale = (staleMs: number): boolean => {
     const key = utf8("s");
-    return reads.readStale(1, { bytes: key, start: 0, end: key.length }, false, staleMs, { resolve }, 0);
+    return reads.readStale({ bucket: 1, key: rangeOf(key), metadataOnly: false }, staleMs, { resolve }, 0);
   };
   return { replica, clock, said, forwarded, resumed, reads, get, write, learn, stale };
 }

@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { decodeForwarded } from "../../src/cluster/forward-format.ts";
 import { ForwardServer } from "../../src/cluster/forward-server.ts";
-import { detachedCommand } from "../../src/cluster/operation.ts";
 import { ByteReader } from "../../src/core/byte-reader.ts";
 import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { nodeId, SESSION_BUCKET, SYSTEM_BUCKET } from "../../src/core/ids.ts";
-import { CommandReader, CommandType } from "../../src/record/command-format.ts";
+import { CommandReader, CommandType, writeCommandBlob } from "../../src/record/command-format.ts";
 import { decodeResult } from "../../src/record/result-format.ts";
+import { LeadingGroup } from "./leading-group.ts";
 
 const REQUEST = 5;
 const SESSION = 77;
@@ -24,7 +24,7 @@ function forwarded(type: CommandType, bucket: number, value: Uint8Array, expiryM
   writer.u32(REQUEST);
   writer.u8(WRITE);
   writer.u8(0);
-  writer.blob(detachedCommand(type, 0, bucket, whole(utf8("members")), whole(value), expiryMs));
+  writeCommandBlob({ type, modifiers: 0, bucket, key: whole(utf8("members")), value: whole(value), expiryMs }, writer);
   return writer;
 }
 
@@ -59,9 +59,9 @@ test("in its place: taken, and a reader that has refused one reads the next", ()
   const refuse = () => decodeForwarded(new ByteReader("PROTOCOL", "a test").over(bad), reader);
   expect(refuse).toThrow("does not parse");
   const good = forwarded(CommandType.put, 1, utf8("x"), 1).copy();
-  expect(decodeForwarded(new ByteReader("PROTOCOL", "a test").over(good), reader).bucket).toBe(1);
-  expect(take(forwarded(CommandType.createBucket, SYSTEM_BUCKET, utf8("x")).copy()).bucket).toBe(SYSTEM_BUCKET);
-  expect(take(forwarded(CommandType.closeSession, SESSION_BUCKET, utf8("")).copy()).bucket).toBe(SESSION_BUCKET);
+  expect(decodeForwarded(new ByteReader("PROTOCOL", "a test").over(good), reader).work.bucket).toBe(1);
+  expect(take(forwarded(CommandType.createBucket, SYSTEM_BUCKET, utf8("x")).copy()).work.bucket).toBe(SYSTEM_BUCKET);
+  expect(take(forwarded(CommandType.closeSession, SESSION_BUCKET, utf8("")).copy()).work.bucket).toBe(SESSION_BUCKET);
 });
 
 test("a value that no memtable can take is answered with an error and does not come into the log", () => {
@@ -75,23 +75,16 @@ test("a value that no memtable can take is answered with an error and does not c
       return true;
     },
   };
-  const refuse = (): never => {
-    throw new Error("it came into the log");
-  };
-  const group = {
-    ...({ shard: 0, term: 1 as never, accepting: true, role: "leader", isStopped: false, congested: false } as const),
-    ...{ writable: true, commandBytesMax: 1000, isFenced: () => false, awaitsFence: () => false },
-    ...{ isTooHeavyEncoded: () => false },
-    ...{ get: refuse, read: refuse, readIndex: refuse, writeEncoded: refuse, expectFence: refuse },
-  };
-  const server = new ForwardServer(group, { refusalOf: () => null }, nodeId(1), SESSION, line, () => undefined);
+  const { group } = new LeadingGroup();
+  const server = new ForwardServer(group, nodeId(1), SESSION, line, () => undefined);
   const body = new ByteWriter();
   body.u32(SESSION);
   body.u32(0);
   body.u64(1);
-  body.raw(forwarded(CommandType.put, 1, new Uint8Array(1001)).copy());
+  body.raw(forwarded(CommandType.put, 1, new Uint8Array(group.port.memtables.commandBytesMax)).copy());
   server.onForward(body.copy());
   server.flush();
+  expect(group.openIndex).toBe(group.commitIndex);
   const answer = new ByteReader("PROTOCOL", "a test").over(frames[0]!);
   expect([answer.u32(), answer.u32(), answer.u8()]).toEqual([SESSION, REQUEST, RESULT]);
   expect(decodeResult(answer)).toMatchObject({ kind: "error", code: "TOO_LARGE" });

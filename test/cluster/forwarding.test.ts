@@ -3,19 +3,23 @@
  * be not executed, and those of one node in the order in which they came, whatever happens to leadership meanwhile.
  */
 import { expect, test } from "bun:test";
+import { FENCED } from "../../src/cluster/fence-set.ts";
+import { VersionWaiter } from "../../src/cluster/version-waiter.ts";
+import { Write } from "../../src/cluster/write.ts";
 import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { EMPTY_BYTES, utf8 } from "../../src/core/bytes.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
 import { NO_NODE, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { ForwardServer } from "../../src/cluster/forward-server.ts";
 import { Forwarder, type ForwardTransport } from "../../src/cluster/forwarder.ts";
 import type { Waiter } from "../../src/cluster/coordinator.ts";
-import { ConnectionOrdering, detachedCommand, type Operation } from "../../src/cluster/operation.ts";
+import { ConnectionOrdering, type Operation } from "../../src/cluster/operation.ts";
 import type { ReadMode } from "../../src/cluster/coordinator.ts";
-import { CommandReader, CommandType } from "../../src/record/command-format.ts";
+import { CommandType, copyOf } from "../../src/record/command-format.ts";
 import { NIL, OK, type Result } from "../../src/record/result.ts";
 import type { Role } from "../../src/raft/ready.ts";
 import type { FrameType } from "../../src/wire/peer-frame-format.ts";
+import { LeadingGroup } from "./leading-group.ts";
 
 const LEADER = nodeId(2);
 const ASKER = nodeId(1);
@@ -50,66 +54,41 @@ class FakeGroup {
   role: Role = "follower";
   isStopped = false;
   congested = false;
-  writable = true;
-  commandBytesMax = 1_000_000;
-  newestStamp = { high: 0, low: 0 };
   readonly executed: number[] = [];
   readonly readIndexes: number[] = [];
   readonly readModes: ReadMode[] = [];
   readonly askers: number[] = [];
   readonly #unanswered: (() => void)[] = [];
-  readonly #command = new CommandReader();
 
   fence: "none" | "underway" | "applied" = "none";
 
-  isFenced(): boolean {
-    return this.fence !== "none";
+  get admission() {
+    return this.accepting ? this : null;
   }
 
-  awaitsFence(): boolean {
-    return this.fence === "underway";
+  mustWait(): boolean {
+    return this.congested || this.fence === "underway";
   }
 
-  expectFence(): void {}
-
-  isTooHeavyEncoded(): boolean {
+  isTooHeavy(): boolean {
     return false;
   }
 
-  get(
-    _bucket: number,
-    _key: unknown,
-    _metadata: boolean,
-    ownWrite: number,
-    asker: number,
-    mode: ReadMode,
-    waiter: Waiter,
-    tag: number,
-  ): void {
-    this.readIndexes.push(ownWrite);
+  read(work, { minIndex, asker, proof }, waiter: Waiter, tag: number) {
+    if (this.fence !== "none") return FENCED;
+    this.readIndexes.push(minIndex);
     this.askers.push(asker);
-    this.readModes.push(mode);
-    waiter.resolve(tag, NIL);
+    if (work.kind === "read") this.readModes.push(proof === "lease" ? "lease" : "linearizable");
+    waiter.resolve(tag, work.kind === "index" ? { kind: "integer", value: 7n } : NIL);
+    return null;
   }
 
-  read(_read: unknown, ownWrite: number, _asker: number, mode: ReadMode, waiter: Waiter, tag: number): void {
-    this.readIndexes.push(ownWrite);
-    this.readModes.push(mode);
-    waiter.resolve(tag, NIL);
-  }
-
-  readIndex(ownWrite: number, asker: number, waiter: Waiter, tag: number): void {
-    this.readIndexes.push(ownWrite);
-    this.askers.push(asker);
-    waiter.resolve(tag, { kind: "integer", value: 7n });
-  }
-
-  writeEncoded(_type: CommandType, bytes: Uint8Array, waiter: Waiter, tag: number): number {
-    this.#command.over(bytes).read(0, bytes.length);
-    this.executed.push(Number(new TextDecoder().decode(this.#command.key())));
-    this.newestStamp = { high: 7, low: this.executed.length };
-    this.#unanswered.push(() => waiter.resolve(tag, OK));
-    return this.executed.length;
+  write({ key, isVersioned }, waiter: Waiter, tag: number) {
+    if (this.fence !== "none") return FENCED;
+    const index = this.executed.push(Number(text(copyOf(key))));
+    const told = isVersioned ? new VersionWaiter(waiter, { high: 7, low: index }) : waiter;
+    this.#unanswered.push(() => told.resolve(tag, OK));
+    return index;
   }
 
   answer(count: number): void {
@@ -124,8 +103,8 @@ function write(waiter: Waiter, ordering: ConnectionOrdering | null = null, deadl
   const key = utf8(String(number));
   const empty = { bytes: EMPTY_BYTES, start: 0, end: 0 };
   const range = { bytes: key, start: 0, end: key.length };
-  const command = detachedCommand(CommandType.put, 0, 1, range, empty, 0);
-  const work = { kind: "write", command } as const;
+  const command = { type: CommandType.put, modifiers: 0, bucket: 1, key: range, value: empty, expiryMs: 0 };
+  const work = Write.of(command);
   return {
     sequence: number,
     shard: 0,
@@ -149,7 +128,7 @@ function read(waiter: Waiter): Operation {
   return { sequence: number, work, waiter, tag: number, readMode: "linearizable", ...rest };
 }
 
-function setUp() {
+function setUp(group = new FakeGroup()) {
   const outcomes = new Map<number, string>();
   const local: number[] = [];
   const waiter: Waiter = {
@@ -160,7 +139,6 @@ function setUp() {
   };
   const there = new Line();
   const back = new Line();
-  const group = new FakeGroup();
   const events = {
     congested: false,
     term: 1,
@@ -170,7 +148,7 @@ function setUp() {
     local: (operation: Operation) => local.push(operation.tag),
   };
   const forwarder = new Forwarder(0, SESSION, there, events);
-  const server = new ForwardServer(group, { refusalOf: () => null }, ASKER, SESSION, back, () => undefined);
+  const server = new ForwardServer(group, ASKER, SESSION, back, () => undefined);
   const deliver = (): void => {
     for (const frame of there.frames.splice(0)) server.onForward(frame);
     server.flush();
@@ -494,7 +472,7 @@ test("an index asked for covers the writes that an earlier read has waited for",
 test("large results leave in frames of bounded size", () => {
   const { waiter, back, group, forwarder, deliver } = setUp();
   const megabyte = { kind: "bytes", bytes: new Uint8Array(1024 * 1024) } as const;
-  group.get = (_bucket, _key, _metadata, _own, _asker, _mode, waiter, tag) => waiter.resolve(tag, megabyte);
+  group.read = (_work, _terms, waiter, tag) => waiter.resolve(tag, megabyte) ?? null;
   for (let i = 0; i < 5; i++) forwarder.hold(read(waiter));
   forwarder.pump(LEADER, false);
   deliver();
@@ -598,14 +576,18 @@ test("an answer from somebody else than who was asked, or to a former process, i
 });
 
 test("a full disk refuses forwarded writes before they are executed, and answers reads", () => {
-  const { outcomes, waiter, group, forwarder, deliver, reply } = setUp();
+  const leading = new LeadingGroup();
+  const { outcomes, waiter, group, forwarder, deliver, reply } = setUp(leading.group);
   const [refused, asked] = [write(waiter), read(waiter)];
-  group.writable = false;
+  leading.fill(true);
   forwarder.hold(refused);
   forwarder.hold(asked);
   forwarder.pump(LEADER, false);
   deliver();
+  leading.turn();
+  leading.acknowledge();
+  deliver();
   reply();
   expect([outcomes.get(refused.tag), outcomes.get(asked.tag)]).toEqual(["DISKFULL", "nil"]);
-  expect(group.executed).toEqual([]);
+  expect(group.openIndex).toBe(1);
 });

@@ -2,25 +2,23 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../src/core/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
-import { CommandType } from "../../src/record/command-format.ts";
-import { SYNC } from "../../src/record/durability.ts";
 import { NIL, type Result } from "../../src/record/result.ts";
 import { OwnDisk } from "../../src/cluster/own-disk.ts";
-import { LeadingGroup } from "./leading-group.ts";
+import { LeadingGroup, keyRead, put } from "./leading-group.ts";
 
 const everybody = () => true;
 const NOTHING = { bytes: EMPTY_BYTES, start: 0, end: 0 };
 
 test("the successor is a connected voter, and is asked once it has everything", () => {
   const { group, ...leading } = start();
-  group.handOver((peer) => peer === 2);
+  group.succession.handOver((peer) => peer === 2);
   leading.turn();
   expect([leading.told(), group.isHandingOver, group.accepting]).toEqual([[2], true, false]);
 });
 
 test("the voter with most of the log is preferred", () => {
   const { group, ...leading } = start();
-  group.handOver(everybody);
+  group.succession.handOver(everybody);
   leading.turn();
   // Node 2 alone has confirmed the leader's first entry.
   expect(leading.told()).toEqual([2]);
@@ -33,7 +31,7 @@ test("a certain node takes over if it is another voter, whoever has more of the 
     [4, false],
   ] as const) {
     const { group, ...leading } = start();
-    group.handOverTo(nodeId(node));
+    group.succession.handOverTo(nodeId(node));
     leading.turn();
     expect([node, group.isHandingOver, group.accepting]).toEqual([node, isVoter, !isVoter]);
   }
@@ -41,7 +39,7 @@ test("a certain node takes over if it is another voter, whoever has more of the 
 
 test("without anybody connected there is nothing to wait for", () => {
   const { group } = start();
-  group.handOver(() => false);
+  group.succession.handOver(() => false);
   expect([group.isHandingOver, group.accepting]).toEqual([false, true]);
 });
 
@@ -52,7 +50,7 @@ test("a read that is confirmed is answered although the shard gets round to it a
   const said: string[] = [];
   const waiter = { resolve: (_tag: number, { kind }: Result) => void said.push(kind) };
   const key = { bytes: utf8("k"), start: 0, end: 1 };
-  group.get(1, key, false, 0, group.self, "linearizable", waiter, 1);
+  group.admission.get(keyRead(key), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 1);
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();
@@ -68,7 +66,7 @@ test("a read that is confirmed is answered although the shard gets round to it a
 
 test("it is over when the successor speaks, or when it never does", () => {
   const taken = start();
-  taken.group.handOver(everybody);
+  taken.group.succession.handOver(everybody);
   taken.turn();
   const news = { commitIndex: logIndex(taken.group.commitIndex), readRound: 0, releaseIndex: logIndex(0) };
   taken.group.step({
@@ -82,7 +80,7 @@ test("it is over when the successor speaks, or when it never does", () => {
   expect([taken.group.role, taken.group.isHandingOver]).toEqual(["follower", false]);
 
   const ignored = start();
-  ignored.group.handOver(everybody);
+  ignored.group.succession.handOver(everybody);
   for (let ticks = 0; ticks < 6; ticks++) {
     ignored.tick();
     ignored.confirm();
@@ -96,13 +94,13 @@ test("a leader whose disk is full for long hands over to one that is well, and t
   for (let ticks = 0; ticks < 12; ticks++) {
     tick();
     leading.confirm();
-    group.relieve(() => false);
+    group.succession.relieve(() => false);
   }
   expect([told(), group.accepting]).toEqual([[], true]);
   for (let ticks = 0; ticks < 6 && told().length === 0; ticks++) {
     tick();
     leading.confirm();
-    group.relieve((peer) => peer === 2);
+    group.succession.relieve((peer) => peer === 2);
     leading.turn();
   }
   expect(told()).toEqual([2]);
@@ -116,13 +114,13 @@ test("a leader whose disk is much slower than those of a majority hands over to 
   leading.syncsNothing = true;
   leading.appliesNothing = true;
   const nobody = { resolve: () => undefined };
-  group.write(CommandType.put, 0, 1, NOTHING, NOTHING, 0, SYNC, nobody, 1);
+  group.admission.write(put(NOTHING, NOTHING), nobody, 1);
   leading.turn();
   for (const follower of [2, 3]) leading.acknowledge(follower);
   for (let ticks = 0; ticks < 12 && told().length === 0; ticks++) {
     leading.tick();
     leading.confirm(leading.round);
-    group.relieve((peer) => peer === 3);
+    group.succession.relieve((peer) => peer === 3);
     leading.turn();
   }
   expect(told()).toEqual([3]);

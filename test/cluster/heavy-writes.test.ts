@@ -1,6 +1,7 @@
 /** Writes that copy long values wait for the shard, and delay only the connections that have sent them. */
 import { expect, test } from "bun:test";
 import type { Ordering } from "../../src/cluster/coordinator.ts";
+import { Write } from "../../src/cluster/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
 import { CommandReader, CommandType } from "../../src/record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../src/record/entry-format.ts";
@@ -26,7 +27,7 @@ function begin() {
     },
   };
   const send = (ordering: Ordering, type: CommandType, key: string, value: Uint8Array, tag = 0): void =>
-    router.write(ordering, type, 0, router.bucket("0"), whole(utf8(key)), whole(value), 0, waiter, tag);
+    router.write(ordering, router.bucket("0"), new Write().set(type, whole(utf8(key)), whole(value)), waiter, tag);
   return {
     leading,
     router,
@@ -69,7 +70,7 @@ test("small commands of others overtake writes that would copy too much at once"
   for (let i = 0; i < 4; i++) heavy(busy, `long${i}`, 7);
   for (let i = 0; i < 3; i++) small(quiet, `short${i}`);
   leading.turn();
-  expect([proposed(), router.congested]).toEqual(["long0 long1 short0 short1 short2", false]);
+  expect([proposed(), router.backlog.isCongested()]).toEqual(["long0 long1 short0 short1 short2", false]);
   turn();
   expect(proposed()).toEndWith("short2 long2 long3");
 });
@@ -122,7 +123,7 @@ test("all clients are paused only when what waits takes too much memory", () => 
   const busy = router.newOrdering();
   heavy(busy, "long0", 10);
   heavy(busy, "long1", 10);
-  expect(router.congested).toBe(false);
+  expect(router.backlog.isCongested()).toBe(false);
   for (let i = 0; i < 40_000; i++) small(busy, "k".repeat(800));
-  expect(router.congested).toBe(true);
+  expect(router.backlog.isCongested()).toBe(true);
 });

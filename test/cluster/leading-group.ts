@@ -3,7 +3,7 @@ import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { MemtableSet } from "../../src/bridge/memtable-set.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
-import { BucketUsage } from "../../src/cluster/bucket-usage.ts";
+import { Backlog } from "../../src/cluster/backlog.ts";
 import { Catalog } from "../../src/cluster/catalog.ts";
 import { ClusterTime } from "../../src/cluster/cluster-time.ts";
 import { ALL_FEATURES } from "../../src/cluster/features.ts";
@@ -11,11 +11,14 @@ import type { GroupOptions } from "../../src/cluster/group-events.ts";
 import { Lane } from "../../src/cluster/lane.ts";
 import { Router } from "../../src/cluster/router.ts";
 import { ShardGroup } from "../../src/cluster/shard-group.ts";
+import { Write } from "../../src/cluster/write.ts";
 import { TokenTable } from "../../src/core/token-table.ts";
 import { logIndex, type NodeId, NO_NODE, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { RaftMessage } from "../../src/raft/messages.ts";
+import { CommandType } from "../../src/record/command-format.ts";
+import { SYNC } from "../../src/record/durability.ts";
 import { entryIndex, entryTerm } from "../../src/record/entry-format.ts";
 
 export const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
@@ -48,8 +51,16 @@ const OPTIONS: GroupOptions = {
   uncommittedBytesMax: 64 * 1024 * 1024,
   logRetainBytes: 512 * 1024 * 1024,
   tailBytesMax: 8 * 1024 * 1024,
-  features: ALL_FEATURES,
+  usage: { quotas: new Catalog(0), shardCount: 1, limits: { valueBytesMax: 1 << 20 } },
 };
+
+export function put(key, value, durability = SYNC) {
+  return Object.assign(new Write().set(CommandType.put, key, value), { bucket: 1, durability });
+}
+
+export function keyRead(key) {
+  return { bucket: 1, key, metadataOnly: false };
+}
 
 export class LeadingGroup {
   readonly group: ShardGroup;
@@ -70,7 +81,7 @@ export class LeadingGroup {
   #done = 0;
 
   constructor(options: Partial<GroupOptions> = {}) {
-    const memory = createShardMemory(64 * 1024, 3);
+    const memory = createShardMemory(1024 * 1024, 3);
     this.#state = new SharedState(memory.state);
     this.#state.setWritable(true);
     const events = {
@@ -78,6 +89,7 @@ export class LeadingGroup {
       wake: () => {
         this.wakeCount += 1;
       },
+      gathered: () => events.wake(),
       touched: () => undefined,
       frame: (to: NodeId, type: number) => this.frames.push({ to, type }),
       replied: () => undefined,
@@ -86,7 +98,8 @@ export class LeadingGroup {
       leadershipChanged: () => undefined,
       failed: (_shard: number, code: string) => this.failures.push(code),
     };
-    this.group = new ShardGroup(this.clock, QUIET, 1, { ...OPTIONS, ...options }, events, (_shard, onReply) => {
+    const context = { clock: this.clock, log: QUIET, options: { ...OPTIONS, ...options }, events };
+    this.group = new ShardGroup(context, 1, (_shard, onReply) => {
       this.say = onReply;
       const link = {
         congested: false,
@@ -98,9 +111,7 @@ export class LeadingGroup {
         link,
         state: this.#state,
         memtables: new MemtableSet(this.#state, memory.arenas),
-        background: () => false,
-        stir: () => undefined,
-        dueInMs: () => Number.POSITIVE_INFINITY,
+        steps: null,
       };
     });
     const none = {
@@ -235,46 +246,30 @@ export class LeadingGroup {
 const REQUEST_TIMEOUT_MS = 5000;
 
 /** The router of a node that leads all of its shards and knows no peer, by the clock of the first. */
-export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock">[], catalog = new Catalog(0)): Router {
+export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock">[], catalog = new Catalog(0)) {
   const transport = { connected: () => false, frame: () => false };
   const clock = shards[0]?.clock ?? new StillClock();
-  const lanes = shards.map(
-    ({ group }) =>
-      new Lane(
-        group,
-        1,
-        transport,
-        clock,
-        REQUEST_TIMEOUT_MS,
-        () => null,
-        (operation, result) => router.settled(operation, result),
-        () => undefined,
-        new BucketUsage(group, catalog, clock, shards.length, { valueBytesMax: 1 << 20 }),
-      ),
-  );
-  const view = {
-    nodeName: "n1",
-    features: ALL_FEATURES,
-    members: () => [],
-    figures: () => ({}),
-    nameOf: () => null,
-    membership: () => {
-      throw new Error("a router under test has no members to change");
-    },
-    groupOf: () => ({ voters: [], learners: [] }),
-    wake: () => undefined,
-    isTurnAhead: false,
+  const host = {
+    ...{ session: 1, transport, clock, requestTimeoutMs: REQUEST_TIMEOUT_MS, hint: () => null },
+    settled: (operation, result) => router.dispatcher.settled(operation, result),
   };
-  const tokens = new TokenTable(shards.length);
-  const router: Router = new Router(
-    new ClusterTime(clock, QUIET),
-    new Random(1),
+  const backlog = new Backlog();
+  const lanes = shards.map(({ group }, shard) => new Lane(group, { ...host, wake: () => backlog.noteWaiting(shard) }));
+  backlog.lanes = lanes;
+  const router = new Router({
     lanes,
-    tokens,
     catalog,
-    view,
-    REQUEST_TIMEOUT_MS,
-    1 << 20,
-  );
-  return router;
+    tokens: new TokenTable(shards.length),
+    time: new ClusterTime(clock, QUIET),
+    settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
+    features: ALL_FEATURES,
+    random: new Random(1),
+  });
+  return Object.assign(router, {
+    backlog,
+    pump: () => backlog.pump(),
+    settleReads() {
+      for (const { group } of lanes) group.executeReads();
+    },
+  });
 }

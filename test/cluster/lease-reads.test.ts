@@ -1,12 +1,12 @@
 /** A read on the leader's lease costs no round, and is never answered after the lease. */
 import { expect, test } from "bun:test";
-import type { ConnectionOrdering } from "../../src/cluster/operation.ts";
 import type { ReadMode } from "../../src/cluster/coordinator.ts";
+import { PROOF_OF } from "../../src/cluster/pending-reads.ts";
 import { raftTimes } from "../../src/cluster/raft-times.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { NO_NODE, nodeId } from "../../src/core/ids.ts";
 import { NIL, type Result } from "../../src/record/result.ts";
-import { LeadingGroup, routerOver } from "./leading-group.ts";
+import { LeadingGroup, routerOver, keyRead } from "./leading-group.ts";
 
 /** Of the group's options. */
 const LEASE_MS = 200;
@@ -15,7 +15,7 @@ test("while the lease holds a read is answered at once, and one in the ordinary 
   const { waiter, get, leading } = onLease();
   const rounds = leading.round;
   expect([get("lease", 1), leading.group.accepting]).toEqual([true, true]);
-  leading.group.settleReads();
+  leading.group.executeReads();
   expect([waiter.said, leading.round]).toEqual([["1:nil"], rounds]);
   expect(get("linearizable", 2)).toBe(false);
   leading.turn();
@@ -51,7 +51,7 @@ test("26: a lease that ends while the read is made answers nobody; a round does"
   let looks = 0;
   leading.clock.monotonicMs = () => monotonicMs() + (looks++ < 2 ? 0 : LEASE_MS);
   get("lease", 1);
-  leading.group.settleReads();
+  leading.group.executeReads();
   expect(waiter.said).toEqual([]);
   leading.turn();
   leading.confirm(leading.round);
@@ -80,7 +80,7 @@ test("26: a read that the shard has to answer is looked at again when it has", (
 test("26: a leader that hands over has no lease", () => {
   const { get, leading } = onLease();
   expect(get("lease", 1)).toBe(true);
-  leading.group.handOver(() => true);
+  leading.group.succession.handOver(() => true);
   for (let ticks = 0; ticks < 6; ticks++) {
     leading.tick();
     leading.confirm(leading.round);
@@ -92,9 +92,9 @@ test("26: a leader that hands over has no lease", () => {
 test("an index is told at once to who makes a majority with the leader, and to others after a round, lease or not", () => {
   const { waiter, leading } = onLease();
   const { group } = leading;
-  group.readIndex(0, nodeId(2), waiter, 1);
+  group.admission.read({ kind: "index" }, { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, 1);
   expect(waiter.said).toEqual(["1:integer"]);
-  group.readIndex(0, NO_NODE, waiter, 2);
+  group.admission.read({ kind: "index" }, { minIndex: 0, asker: NO_NODE, proof: "round" }, waiter, 2);
   leading.turn();
   expect(waiter.said).toEqual(["1:integer"]);
   leading.confirm(leading.round);
@@ -108,7 +108,7 @@ test("a connection says how its reads are answered", () => {
   const ordering = router.newOrdering();
   const read = (tag: number): void => router.read(ordering, router.bucket("0"), range("k"), false, waiter, tag);
   read(1);
-  (ordering as ConnectionOrdering).readMode = "lease";
+  router.setReadMode(ordering, "lease", 0);
   read(2);
   router.settleReads();
   expect(waiter.said).toEqual(["2:nil"]);
@@ -144,7 +144,12 @@ function onLease() {
   /** True: the read asks for no turn. */
   const get = (mode: ReadMode, tag: number): boolean => {
     leading.wakeCount = 0;
-    leading.group.get(1, range("k"), false, 0, leading.group.self, mode, waiter, tag);
+    leading.group.admission.get(
+      keyRead(range("k")),
+      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode] },
+      waiter,
+      tag,
+    );
     return leading.wakeCount === 0;
   };
   return { leading, waiter, get };

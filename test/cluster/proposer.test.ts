@@ -7,12 +7,11 @@ import { Proposer } from "../../src/cluster/proposer.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { CommandType } from "../../src/record/command-format.ts";
 import { OS_DECIDES, SYNC } from "../../src/record/durability.ts";
 import { entryDurability } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
 import { WritePace } from "../../src/cluster/write-pace.ts";
-import { StillClock } from "./leading-group.ts";
+import { StillClock, put } from "./leading-group.ts";
 
 function range(text: string) {
   const bytes = utf8(text);
@@ -28,6 +27,7 @@ test.each([
   const raft = {
     lastIndex: logIndex(0),
     commitIndex: logIndex(1),
+    isAlone: true,
     termAt: () => term(1),
     propose: (_byteCount: number, seal: (index: number, inTerm: number) => Uint8Array) => {
       entries.push(seal(1, 1));
@@ -41,10 +41,10 @@ test.each([
   const said: Result[] = [];
   const waiter = { resolve: (_tag: number, result: Result) => void said.push(result) };
   for (const durability of asked) {
-    proposer.write(CommandType.put, 0, 1, range("k"), range("v"), 0, durability, waiter, 0);
+    proposer.write(put(range("k"), range("v"), durability), waiter, 0);
   }
   proposer.propose(0);
-  proposer.settle();
+  proposer.answerCommitted();
   expect(entries.map(entryDurability)).toEqual([promised]);
   expect(said).toEqual(asked.map(() => ({ kind: "ok", durability: told })));
 });

@@ -32,7 +32,7 @@ test("a node that is about to stop does not campaign any more", () => {
 
 test("a node that has handed a shard over, and stays, campaigns when that one is gone", () => {
   const leading = new LeadingGroup();
-  leading.group.handOver(() => true);
+  leading.group.succession.handOver(() => true);
   expect(campaigns(stepDown(leading))).toBe(true);
 });
 

@@ -1,6 +1,7 @@
 /** What a group that leads promises its readers and writers. */
 import { expect, test } from "bun:test";
 import { Catalog } from "../../src/cluster/catalog.ts";
+import { Write } from "../../src/cluster/write.ts";
 import { TokenTable } from "../../src/core/token-table.ts";
 import { EMPTY_BYTES, utf8, viewOf } from "../../src/core/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
@@ -10,7 +11,7 @@ import { CommandType } from "../../src/record/command-format.ts";
 import { OS_DECIDES, SYNC } from "../../src/record/durability.ts";
 import { entryDurability, entryIndex, EntryKind, entryKind } from "../../src/record/entry-format.ts";
 import { NIL, OK, type Result } from "../../src/record/result.ts";
-import { LeadingGroup, routerOver } from "./leading-group.ts";
+import { LeadingGroup, routerOver, keyRead, put } from "./leading-group.ts";
 
 function range(text: string) {
   const bytes = utf8(text);
@@ -29,16 +30,18 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
   const { group, ...leading } = lead();
   const waiter = recorder();
   const readAgain = {
-    resolve: () => group.get(1, range("b"), false, 0, group.self, "linearizable", waiter, 2),
+    resolve: () =>
+      group.admission.get(keyRead(range("b")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 2),
   };
-  group.get(1, range("a"), false, 0, group.self, "linearizable", readAgain, 1);
+  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: group.self, proof: "round" }, readAgain, 1);
   leading.turn();
   leading.confirm(leading.round());
   group.drive();
-  // The second read was asked for by whoever got the first one's answer, in the midst of that drive, and its round has
-  // left. The answer to that round and a third read arrive together.
+  group.drive();
+  // The second read was asked for when the first one was answered, in the first drive, and its round has left in the
+  // second. The answer to that round and a third read arrive together.
   leading.confirm(leading.round());
-  group.get(1, range("c"), false, 0, group.self, "linearizable", waiter, 3);
+  group.admission.get(keyRead(range("c")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 3);
   leading.turn();
   expect(waiter.said).toEqual(["2:nil"]);
   leading.confirm(leading.round());
@@ -49,11 +52,11 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
 test("reads given up for their age leave no gate behind that later ones would wait at for ever", () => {
   const { group, clock, ...leading } = lead();
   const waiter = recorder();
-  group.get(1, range("a"), false, 0, group.self, "linearizable", waiter, 1);
-  group.settleReads();
+  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 1);
+  group.executeReads();
   clock.nowMs += 10_000;
   group.tick(5000);
-  group.get(1, range("b"), false, 0, group.self, "linearizable", waiter, 2);
+  group.admission.get(keyRead(range("b")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 2);
   leading.turn();
   leading.confirm(leading.round());
   leading.turn();
@@ -66,7 +69,7 @@ test("a read handed over by a voter needs no round, and asks for the turn in whi
   const waiter = recorder();
   const rounds = leading.round;
   leading.wakeCount = 0;
-  group.get(1, range("a"), false, 0, nodeId(2), "linearizable", waiter, 1);
+  group.admission.get(keyRead(range("a")), { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, 1);
   expect(leading.wakeCount).toBe(1);
   leading.turn();
   expect(waiter.said).toEqual(["1:nil"]);
@@ -77,8 +80,8 @@ test("a read that waits for its own write is given up when another leads: its in
   const { group, requests, say, ...leading } = lead();
   const [writer, reader] = [recorder(), recorder()];
   leading.holdReads();
-  const index = group.write(CommandType.put, 0, 1, range("k"), range("v"), 0, SYNC, writer, 1);
-  group.get(1, range("k"), false, index, group.self, "linearizable", reader, 2);
+  const index = group.admission.write(put(range("k"), range("v")), writer, 1);
+  group.admission.get(keyRead(range("k")), { minIndex: index, asker: group.self, proof: "round" }, reader, 2);
   leading.turn();
   leading.confirm(leading.round());
   leading.turn();
@@ -99,7 +102,7 @@ test("48: a write that Raft does not take for want of commits is answered in tim
   const waiter = recorder();
   const write = (tag: number): void => {
     const value = { bytes: new Uint8Array(900), start: 0, end: 900 };
-    group.write(CommandType.put, 0, 1, range("k"), value, 0, SYNC, waiter, tag);
+    group.admission.write(put(range("k"), value), waiter, tag);
   };
   const appended = (): number => leading.requests.filter(({ type }) => type === "append").length;
   write(1);
@@ -129,11 +132,16 @@ test("a read waits for a write of its connection until that one's outcome is sai
   const { group, clock, requests } = leading;
   const value = { bytes: new Uint8Array(10), start: 0, end: 10 };
   // No follower takes it.
-  const own = group.write(CommandType.put, 0, 1, range("k"), value, 0, SYNC, recorder(), 1);
+  const own = group.admission.write(put(range("k"), value), recorder(), 1);
   leading.turn();
   const minIndexOfRead = (): number => {
     const asked = requests.length;
-    group.read({ type: "sample", bucket: 1, random: 0 }, own, group.self, "linearizable", recorder(), 2);
+    group.admission.read(
+      { kind: "read", read: { type: "sample", bucket: 1, random: 0 } },
+      { minIndex: own, asker: group.self, proof: "round" },
+      recorder(),
+      2,
+    );
     const read = requests.slice(asked).find(({ type }) => type === "read");
     return read?.type === "read" ? read.minIndex : -1;
   };
@@ -150,9 +158,10 @@ test("a read does not go on waiting for a write of unknown outcome: later reads 
     const { group, clock } = leading;
     const waiter = recorder();
     const value = { bytes: new Uint8Array(10), start: 0, end: 10 };
-    const own = group.write(CommandType.put, 0, 1, range("k"), value, 0, SYNC, waiter, 1);
+    const own = group.admission.write(put(range("k"), value), waiter, 1);
     leading.turn();
-    const read = (tag: number): void => group.get(1, range("k"), false, own, group.self, "linearizable", waiter, tag);
+    const read = (tag: number): void =>
+      group.admission.get(keyRead(range("k")), { minIndex: own, asker: group.self, proof: "round" }, waiter, tag);
     clock.nowMs += 3000;
     read(2);
     if (!isGathered) leading.turn();
@@ -177,7 +186,7 @@ test("a read with the version waits for the writes of its own connection alone, 
   const [reader, writer] = [router.newOrdering(), router.newOrdering()];
   const minIndexes = (): number[] =>
     leading.requests.flatMap((request) => (request.type === "read" ? [request.minIndex] : []));
-  router.write(writer, CommandType.put, 0, bucket, range("k"), range("1"), 0, waiter, 1);
+  router.write(writer, bucket, new Write().set(CommandType.put, range("k"), range("1")), waiter, 1);
   leading.turn();
   router.readStamped(reader, bucket, range("k"), false, waiter, 2);
   router.readStamped(writer, bucket, range("k"), false, waiter, 3);
@@ -191,7 +200,7 @@ test("a change of members goes behind the open entry: the places of its writes h
     const { group, requests } = leading;
     const write = (byteCount: number): number => {
       const value = { bytes: new Uint8Array(byteCount), start: 0, end: byteCount };
-      return group.write(CommandType.put, 0, 1, range("k"), value, 0, SYNC, recorder(), 1);
+      return group.admission.write(put(range("k"), value), recorder(), 1);
     };
     if (isFull) write(900);
     leading.turn();
@@ -214,11 +223,11 @@ test("24: a read waits until everything that was committed when it came is appli
   const { group, requests } = leading;
   const [writer, reader] = [recorder(), recorder()];
   leading.appliesNothing = true;
-  group.write(CommandType.put, 0, 1, range("k"), range("v"), 0, SYNC, writer, 1);
+  group.admission.write(put(range("k"), range("v")), writer, 1);
   leading.turn();
   leading.acknowledge();
   expect([writer.said, group.commitIndex > group.appliedIndex]).toEqual([["1:ok"], true]);
-  group.get(1, range("k"), false, 0, group.self, "linearizable", reader, 2);
+  group.admission.get(keyRead(range("k")), { minIndex: 0, asker: group.self, proof: "round" }, reader, 2);
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();
@@ -237,11 +246,11 @@ test("a leader takes nothing before its own first entry is applied: until then i
     expect(group.accepting).toBe(false);
     leading.lead();
   };
-  group.expectFence(70);
-  expect(group.awaitsFence(70)).toBe(true);
+  group.fences.expect(70);
+  expect(group.fences.awaits(70)).toBe(true);
   leading.appliesNothing = true;
   elect();
-  expect([group.role, group.accepting, group.awaitsFence(70)]).toEqual(["leader", false, false]);
+  expect([group.role, group.accepting, group.fences.awaits(70)]).toEqual(["leader", false, false]);
   leading.appliesNothing = false;
   leading.applyCommitted();
   expect(group.accepting).toBe(true);
@@ -253,10 +262,10 @@ test("with a full disk a leader refuses writes before they are executed, and a f
   const before = [group.openIndex, leading.requests.length];
   const [here, other] = [router.newOrdering(), router.bucket("1")];
   leading.fill(true);
-  router.write(here, CommandType.put, 0, router.bucket("0"), range("k"), range("v"), 0, waiter, 1);
+  router.write(here, router.bucket("0"), new Write().set(CommandType.put, range("k"), range("v")), waiter, 1);
   // The long way, while a name is looked up.
   router.read(router.newOrdering(), router.bucket("unknown"), range("k"), false, recorder(), 0);
-  router.write(here, CommandType.put, 0, other, range("k"), range("v"), 0, waiter, 2);
+  router.write(here, other, new Write().set(CommandType.put, range("k"), range("v")), waiter, 2);
   expect(waiter.said).toEqual(["1:DISKFULL", "2:DISKFULL"]);
   expect([group.openIndex, leading.requests.filter(({ type }) => type === "append").length]).toEqual([before[0]!, 1]);
 
@@ -317,7 +326,7 @@ test("voters acknowledge to each other only what is on disk, whatever a bucket a
   const { group, requests, ...leading } = lead();
   const said: Result[] = [];
   const waiter = { resolve: (_tag: number, result: Result) => void said.push(result) };
-  group.write(CommandType.put, 0, 1, range("a"), range("1"), 0, OS_DECIDES, waiter, 1);
+  group.admission.write(put(range("a"), range("1"), OS_DECIDES), waiter, 1);
   leading.turn();
   leading.acknowledge();
   const entry = requests.flatMap((request) => (request.type === "append" ? request.entries : [])).at(-1);
@@ -327,10 +336,10 @@ test("voters acknowledge to each other only what is on disk, whatever a bucket a
 test("a shard that fails leaves nobody waiting: proposed is unknown, not proposed is not executed", () => {
   const { group, say, failures, ...leading } = lead();
   const waiter = recorder();
-  group.write(CommandType.put, 0, 1, range("a"), range("1"), 0, 0, waiter, 1);
+  group.admission.write(put(range("a"), range("1")), waiter, 1);
   leading.turn();
-  group.write(CommandType.put, 0, 1, range("b"), range("1"), 0, 0, waiter, 2);
-  group.get(1, range("c"), false, 0, group.self, "linearizable", waiter, 3);
+  group.admission.write(put(range("b"), range("1")), waiter, 2);
+  group.admission.get(keyRead(range("c")), { minIndex: 0, asker: group.self, proof: "round" }, waiter, 3);
   say({ type: "failed", code: "IO", message: "the disk is gone" });
   expect(waiter.said.sort()).toEqual(["1:UNKNOWN_OUTCOME", "2:UNAVAILABLE", "3:UNAVAILABLE"]);
   expect([failures, group.accepting]).toEqual([["IO"], false]);
@@ -343,7 +352,7 @@ test("a read takes the long way because another client looks a name up, and stil
   const bucket = router.bucket("0");
   requests.length = 0;
   leading.holdReads();
-  router.write(ordering, CommandType.put, 0, bucket, range("k"), range("v"), 0, waiter, 1);
+  router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("v")), waiter, 1);
   router.read(router.newOrdering(), router.bucket("unknown"), range("k"), false, waiter, 2);
   router.read(ordering, bucket, range("k"), false, waiter, 3);
   router.settleReads();
@@ -359,7 +368,7 @@ test("a read behind a write that both waited for the bucket's id sees that write
   const bucket = router.bucket("news");
   requests.length = 0;
   leading.holdReads();
-  router.write(ordering, CommandType.put, 0, bucket, range("k"), range("v"), 0, waiter, 1);
+  router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("v")), waiter, 1);
   router.read(ordering, bucket, range("k"), false, waiter, 2);
   router.settleReads();
   const lookUp = requests.find((request) => request.type === "read");
@@ -452,9 +461,9 @@ test("a connection's operations on a bucket do not overtake each other while its
   // Somebody else looks a name up, so that the first write takes the long way.
   leading.holdReads();
   router.read(router.newOrdering(), router.bucket("unknown"), range("k"), false, waiter, 1);
-  router.write(ordering, CommandType.put, 0, bucket, range("k"), range("a"), 0, waiter, 2);
+  router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("a")), waiter, 2);
   catalog.learnEntry("0", encode({ id: 64 }));
-  router.write(ordering, CommandType.put, 0, bucket, range("k"), range("b"), 0, waiter, 3);
+  router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("b")), waiter, 3);
   leading.turn();
   leading.acknowledge();
   expect(waiter.said).toEqual(["2:ok"]);
@@ -469,9 +478,9 @@ test("the newer id of a bucket is looked up only once the older one's fence is a
   const ordering = router.newOrdering();
   const lookUpCount = (): number => requests.filter(({ type }) => type === "read").length;
   leading.holdReads();
-  group.expectFence(router.bucket("0").id);
-  router.write(ordering, CommandType.put, 0, router.bucket("0"), range("k"), range("a"), 0, waiter, 1);
-  router.write(ordering, CommandType.put, 0, router.bucket("1"), range("k"), range("b"), 0, waiter, 2);
+  group.fences.expect(router.bucket("0").id);
+  router.write(ordering, router.bucket("0"), new Write().set(CommandType.put, range("k"), range("a")), waiter, 1);
+  router.write(ordering, router.bucket("1"), new Write().set(CommandType.put, range("k"), range("b")), waiter, 2);
   router.pump();
   leading.turn();
   leading.acknowledge();
@@ -517,7 +526,7 @@ test("a shard that is behind has its entries held back for as long as it says, a
   const waiter = recorder();
   const write = (bytes: number): void => {
     const value = { bytes: new Uint8Array(bytes), start: 0, end: bytes };
-    group.write(CommandType.put, 0, 1, range("k"), value, 0, SYNC, waiter, 1);
+    group.admission.write(put(range("k"), value), waiter, 1);
   };
   const entries = (): number =>
     leading.requests.reduce((sum, request) => sum + (request.type === "append" ? request.entries.length : 0), 0);

@@ -29,7 +29,9 @@ class FakeGroup implements ServedGroup {
     this.calls.push("flush");
   }
 
-  settle(): void {
+  readonly steps = this;
+
+  endTurn(): void {
     this.calls.push("settle");
     this.onSettle();
   }
@@ -56,7 +58,7 @@ function setUp(count: number) {
     touched.beginTurn();
     touched.drive();
     touched.flush();
-    touched.settle();
+    touched.endTurn();
     while (touched.owesSteps) touched.step(nowMs);
   };
   turn();
@@ -147,7 +149,7 @@ test("what comes for a group behind its drive is for the next turn", () => {
   // Here clients get their answers and go on.
   touched.touch(1);
   touched.touch(0);
-  touched.settle();
+  touched.endTurn();
   expect([groups[1]!.take(), touched.any]).toEqual(["begin drive flush settle", true]);
   groups[0]!.take();
   turn();

@@ -29,10 +29,8 @@ function played(count: number): Played {
       return self.onDrive(shard);
     },
     flush: () => undefined,
-    settle: () => self.onSettle(shard),
-    background: () => false,
-    stir: () => touched.touch(shard),
-    dueInMs: Number.POSITIVE_INFINITY,
+    endTurn: () => self.onSettle(shard),
+    steps: { background: () => false, stir: () => undefined, dueInMs: Number.POSITIVE_INFINITY },
   }));
   touched.serve(groups as unknown as ShardGroup[]);
   turn(touched);
@@ -46,7 +44,7 @@ function turn(touched: TouchedGroups, behindDrive: () => void = () => undefined)
   while (touched.drive()) touched.flush();
   touched.flush();
   behindDrive();
-  touched.settle();
+  touched.endTurn();
 }
 
 test("a turn drives those that were touched, and once they are served leaves them alone", () => {

@@ -29,13 +29,20 @@ function write(
   value: Uint8Array,
   { key = KEY, modifiers = 0, bucket = BUCKET } = {},
 ): boolean {
-  return watched.admits(TERM, type, modifiers, bucket, whole(key), whole(value));
+  return watched.admits(TERM, { type, modifiers, bucket, key: whole(key), value: whole(value), expiryMs: 0 });
 }
 
 /** Whether EXEC goes on for a client that has this mark. */
 function exec(watched: WatchedKeys, mark: bigint, { term = TERM, bucket = BUCKET } = {}): boolean {
   const value = encodeTransaction({ conditions: [{ kind: "untouched", key: KEY, mark }], operations: [] });
-  return watched.admits(term, CommandType.transaction, 0, bucket, whole(KEY), whole(value));
+  return watched.admits(term, {
+    type: CommandType.transaction,
+    modifiers: 0,
+    bucket,
+    key: whole(KEY),
+    value: whole(value),
+    expiryMs: 0,
+  });
 }
 
 function operation(type: CommandType, key: Uint8Array, value: Uint8Array): TransactionOperation {

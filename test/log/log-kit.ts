@@ -32,17 +32,14 @@ export function entryOf(index: number, entryTerm: number, valueBytes = 20): Uint
   const value = new Uint8Array(valueBytes).fill((index * 31 + entryTerm) & 0xff || 1);
   const entry = new Uint8Array(ENTRY_HEADER_BYTES + commandBytes(0, key.length, value.length));
   const view = new DataView(entry.buffer);
-  const end = encodeCommand(
-    entry,
-    view,
-    ENTRY_HEADER_BYTES,
-    CommandType.put,
-    0,
-    1,
-    { bytes: key, start: 0, end: key.length },
-    { bytes: value, start: 0, end: value.length },
-    0,
-  );
+  const end = encodeCommand(entry, view, ENTRY_HEADER_BYTES, {
+    type: CommandType.put,
+    modifiers: 0,
+    bucket: 1,
+    key: { bytes: key, start: 0, end: key.length },
+    value: { bytes: value, start: 0, end: value.length },
+    expiryMs: 0,
+  });
   sealCommand(entry, view, ENTRY_HEADER_BYTES, end, 1, index, entryTerm);
   sealEntry(
     entry,

@@ -7,23 +7,20 @@ import { utf8, viewOf } from "../../src/core/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { logIndex, shardId, term } from "../../src/core/ids.ts";
 import {
+  commandBytes,
   CommandReader,
   CommandType,
-  commandBucket,
-  commandBytes,
-  commandKey,
-  commandOnBucket,
   encodeCommand,
+  encodedBytes,
   fencedBucket,
-  hasSession,
   FLAG_EXPIRY,
   FLAG_SESSION,
   FLAG_TRANSACTION,
+  hasSession,
   MODIFIER_GET,
   MODIFIER_NX,
   sealCommand,
   verifyCommands,
-  withSession,
 } from "../../src/record/command-format.ts";
 import {
   decodeEntries,
@@ -70,17 +67,14 @@ function command(type: CommandType, modifiers: number, key: string, value: strin
   const [keyBytes, valueBytes] = [utf8(key), utf8(value)];
   const bytes = new Uint8Array(commandBytes(expiryMs === 0 ? 0 : FLAG_EXPIRY, keyBytes.length, valueBytes.length));
   const view = new DataView(bytes.buffer);
-  const end = encodeCommand(
-    bytes,
-    view,
-    0,
+  const end = encodeCommand(bytes, view, 0, {
     type,
     modifiers,
-    64,
-    { bytes: keyBytes, start: 0, end: keyBytes.length },
-    { bytes: valueBytes, start: 0, end: valueBytes.length },
+    bucket: 64,
+    key: { bytes: keyBytes, start: 0, end: keyBytes.length },
+    value: { bytes: valueBytes, start: 0, end: valueBytes.length },
     expiryMs,
-  );
+  });
   sealCommand(bytes, view, 0, end, 3, 0x0192_1234, 0xabcd_0007);
   return bytes;
 }
@@ -172,25 +166,11 @@ describe("a command", () => {
     expect(verifyCommands(reader.bytes, 0, reader.bytes.length, 1, "golden")).toBeNull();
   });
 
-  test("tells its bucket and key without a reader, with every optional field too", () => {
-    const whole = Uint8Array.fromHex(`ffff${GOLDEN.optionalFields}ffff`);
-    const command = whole.subarray(2, whole.length - 2);
-    expect([commandBucket(command), commandKey(command)]).toEqual([64, utf8("key")]);
-    expect([commandBucket(PUT), commandKey(PUT)]).toEqual([64, utf8("user:1")]);
-  });
-
-  test("on another bucket is a copy that differs in nothing else", () => {
-    const sealed = PUT.slice();
-    const moved = commandOnBucket(Buffer.from(sealed), 0x0102_0304);
-    expect(sealed).toEqual(PUT);
-    expect(moved.toHex()).toBe(GOLDEN.put.replace("40000000", "04030201"));
-  });
-
   test("whose value is a u32 tells it, and none of another length", () => {
     const fence = command(CommandType.fence, 0, "fence", "\u0001\u0002\u0003\u0004", 0);
     const reader = new CommandReader().over(fence);
     reader.read(0, fence.length);
-    expect([fencedBucket(fence), reader.numberValue()]).toEqual([0x0403_0201, 0x0403_0201]);
+    expect([fencedBucket(reader.command()), reader.numberValue()]).toEqual([0x0403_0201, 0x0403_0201]);
     const put = new CommandReader().over(PUT);
     put.read(0, PUT.length);
     expect(put.numberValue()).toBeNull();
@@ -368,8 +348,11 @@ describe("what is kept of a session", () => {
   test("a command of it is the same command with twelve bytes more", () => {
     const bare = new Uint8Array(commandBytes(FLAG_EXPIRY, 1, 2));
     const range = (text: string) => ({ bytes: utf8(text), start: 0, end: text.length });
-    encodeCommand(bare, viewOf(bare), 0, CommandType.put, 5, 7, range("k"), range("vv"), 99);
-    const once = withSession(bare, 2 ** 40, 6);
+    const put = { type: CommandType.put, modifiers: 5, bucket: 7, key: range("k"), value: range("vv"), expiryMs: 99 };
+    encodeCommand(bare, viewOf(bare), 0, put);
+    const inSession = { ...put, once: { session: 2 ** 40, sequence: 6 } };
+    const once = new Uint8Array(encodedBytes(inSession));
+    encodeCommand(once, viewOf(once), 0, inSession);
     expect([hasSession(bare), hasSession(once)]).toEqual([false, true]);
     const command = new CommandReader().over(once);
     expect(command.read(0, once.length)).toBe(bare.length + 12);

@@ -50,8 +50,6 @@ interface FakeBucket extends BucketRef {
 const NUMBERED = 16;
 const I64_MAX = 2n ** 63n - 1n;
 
-type Tail<List extends readonly unknown[]> = List extends readonly [unknown, ...infer Rest] ? Rest : never;
-
 export class FakeCoordinator implements Coordinator {
   /** How far the stamps of all shards are ahead of the wall clock. */
   aheadMs = 0;
@@ -198,16 +196,6 @@ export class FakeCoordinator implements Coordinator {
     this.#answer(waiter, tag, bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
   }
 
-  writeOnce(
-    ordering: Ordering,
-    session: number,
-    _sequence: number,
-    ...[type, modifiers, bucket, key, value, expiryMs, waiter, tag]: Tail<Parameters<Coordinator["write"]>>
-  ): void {
-    this.sessionsUsed.push(session);
-    this.write(ordering, type, modifiers, bucket, key, value, expiryMs, waiter, tag);
-  }
-
   openSession(_owner: string, _ttlMs: number, waiter: Waiter, tag: number): void {
     this.#answer(waiter, tag, integerResult(1));
   }
@@ -217,21 +205,9 @@ export class FakeCoordinator implements Coordinator {
   }
 
   /** The build of this one tells no versions. */
-  writeVersioned(...write: Parameters<Coordinator["write"]>): void {
-    this.write(...write);
-  }
-
-  write(
-    _ordering: Ordering,
-    type: CommandType,
-    modifiers: number,
-    bucket: BucketRef,
-    key: ByteRange,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): void {
+  write(_ordering: Ordering, bucket: BucketRef, write, waiter: Waiter, tag: number): void {
+    const { type, modifiers, key, value, expiryMs, once } = write;
+    if (once !== undefined) this.sessionsUsed.push(once.session);
     const target = this.#of(bucket);
     if (target.id === 0) {
       this.#answer(waiter, tag, errorResult("NO_BUCKET", `no bucket '${bucket.name}'`));
@@ -269,15 +245,6 @@ export class FakeCoordinator implements Coordinator {
     this.#answer(waiter, tag, result ?? fakeTransaction(this.#keysFor(keys), encodeTransaction(transaction)));
   }
 
-  transactOnce(
-    ordering: Ordering,
-    _session: number,
-    _sequence: number,
-    ...[bucket, transaction, waiter, tag]: Tail<Parameters<Coordinator["transact"]>>
-  ): void {
-    this.transact(ordering, bucket, transaction, waiter, tag);
-  }
-
   watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void {
     this.readStamped(ordering, bucket, { bytes: key, start: 0, end: key.length }, true, waiter, tag);
   }
@@ -304,16 +271,7 @@ export class FakeCoordinator implements Coordinator {
     // Every read is answered at once.
   }
 
-  page(
-    bucket: BucketRef,
-    shard: number,
-    after: Uint8Array | null,
-    examineMax: number,
-    pattern: Uint8Array | null,
-    mode: "keys" | "count",
-    waiter: Waiter,
-    tag: number,
-  ): void {
+  page(bucket: BucketRef, shard: number, { after, examineMax, pattern, mode }, waiter: Waiter, tag: number): void {
     const floor = after === null ? null : nameOf(after, 0, after.length);
     const behind = this.#keysOf(bucket, shard).filter((name) => floor === null || name > floor);
     const examined = behind.slice(0, examineMax);

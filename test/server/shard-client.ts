@@ -1,7 +1,8 @@
 /** Runs commands on keys on a shard of the same thread, one after the other, as a script inside the shard does. */
 import type { Waiter } from "../../src/cluster/coordinator.ts";
+import { Write } from "../../src/cluster/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
-import { type ByteRange, CommandType } from "../../src/record/command-format.ts";
+import { type ByteRange, CommandType, copyOf, rangeOf } from "../../src/record/command-format.ts";
 import { OK, type Result } from "../../src/record/result.ts";
 import { encodeTransaction, type Transaction } from "../../src/record/transaction-format.ts";
 import type { CommandClient, Portions, WriteReply } from "../../src/server/command-client.ts";
@@ -98,29 +99,27 @@ export class ShardClient implements CommandClient {
   ): void {
     const value = valueIndex === 0 ? EMPTY_BYTES : request.copy(valueIndex);
     const range = { bytes: value, start: 0, end: value.length };
-    this.writeFor(type, modifiers, request, keyIndex, range, expiryMs, this.#replyAs(shape), 0);
+    this.writeFor(
+      new Write().set(type, rangeOf(request.view(keyIndex)), range, modifiers, expiryMs),
+      this.#replyAs(shape),
+      0,
+    );
   }
 
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.writeFor(type, 0, request, keyIndex, value, 0, this.#replyAs(ReplyShape.plain), 0);
+    this.writeFor(
+      new Write().set(type, rangeOf(request.view(keyIndex)), value, 0, 0),
+      this.#replyAs(ReplyShape.plain),
+      0,
+    );
   }
 
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
     waiter.resolve(tag, this.#shard.read({ type: "get", bucket: BUCKET, key: request.copy(keyIndex), metadataOnly }));
   }
 
-  writeFor(
-    type: CommandType,
-    modifiers: number,
-    request: RequestArguments,
-    keyIndex: number,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): void {
-    const bytes = value.bytes.slice(value.start, value.end);
-    const [result] = this.#shard.run({ type, modifiers, key: request.copy(keyIndex), value: bytes, expiryMs });
+  writeFor({ type, modifiers, key, value, expiryMs }, waiter: Waiter, tag: number): void {
+    const [result] = this.#shard.run({ type, modifiers, key: copyOf(key), value: copyOf(value), expiryMs });
     // Of a plain put the shard says nothing: it always succeeds.
     waiter.resolve(tag, result ?? OK);
   }

@@ -16,14 +16,7 @@ import { EnvelopeError } from "../../src/core/errors.ts";
 import type { Disk } from "../../src/env/disk.ts";
 import type { Logger } from "../../src/env/environment.ts";
 import { RealDisk } from "../../src/env/real-disk.ts";
-import {
-  CommandType,
-  commandBytes,
-  encodeCommand,
-  FLAG_EXPIRY,
-  sealCommand,
-  withSession,
-} from "../../src/record/command-format.ts";
+import { CommandType, encodeCommand, encodedBytes, rangeOf, sealCommand } from "../../src/record/command-format.ts";
 import { SYNC } from "../../src/record/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
@@ -123,11 +116,10 @@ export function encodeEntry(
 /** Without stamp and checksum. */
 function encodeOne(one: TestCommand): Uint8Array {
   const { type, modifiers = 0, bucket = BUCKET, key, value = EMPTY_BYTES, expiryMs = 0, once } = one;
-  const command = new Uint8Array(commandBytes(expiryMs === 0 ? 0 : FLAG_EXPIRY, key.length, value.length));
-  const keyRange = { bytes: key, start: 0, end: key.length };
-  const valueRange = { bytes: value, start: 0, end: value.length };
-  encodeCommand(command, viewOf(command), 0, type, modifiers, bucket, keyRange, valueRange, expiryMs);
-  return once === undefined ? command : withSession(command, once.session, once.sequence);
+  const command = { type, modifiers, bucket, key: rangeOf(key), value: rangeOf(value), expiryMs, once };
+  const bytes = new Uint8Array(encodedBytes(command));
+  encodeCommand(bytes, viewOf(bytes), 0, command);
+  return bytes;
 }
 
 export function encodeConfiguration(index: number, entryTerm: number, body: Uint8Array): Uint8Array {

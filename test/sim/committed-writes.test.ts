@@ -1,11 +1,10 @@
 /** The places of committed writes: each once, in the order of its connection, and under a valid id. */
 import { expect, test } from "bun:test";
-import { detachedCommand } from "../../src/cluster/operation.ts";
 import { ProposalBatch } from "../../src/cluster/proposal-batch.ts";
 import { logIndex, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
 import { utf8 } from "../../src/core/bytes.ts";
-import { CommandType, MODIFIER_NX, withSession } from "../../src/record/command-format.ts";
+import { CommandType, MODIFIER_NX } from "../../src/record/command-format.ts";
 import { emptyEntry } from "../../src/record/entry-format.ts";
 import { SYNC } from "../../src/record/durability.ts";
 import { CommittedWrites } from "../../src/sim/committed-writes.ts";
@@ -38,7 +37,7 @@ class Scene {
 
   /** One entry with a write as a command of a session. */
   commitOnce(shard: number, bucket: number, sequence: number, input: KeyInput): void {
-    this.#batch.addEncoded(withSession(commandOf(bucket, input), 7, sequence), SYNC, 0);
+    this.#batch.add({ ...commandOf(bucket, input), once: { session: 7, sequence } }, SYNC, 0);
     this.#commit(shard, ...this.#seal(1));
   }
 
@@ -48,7 +47,7 @@ class Scene {
   }
 
   append(inTerm: number, bucket: number, ...inputs: readonly KeyInput[]): readonly [number, Uint8Array] {
-    for (const input of inputs) this.#batch.addEncoded(commandOf(bucket, input), SYNC, 0);
+    for (const input of inputs) this.#batch.add(commandOf(bucket, input), SYNC, 0);
     return this.#seal(inTerm);
   }
 
@@ -62,18 +61,25 @@ class Scene {
   }
 }
 
-function commandOf(bucket: number, input: KeyInput): Uint8Array {
+function commandOf(bucket: number, input: KeyInput) {
   const whole = (bytes: Uint8Array) => ({ bytes, start: 0, end: bytes.length });
   const key = whole(utf8(KEY));
   switch (input.kind) {
     case "set":
-      return detachedCommand(CommandType.put, 0, bucket, key, whole(utf8(input.value)), 0);
+      return { type: CommandType.put, modifiers: 0, bucket, key, value: whole(utf8(input.value)), expiryMs: 0 };
     case "setIfAbsent":
-      return detachedCommand(CommandType.conditionalPut, MODIFIER_NX, bucket, key, whole(utf8(input.value)), 0);
+      return {
+        type: CommandType.conditionalPut,
+        modifiers: MODIFIER_NX,
+        bucket,
+        key,
+        value: whole(utf8(input.value)),
+        expiryMs: 0,
+      };
     case "increment": {
       const value = new Uint8Array(8);
       new DataView(value.buffer).setBigInt64(0, input.by, true);
-      return detachedCommand(CommandType.increment, 0, bucket, key, whole(value), 0);
+      return { type: CommandType.increment, modifiers: 0, bucket, key, value: whole(value), expiryMs: 0 };
     }
     default:
       throw new Error("no write");

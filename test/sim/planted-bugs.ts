@@ -69,9 +69,9 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a read does not close the open entry with its own write": {
     changes: [
       {
-        file: "src/cluster/shard-group.ts",
-        text: "if (ownWriteIndex > raft.lastIndex) this.propose();\n    const isSettled = reader.get(",
-        replacement: "const isSettled = reader.get(",
+        file: "src/cluster/admission.ts",
+        text: "terms.minIndex = this.#closedAt(",
+        replacement: "terms.minIndex = (",
       },
     ],
     seedCount: 100,
@@ -140,7 +140,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         text: "this.#fenceWithOlder(id, (fenced) => {",
         replacement: "((done: (fenced: Result) => void) => done(result))((fenced) => {",
       },
-      { file: "src/cluster/cluster-node.ts", text: "this.#ticks % RESUME_TICKS === 0", replacement: "false" },
+      { file: "src/cluster/ticks.ts", text: "this.#ticks % RESUME_TICKS === 0", replacement: "false" },
     ],
     seedCount: 100,
     weather: "mixed",
@@ -152,7 +152,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         text: "this.#fenceWithOlder(id, (fenced) => {",
         replacement: "this.#fence(id, ({ result: fenced }) => {",
       },
-      { file: "src/cluster/cluster-node.ts", text: "this.#ticks % RESUME_TICKS === 0", replacement: "false" },
+      { file: "src/cluster/ticks.ts", text: "this.#ticks % RESUME_TICKS === 0", replacement: "false" },
     ],
     seedCount: 100,
     weather: "renewals",
@@ -166,9 +166,9 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         replacement: "",
       },
       {
-        file: "src/cluster/shard-group.ts",
-        text: 'raft.role === "leader" && this.#applied >= raft.termStartIndex',
-        replacement: 'raft.role === "leader"',
+        file: "src/raft/raft.ts",
+        text: " && appliedIndex >= this.#leadership.startIndex",
+        replacement: "",
       },
     ],
     seedCount: 100,

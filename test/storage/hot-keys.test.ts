@@ -110,7 +110,14 @@ class FakeLog implements ValueLocator {
       const start = this.#end;
       const ranges = [key, value].map((bytes) => ({ bytes, start: 0, end: bytes.length }));
       const [keyRange, valueRange] = ranges as [(typeof ranges)[0], (typeof ranges)[0]];
-      const end = encodeCommand(this.bytes, view, start, CommandType.put, 0, bucket, keyRange, valueRange, expiryMs);
+      const end = encodeCommand(this.bytes, view, start, {
+        type: CommandType.put,
+        modifiers: 0,
+        bucket,
+        key: keyRange,
+        value: valueRange,
+        expiryMs,
+      });
       expect(end - start).toBe(commandBytes(expiryMs === 0 ? 0 : 1, key.length, value.length));
       sealCommand(this.bytes, view, start, end, origin, stampHigh, stampLow);
       this.#places.set(stampLow, [start, end - start]);

@@ -77,10 +77,10 @@ export class BinaryConnection extends PortConnection implements ReplySink {
   }
 
   get shown(): ShownClient {
-    const { clientName, clientVersion, lastRequest, bucketName } = this.session;
+    const { clientName, clientVersion, lastRequest, keys } = this.session;
     const library = [clientName, clientVersion] as const;
     return {
-      ...{ name: clientName, bucket: bucketName, lastCommand: lastRequest, library, protocol: "protocol=binary" },
+      ...{ name: clientName, bucket: keys.bucketName, lastCommand: lastRequest, library, protocol: "protocol=binary" },
       ...{ inputBytes: this.keptBytes, queuedCount: null, queuedBytes: 0 },
     };
   }
@@ -89,7 +89,7 @@ export class BinaryConnection extends PortConnection implements ReplySink {
   principalChanged(): void {
     if (this.login.isStranger && this.session.isGreeted)
       this.abort("it has to say who it is: somebody has been entered as a user");
-    else this.share.become(this.login.tenantName(this.session.bucketName));
+    else this.share.become(this.login.tenantName(this.session.keys.bucketName));
   }
 
   // ── for the connection ──
@@ -104,7 +104,7 @@ export class BinaryConnection extends PortConnection implements ReplySink {
   }
 
   protected get expectedBytes(): number {
-    return this.#output.unsentBytes + this.session.expectedBytes;
+    return this.#output.unsentBytes + this.session.keys.expectedBytes;
   }
 
   protected get keptBytes(): number {

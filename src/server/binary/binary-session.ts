@@ -6,60 +6,27 @@
  *
  * Bytes in a request are used before `handle` returns, or copied. Bytes in a reply are valid while `reply` runs.
  *
- * Length: every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
+ * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
-import type { BucketRef, Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/session-owner.ts";
 import type { Clock } from "../../env/clock.ts";
-import { NIL, type Result } from "../../record/result.ts";
-import type { Condition, Transaction } from "../../record/transaction-format.ts";
+import type { Result } from "../../record/result.ts";
 import { chosenCompression } from "../../wire/body-compression.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/binary-format.ts";
-import type {
-  BatchRequest,
-  BinaryLimits,
-  BinaryReadMode,
-  BinaryReply,
-  BinaryRequest,
-  HelloRequest,
-  KeyOperation,
-  OperationRequest,
-  Topology,
-} from "../../wire/binary-messages.ts";
-import { FIRST_BUCKET } from "../session.ts";
-import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
-import { atomicReplies, BatchReplies } from "./batch.ts";
-import { type BucketRequest, bucketNameProblem, bucketRequest } from "./bucket-requests.ts";
+import type { BinaryLimits, BinaryReply, BinaryRequest, HelloRequest, Topology } from "../../wire/binary-messages.ts";
+import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { ClientScans } from "./client-scans.ts";
+import { KeyRequests } from "./key-requests.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import type { Guard } from "./guard.ts";
-import {
-  isReadOperation,
-  isVersionedRead,
-  needsTransaction,
-  problemWith,
-  transactionCondition,
-  transactionPart,
-  WholeRange,
-  WriteCommand,
-  type WriteOperation,
-} from "./key-commands.ts";
 import { type PendingRequest, PendingRequests } from "./pending-requests.ts";
-import { failure, formOf, operationReply, type ReplyForm, readRetry, writtenReply } from "./replies.ts";
+import { failure, readRetry } from "./replies.ts";
 import { actOf } from "./rights.ts";
 import type { TopologyWatch } from "./topology-watch.ts";
 
-/** Reads are gathered while their expected size is below this. Large values are sent one by one. */
-const GATHERED_BYTES_MAX = 256 * 1024;
-const STALE_MS_MAX = 86_400_000;
-/** Room in a frame besides values. */
-const REPLY_SLACK_BYTES = 4096;
-
-const KEY = new WholeRange();
-const VALUE = new WholeRange();
-const COMMAND = new WriteCommand();
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
 const SHOWN_LENGTH_MAX = 128;
@@ -76,10 +43,7 @@ export interface BinaryServices {
   readonly serverVersion: string;
 }
 
-/** The part of a request that concerns writes. */
-type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion">;
-
-export class BinarySession implements Waiter {
+export class BinarySession {
   clientName = "";
   clientVersion = "";
   lastRequest = "NULL";
@@ -87,29 +51,19 @@ export class BinarySession implements Waiter {
   readonly #coordinator: Coordinator;
   readonly #sink: ReplySink;
   readonly #guard: Guard;
-  readonly #ordering: Ordering;
   readonly #pending: PendingRequests;
-  readonly #reads = new ReadEstimate();
+  readonly keys: KeyRequests;
   readonly scans: ClientScans;
   readonly #tellTopology = (topology: Topology): void => this.#sink.reply(NO_REQUEST, { type: "topology", topology });
   #greeting: "due" | "under way" | "done" = "due";
-  /** The last bucket, because most clients stay with one. */
-  #bucket: BucketRef;
-  /** The last session, and its number in the shards. */
-  #session = 0;
-  #sessionOwner = "";
-  #ownedSession = 0;
-  #mode: BinaryReadMode = "linearizable";
-  #staleMs = 0;
 
   constructor(services: BinaryServices, sink: ReplySink, guard: Guard) {
     this.#services = services;
     this.#guard = guard;
     this.#coordinator = services.coordinator;
     this.#sink = sink;
-    this.#bucket = services.coordinator.bucket(FIRST_BUCKET);
-    this.#ordering = services.coordinator.newOrdering();
     this.#pending = new PendingRequests(services.clock, (pending) => this.#expire(pending));
+    this.keys = new KeyRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.scans = new ClientScans(services.coordinator, this.#pending, sink);
   }
 
@@ -123,10 +77,6 @@ export class BinarySession implements Waiter {
     return this.#greeting === "under way";
   }
 
-  get bucketName(): string {
-    return this.#bucket.name;
-  }
-
   /** Operations under way: a batch counts as many as it has. */
   get openCount(): number {
     return this.#pending.weight;
@@ -135,11 +85,6 @@ export class BinarySession implements Waiter {
   /** Requests without an answer. */
   get unansweredCount(): number {
     return this.#pending.count;
-  }
-
-  /** Expected size of the answers to open reads. */
-  get expectedBytes(): number {
-    return this.#reads.bytes;
   }
 
   /**
@@ -163,23 +108,11 @@ export class BinarySession implements Waiter {
     this.#carryOut(id, request, deadlineMs);
   }
 
-  /** The result of a request's operation, or of its transaction. */
-  resolve(tag: number, result: Result): void {
-    const pending = this.#pending.end(tag);
-    const { kind, forms } = pending;
-    if (kind !== "operation") this.#countAnswered(forms, result);
-    else if (forms[0]!.bringsValue) this.#reads.answered(valueBytesOf(result));
-    if (result.kind === "error" && result.code === "SESSION_GONE") this.#guard.missedSession();
-    if (!this.#pending.answer(pending)) return this.#sink.eased();
-    const reply = kind === "operation" ? operationReply(forms[0]!, result) : this.#transacted(forms, result);
-    this.#sink.reply(pending.id, reply);
-  }
-
   /** The client has disconnected. */
   end(): void {
     this.#pending.close();
     this.#services.topology.remove(this.#tellTopology);
-    this.#coordinator.endOrdering(this.#ordering);
+    this.#coordinator.endOrdering(this.keys.ordering);
   }
 
   // ── what holds for all requests ──
@@ -196,7 +129,7 @@ export class BinarySession implements Waiter {
     this.#guard.admit(hello.credentials, (problem) => {
       this.#greeting = problem === null ? "done" : "due";
       if (problem === null) this.#welcome(pending, hello, version);
-      else this.#answer(pending, problem);
+      else this.#pending.finish(pending, this.#sink, problem);
       this.#sink.eased();
     });
   }
@@ -208,7 +141,15 @@ export class BinarySession implements Waiter {
     this.clientVersion = shown(hello.clientVersion);
     const node = this.#coordinator.nodeName;
     const now = topology.current();
-    this.#answer(pending, { type: "welcome", version, serverVersion, node, compression, limits, topology: now });
+    this.#pending.finish(pending, this.#sink, {
+      type: "welcome",
+      version,
+      serverVersion,
+      node,
+      compression,
+      limits,
+      topology: now,
+    });
     this.#sink.agreed(compression);
     if (hello.watchesTopology) topology.add(this.#tellTopology);
   }
@@ -230,18 +171,12 @@ export class BinarySession implements Waiter {
     this.#sink.reply(id, failure(code, text, mayWrite ? "unknown" : readRetry(code)));
   }
 
-  #answer(pending: PendingRequest, reply: BinaryReply): void {
-    this.#pending.end(pending.tag);
-    if (this.#pending.answer(pending)) this.#sink.reply(pending.id, reply);
-    else this.#sink.eased();
-  }
-
   #carryOut(id: number, request: Exclude<BinaryRequest, Untimed>, deadlineMs: number): void {
     switch (request.type) {
       case "operation":
-        return this.#operation(id, request, deadlineMs);
+        return this.keys.operation(id, request, deadlineMs);
       case "batch":
-        return this.#batch(id, request, deadlineMs);
+        return this.keys.batch(id, request, deadlineMs);
       case "scan":
         return this.scans.start(id, request, deadlineMs);
       case "ping":
@@ -253,7 +188,9 @@ export class BinarySession implements Waiter {
       case "openSession":
       case "closeSession": {
         const pending = this.#pending.beginOther(id, deadlineMs, true);
-        const waiter = { resolve: (_: number, result: Result) => this.#answer(pending, sessionReply(result)) };
+        const waiter = {
+          resolve: (_: number, result: Result) => this.#pending.finish(pending, this.#sink, sessionReply(result)),
+        };
         const { sessionOwner } = this.#guard;
         if (request.type === "openSession") this.#coordinator.openSession(sessionOwner, request.ttlMs, waiter, 0);
         else this.#coordinator.closeSession(ownedSession(sessionOwner, request.session), waiter, 0);
@@ -274,7 +211,7 @@ export class BinarySession implements Waiter {
     const act = actOf(request);
     const pending = this.#pending.beginOther(id, deadlineMs, act !== null);
     const sees = (bucket: string): boolean => this.#guard.sees(bucket);
-    const answer = (reply: BinaryReply): void => this.#answer(pending, reply);
+    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
     if (act === null || request.type === "listBuckets") return bucketRequest(this.#coordinator, request, sees, answer);
     this.#guard.record(act, request.bucket, (recorded) => {
       if (recorded === null) return answer(NOT_RECORDED);
@@ -295,176 +232,6 @@ export class BinarySession implements Waiter {
   #status(): BinaryReply {
     const figures = Object.entries(this.#coordinator.figures());
     return { type: "status", node: this.#coordinator.nodeName, figures };
-  }
-
-  // ── one key ──
-
-  #operation(id: number, request: OperationRequest, deadlineMs: number): void {
-    const { operation, mode, staleMs } = request;
-    const problem =
-      this.#problem(request.bucket, mode, staleMs) ?? problemWith(operation, this.#services.limits, false);
-    if (problem !== null) return this.#sink.reply(id, problem);
-    const form = formOf(operation);
-    const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
-    if (form.bringsValue) this.#reads.opened();
-    if (!isReadOperation(operation)) return this.#write(operation, request, this, tag);
-    this.#chooseMode(mode, staleMs);
-    this.#read(this.#bucket, operation, this, tag);
-    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.settleReads();
-  }
-
-  /** Finds the bucket of a request. A name other than the last one is checked first. */
-  #problem(name: string, mode: BinaryReadMode, staleMs: number): BinaryReply | null {
-    if (mode === "stale" && staleMs > STALE_MS_MAX) {
-      return failure("INVALID_ARGUMENT", `staleMs is ${staleMs}; the limit is ${STALE_MS_MAX}`);
-    }
-    if (name === this.#bucket.name) return null;
-    const problem = bucketNameProblem(name);
-    if (problem === null) this.#bucket = this.#coordinator.bucket(name);
-    return problem;
-  }
-
-  #chooseMode(mode: BinaryReadMode, staleMs: number): void {
-    if (mode === this.#mode && staleMs === this.#staleMs) return;
-    this.#mode = mode;
-    this.#staleMs = staleMs;
-    this.#coordinator.setReadMode(this.#ordering, mode, staleMs);
-  }
-
-  #read(bucket: BucketRef, operation: KeyOperation, waiter: Waiter, tag: number): void {
-    this.#sink.gathering();
-    const key = KEY.over(operation.key);
-    const metadataOnly = operation.type === "metadata";
-    if (isVersionedRead(operation))
-      this.#coordinator.readStamped(this.#ordering, bucket, key, metadataOnly, waiter, tag);
-    else this.#coordinator.read(this.#ordering, bucket, key, metadataOnly, waiter, tag);
-  }
-
-  #write(operation: WriteOperation, request: WriteRequest, waiter: Waiter, tag: number): void {
-    if (needsTransaction(operation)) return this.#transact([operation], request, waiter, tag);
-    const { once, tellsVersion = false } = request;
-    const bucket = this.#bucket;
-    const key = KEY.over(operation.key);
-    const { type, modifiers, value, expiryMs } = COMMAND.become(operation, this.#timeOf(bucket, operation), false);
-    const range = VALUE.over(value);
-    const coordinator = this.#coordinator;
-    if (once === null) {
-      if (tellsVersion)
-        coordinator.writeVersioned(this.#ordering, type, modifiers, bucket, key, range, expiryMs, waiter, tag);
-      else coordinator.write(this.#ordering, type, modifiers, bucket, key, range, expiryMs, waiter, tag);
-      return;
-    }
-    coordinator.writeOnce(
-      this.#ordering,
-      this.#owned(once.session),
-      once.sequence,
-      type,
-      modifiers,
-      bucket,
-      key,
-      range,
-      expiryMs,
-      waiter,
-      tag,
-      tellsVersion,
-    );
-  }
-
-  /** Clients use a session for many writes. */
-  #owned(session: number): number {
-    const owner = this.#guard.sessionOwner;
-    if (owner === "") return session;
-    if (session !== this.#session || owner !== this.#sessionOwner) {
-      this.#session = session;
-      this.#sessionOwner = owner;
-      this.#ownedSession = ownedSession(owner, session);
-    }
-    return this.#ownedSession;
-  }
-
-  #timeOf(bucket: BucketRef, operation: KeyOperation): number {
-    const hasTtl = (operation.type === "put" || operation.type === "expire") && operation.expiry.kind === "ttl";
-    return hasTtl ? this.#coordinator.timeOf(bucket, KEY.over(operation.key)) : 0;
-  }
-
-  /** A transaction is decided; without execution it has no results. */
-  #countAnswered(forms: readonly ReplyForm[], result: Result): void {
-    const decided = result.kind === "written" ? result.result : result;
-    const results = decided.kind === "results" ? decided.results : [];
-    for (const [i, { bringsValue }] of forms.entries())
-      if (bringsValue) this.#reads.answered(valueBytesOf(results[i] ?? NIL));
-  }
-
-  // ── several ──
-
-  #batch(id: number, request: BatchRequest, deadlineMs: number): void {
-    const { operations, isAtomic, mode, staleMs } = request;
-    const problem = this.#problem(request.bucket, mode, staleMs) ?? this.#batchProblem(request);
-    if (problem !== null) return this.#sink.reply(id, problem);
-    if (operations.length === 0) return this.#sink.reply(id, { type: "results", results: [] });
-    const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
-    if (isAtomic) {
-      for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
-      return this.#transact(operations, request, this, pending.tag);
-    }
-    const replies = new BatchReplies(pending.forms, this.#reads, this.#replyBytesMax, (results) =>
-      this.#answer(pending, { type: "results", results }),
-    );
-    pending.stop = () => {
-      replies.isDropped = true;
-    };
-    this.#chooseMode(mode, staleMs);
-    for (let place = 0; place < operations.length; place++) this.#batchPart(request, replies, place);
-  }
-
-  #batchPart(request: BatchRequest, replies: BatchReplies, place: number): void {
-    const operation = request.operations[place]!;
-    const wrong = problemWith(operation, this.#services.limits, false);
-    if (wrong !== null) return replies.refuse(place, wrong);
-    replies.submitting(place);
-    if (isReadOperation(operation)) this.#read(this.#bucket, operation, replies, place);
-    else this.#write(operation, request, replies, place);
-  }
-
-  get #replyBytesMax(): number {
-    return this.#services.limits.frameBytesMax - REPLY_SLACK_BYTES;
-  }
-
-  #batchProblem({ operations, isAtomic, once }: BatchRequest): BinaryReply | null {
-    if (!isAtomic)
-      return once === null ? null : failure("INVALID_ARGUMENT", "only an atomic batch is carried out once");
-    for (const operation of operations) {
-      const problem = problemWith(operation, this.#services.limits, true);
-      if (problem !== null) return problem;
-    }
-    return null;
-  }
-
-  #transact(operations: readonly KeyOperation[], request: WriteRequest, waiter: Waiter, tag: number): void {
-    const { once, tellsVersion = false } = request;
-    const bucket = this.#bucket;
-    const transaction: Transaction = {
-      conditions: operations
-        .map(transactionCondition)
-        .filter((condition): condition is Condition => condition !== null),
-      operations: operations.map((operation) => transactionPart(operation, this.#timeOf(bucket, operation), COMMAND)),
-    };
-    const coordinator = this.#coordinator;
-    if (once === null) return coordinator.transact(this.#ordering, bucket, transaction, waiter, tag, tellsVersion);
-    const session = this.#owned(once.session);
-    coordinator.transactOnce(this.#ordering, session, once.sequence, bucket, transaction, waiter, tag, tellsVersion);
-  }
-
-  #transacted(forms: readonly ReplyForm[], result: Result): BinaryReply {
-    if (result.kind === "error") return failure(result.code, result.message);
-    if (result.kind === "written") {
-      const reply = this.#transacted(forms, result.result);
-      if (reply.type !== "results") return reply;
-      const replies = reply.results.map((one, i) => (forms[i]?.isWrite === true ? writtenReply(one, result) : one));
-      return { type: "results", results: replies };
-    }
-    if (result.kind !== "results") return failure("IO", `a transaction came to ${result.kind}`);
-    return { type: "results", results: atomicReplies(forms, result.results, this.#replyBytesMax) };
   }
 }
 

@@ -7,7 +7,9 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import type { BinaryReply } from "../../wire/binary-messages.ts";
 import type { ReplyForm } from "./replies.ts";
+import type { ReplySink } from "./reply-sink.ts";
 
 /** Deadlines with a smaller distance are handled together. */
 const DEADLINE_GRAIN_MS = 5;
@@ -104,6 +106,13 @@ export class PendingRequests {
     pending.stop?.();
     pending.stop = null;
     return true;
+  }
+
+  /** Ends a request and sends its reply, unless it has been answered early. */
+  finish(pending: PendingRequest, sink: ReplySink, reply: BinaryReply): void {
+    this.end(pending.tag);
+    if (this.answer(pending)) sink.reply(pending.id, reply);
+    else sink.eased();
   }
 
   /** The client has disconnected; nothing is answered any more. */

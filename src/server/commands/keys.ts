@@ -1,12 +1,17 @@
 /** Commands on several keys, and on keys without their values. They are not atomic across shards. */
+import { NO_BYTES, Write } from "../../cluster/write.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { NO_VALUE } from "../argument-range.ts";
+import { ArgumentRange } from "../argument-range.ts";
 import type { CommandClient } from "../command-client.ts";
 import { ALL_KEYS, type KeyCommand, readCommand, writeCommand } from "../command-table.ts";
 import { GatherArray, GatherCount, GatherOk } from "./kit/gather.ts";
 import { ReplyShape } from "../reply-shape.ts";
 import { wrongArity } from "../texts.ts";
+
+const KEY = new ArgumentRange();
+const VALUE = new ArgumentRange();
+const WRITE = new Write();
 
 export const KEY_COMMANDS: readonly KeyCommand[] = [
   readCommand("mget", -2, "The values of several keys", mget, ALL_KEYS),
@@ -30,9 +35,8 @@ function mset(client: CommandClient, request: RequestArguments): void {
   }
   const gather = new GatherOk(client, (request.count - 1) / 2);
   gather.run((place) => {
-    const key = 1 + 2 * place;
-    const value = { bytes: request.bytes, start: request.starts[key + 1]!, end: request.ends[key + 1]! };
-    client.writeFor(CommandType.put, 0, request, key, value, 0, gather, place);
+    const write = WRITE.set(CommandType.put, KEY.point(request, 1 + 2 * place), VALUE.point(request, 2 + 2 * place));
+    client.writeFor(write, gather, place);
   });
 }
 
@@ -42,7 +46,9 @@ function remove(client: CommandClient, request: RequestArguments): void {
     return;
   }
   const gather = new GatherCount(client, request.count - 1);
-  gather.run((place) => client.writeFor(CommandType.delete, 0, request, place + 1, NO_VALUE, 0, gather, place));
+  gather.run((place) =>
+    client.writeFor(WRITE.set(CommandType.delete, KEY.point(request, place + 1), NO_BYTES), gather, place),
+  );
 }
 
 function exists(client: CommandClient, request: RequestArguments): void {

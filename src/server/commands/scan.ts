@@ -96,7 +96,13 @@ class ScanStep implements Waiter {
     if (found.order === "keys") {
       const after = isShard ? found.after : null;
       const examineMax = pagedKeys(this.#client.share, options.count);
-      coordinator.page(session.bucket, this.#shard, after, examineMax, options.pattern, "keys", this, 0);
+      coordinator.page(
+        session.bucket,
+        this.#shard,
+        { after, examineMax, pattern: options.pattern, mode: "keys" },
+        this,
+        0,
+      );
       return;
     }
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);

@@ -10,15 +10,16 @@
  * talk to, so that no command needs an object or a closure of its own. Main thread only.
  */
 import type { BucketRef, Coordinator, Waiter } from "../../cluster/coordinator.ts";
+import { NO_BYTES, Write } from "../../cluster/write.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import type { Connection } from "../../env/network.ts";
-import { answersValue, type ByteRange, CommandType } from "../../record/command-format.ts";
+import { answersValue, type ByteRange, CommandType, copyOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
-import { ArgumentRange, NO_VALUE } from "../argument-range.ts";
+import { ArgumentRange } from "../argument-range.ts";
 import type { ConnectedClient, ShownClient, WriteReply } from "../command-client.ts";
 import type { Feature } from "../../cluster/features.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
@@ -34,12 +35,13 @@ import { ValueReply } from "./value-reply.ts";
 /** Reads are gathered while they are expected to bring no more than this: large values are counted one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
 
-/** The first byte of a TLS record: somebody took this for a TLS port. */
+/** The first byte of a TLS record: the client took this for a TLS port. */
 const TLS_HANDSHAKE = 0x16;
 
 /** One set for the whole thread. */
 const KEY = new ArgumentRange();
 const VALUE = new ArgumentRange();
+const WRITE = new Write();
 
 export class RespConnection extends PortConnection implements ConnectedClient, Waiter {
   declare readonly port: RespPort;
@@ -285,13 +287,13 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     expiryMs: number,
     shape: ReplyShape,
   ): void {
-    const value = valueIndex === 0 ? NO_VALUE : VALUE.point(request, valueIndex);
+    const value = valueIndex === 0 ? NO_BYTES : VALUE.point(request, valueIndex);
     const tag = this.#open(shape, answersValue(type, modifiers));
-    this.writeFor(type, modifiers, request, keyIndex, value, expiryMs, this, tag);
+    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value, modifiers, expiryMs), this, tag);
   }
 
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.writeFor(type, 0, request, keyIndex, value, 0, this, this.#open(ReplyShape.plain, false));
+    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value), this, this.#open(ReplyShape.plain, false));
   }
 
   /** As `read`, for a waiter of its own (a command on several keys). */
@@ -306,35 +308,13 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.coordinator.read(session.ordering, session.bucket, KEY.point(request, keyIndex), metadataOnly, waiter, tag);
   }
 
-  writeFor(
-    type: CommandType,
-    modifiers: number,
-    request: RequestArguments,
-    keyIndex: number,
-    value: ByteRange,
-    expiryMs: number,
-    waiter: Waiter,
-    tag: number,
-  ): void {
+  writeFor(write: Write, waiter: Waiter, tag: number): void {
     const { session } = this;
     const { gathering } = this.transactions;
-    if (gathering !== null) {
-      const bytes = value.bytes.slice(value.start, value.end);
-      const key = request.copy(keyIndex);
-      gathering.add({ kind: "write", type, modifiers, key, value: bytes, expiryMs }, waiter, tag);
-      return;
-    }
-    this.coordinator.write(
-      session.ordering,
-      type,
-      modifiers,
-      session.bucket,
-      KEY.point(request, keyIndex),
-      value,
-      expiryMs,
-      waiter,
-      tag,
-    );
+    if (gathering === null) return this.coordinator.write(session.ordering, session.bucket, write, waiter, tag);
+    const { type, modifiers, expiryMs } = write;
+    const [key, value] = [copyOf(write.key), copyOf(write.value)];
+    gathering.add({ kind: "write", type, modifiers, key, value, expiryMs }, waiter, tag);
   }
 
   /** Proposes several operations as one command. Within a transaction they are one of its operations. */

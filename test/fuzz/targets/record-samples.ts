@@ -28,7 +28,14 @@ export function anyCommand(random: Random): Uint8Array {
   const bytes = new Uint8Array(commandBytes(expiryMs === 0 ? 0 : FLAG_EXPIRY, key.length, value.length));
   const view = new DataView(bytes.buffer);
   const modifiers = random.chance(0.5) ? 0 : random.below(256);
-  encodeCommand(bytes, view, 0, type, modifiers, bucketOf(random), whole(key), whole(value), expiryMs);
+  encodeCommand(bytes, view, 0, {
+    type,
+    modifiers,
+    bucket: bucketOf(random),
+    key: whole(key),
+    value: whole(value),
+    expiryMs,
+  });
   return bytes;
 }
 

@@ -246,7 +246,7 @@ export class Chaos {
   /** A leader informs a node that it is no member. The node receives this at any time, and gives up its log at once or later. */
   #part(member: Member): void {
     const { raft } = member;
-    const isSettled = raft.configurationIndex <= raft.commitIndex && raft.commitIndex >= raft.termStartIndex;
+    const isSettled = raft.configurationIndex <= raft.commitIndex && raft.leads(raft.commitIndex);
     if (raft.role === "leader" && isSettled) {
       const { voters, learners } = raft.configuration;
       for (const { id } of this.members) {

@@ -1,0 +1,61 @@
+/**
+ * The lanes in which operations may wait or that may be congested, and the clients that are paused because of them. A lane is
+ * noted when something happens that may fill it, and dropped when it is found empty. So no command and no turn looks at all
+ * shards. Main thread only.
+ */
+import type { Lane } from "./lane.ts";
+
+type WatchedLane = Pick<Lane, "congested" | "isWaiting" | "pump">;
+
+export class Backlog {
+  /** Set once, when the node has made its lanes. */
+  lanes: readonly WatchedLane[] = [];
+  readonly #waiting = new Set<number>();
+  /** A stack of shards, and whether each is in it. */
+  readonly #loaded: number[] = [];
+  readonly #isLoaded: boolean[] = [];
+  readonly #relief: (() => void)[] = [];
+
+  /** Operations may wait in the lane of this shard. */
+  noteWaiting(shard: number): void {
+    this.#waiting.add(shard);
+    this.noteLoad(shard);
+  }
+
+  /** The group of this shard may have become congested. */
+  noteLoad(shard: number): void {
+    if (this.#isLoaded[shard] === true) return;
+    this.#isLoaded[shard] = true;
+    this.#loaded.push(shard);
+  }
+
+  isCongested(): boolean {
+    for (const loaded = this.#loaded; loaded.length > 0; loaded.pop()) {
+      const shard = loaded[loaded.length - 1]!;
+      if (this.lanes[shard]!.congested) return true;
+      this.#isLoaded[shard] = false;
+    }
+    return false;
+  }
+
+  /** Whether operations or paused clients wait for the next turn. */
+  get awaitsTurn(): boolean {
+    return this.#relief.length > 0 || this.#waiting.size > 0;
+  }
+
+  /** Calls `run` once, in the first turn without congestion. */
+  onRelief(run: () => void): void {
+    this.#relief.push(run);
+  }
+
+  /** Moves waiting operations, and resumes paused clients. */
+  pump(): void {
+    for (const shard of this.#waiting) {
+      const lane = this.lanes[shard]!;
+      lane.pump();
+      if (!lane.isWaiting) this.#waiting.delete(shard);
+    }
+    if (this.#relief.length === 0 || this.isCongested()) return;
+    for (const run of this.#relief.splice(0)) run();
+  }
+}

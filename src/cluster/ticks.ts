@@ -1,0 +1,90 @@
+/** The periodic work of a node: Raft's timers, deadlines, gossip, the balance of leaders, unfinished catalog work. Main thread only. */
+import type { NodeId } from "../core/ids.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import { GOSSIP_MS } from "./gossip.ts";
+import { GroupAims } from "./group-aims.ts";
+import type { Neighbours } from "./group-members.ts";
+import { BALANCE_MS } from "./leader-balance.ts";
+import type { NodeParts } from "./node-parts.ts";
+import type { ShardGroup } from "./shard-group.ts";
+
+/** How often the leader of shard 0 looks for unfinished work in the catalog, in ticks. */
+const RESUME_TICKS = 20;
+
+export class Ticks {
+  readonly #node: NodeParts;
+  readonly #dispatcher: Dispatcher;
+  readonly #aims: GroupAims;
+  readonly #neighbours: Neighbours;
+  readonly #isWell = (node: NodeId): boolean => this.#node.health.isWell(node);
+  #ticks = 0;
+
+  constructor(node: NodeParts, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    this.#aims = new GroupAims(node.members, node.settings.replicationFactor, node.lanes.length);
+    this.#neighbours = {
+      get members() {
+        return node.members.list();
+      },
+      isConnected: (id) => node.transport.connected(id),
+    };
+  }
+
+  tick(): void {
+    const { settings, time, times, lanes, founding, servers, health, members, turns } = this.#node;
+    const nowMs = time.monotonicMs();
+    this.#ticks += 1;
+    time.follow();
+    // All groups beat at the same ticks, so that their heartbeats share frames.
+    const isBeat = this.#ticks % times.heartbeatTicks === 0;
+    for (const lane of lanes) {
+      if (founding.isOver) this.#tickGroup(lane.group, isBeat);
+      if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
+    }
+    servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
+    health.lookAtRoom();
+    if (this.#isDue(GOSSIP_MS)) health.round();
+    const next = this.#isDue(BALANCE_MS) ? health.nextHandOver : null;
+    if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);
+    // No node can join until the first members are in the catalog.
+    if (this.#ticks % RESUME_TICKS === 0 || members.version === 0) this.#tendCatalog();
+    this.#node.membership.joins.look();
+    this.#node.transfers.look();
+    turns.touched.touchDue(nowMs);
+    if (turns.touched.any || turns.backlog.awaitsTurn || servers.awaitsTurn) turns.wake();
+  }
+
+  /** The cluster is founded. The wait for that counts as an election timeout. */
+  catchUp(): void {
+    const { lanes, times, settings, turns } = this.#node;
+    for (const { group } of lanes) {
+      for (let tick = 0; tick < times.electionTicks; tick++) group.tick(settings.requestTimeoutMs);
+    }
+    turns.wake();
+  }
+
+  #tickGroup(group: ShardGroup, isBeat: boolean): void {
+    group.tick(this.#node.settings.requestTimeoutMs);
+    group.reconcile(this.#aims.of(group.shard), this.#neighbours);
+    group.succession?.relieve(this.#isWell);
+    if (isBeat) group.beat();
+  }
+
+  #tendCatalog(): void {
+    const { founding, features, lanes, membership, health, limits, environment } = this.#node;
+    founding.look();
+    features.tend();
+    const leadsCatalog = lanes[0]?.group.accepting === true;
+    if (leadsCatalog) this.#dispatcher.buckets.resume();
+    membership.admin.tend(leadsCatalog, leadsCatalog ? health.departed : []);
+    membership.replication.tend(leadsCatalog);
+    for (const { group } of lanes) {
+      if (group.accepting) limits.tend(group.shard, features, this.#dispatcher, environment.log);
+    }
+  }
+
+  #isDue(intervalMs: number): boolean {
+    return this.#ticks % Math.max(1, Math.round(intervalMs / this.#node.times.tickMs)) === 0;
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * The turns of a node. A turn runs after the events of the loop that filled it, so that one sync, one frame and one write to each
+ * socket serve all of them:
+ *
+ *   waiting operations move → groups are driven → peers get their frames → shards get their requests, and the disks work
+ *                                    ▲                                            │
+ *                                    └──── replies of shards on this thread ──────┤
+ *                                          clients get their answers ◄────────────┘ → shards on this thread apply
+ *
+ * Frames leave before the disk works, so that followers sync while the leader does. Between turns, shards on this thread do their
+ * flushes and compactions, one bounded step at a time. Main thread only.
+ */
+import type { Timer } from "../env/clock.ts";
+import { Backlog } from "./backlog.ts";
+import type { ClusterTime } from "./cluster-time.ts";
+import type { GroupEvents } from "./group-events.ts";
+import type { Lane } from "./lane.ts";
+import { TouchedGroups } from "./touched-groups.ts";
+
+/** A turn waits for at most this many more polls of the sockets while requests keep arriving: a larger entry, a sync less. */
+const LINGER_POLLS_MAX = 4;
+/** A turn goes from Raft to the disk and back at most so often: to write, to answer, and for the work that the answers cause. */
+const PASSES_MAX = 4;
+
+/** The node's own work in a turn. */
+export interface TurnEvents {
+  begun(): void;
+  flushPeers(): void;
+  ended(): void;
+}
+
+export class Turns {
+  readonly touched: TouchedGroups;
+  readonly backlog = new Backlog();
+  /** Sends the replies that a turn has gathered. */
+  flushClients: (() => void) | null = null;
+  /** Also true before `start`: a node with a shard that cannot be opened has no turns. */
+  isScheduled = true;
+  isStopped = false;
+  count = 0;
+  /** The cluster's time at the first event of the coming turn. */
+  wallMs = 0;
+  readonly #time: ClusterTime;
+  readonly #tickMs: number;
+  readonly #events: TurnEvents;
+  /** While a turn is "driving", it still sends new frames and handles new replies. */
+  #phase: "idle" | "driving" | "ending" = "idle";
+  /** Counts the requests for a turn. */
+  #arrivals = 0;
+  #isStepScheduled = false;
+  #dueTimer: Timer | null = null;
+
+  constructor(time: ClusterTime, shardCount: number, tickMs: number, events: TurnEvents) {
+    this.touched = new TouchedGroups(shardCount);
+    this.#time = time;
+    this.#tickMs = tickMs;
+    this.#events = events;
+  }
+
+  start(lanes: readonly Lane[]): void {
+    this.touched.serve(lanes.map(({ group }) => group));
+    this.backlog.lanes = lanes;
+    this.isScheduled = false;
+    this.wake();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.#dueTimer?.cancel();
+  }
+
+  /** Asks for a turn. */
+  readonly wake = (): void => {
+    this.#arrivals += 1;
+    if (this.isScheduled || this.isStopped) return;
+    this.isScheduled = true;
+    this.wallMs = this.#time.wallMs();
+    this.#linger(0);
+  };
+
+  /** Asks for a turn, unless the present one has yet to flush the peers. */
+  readonly wakeForPeers = (): void => {
+    if (this.#phase !== "driving") this.wake();
+  };
+
+  /** How the group of a shard asks for turns. */
+  eventsOf(shard: number): Pick<GroupEvents, "touched" | "gathered" | "wake" | "replied" | "turnWallMs"> {
+    const { touched, backlog } = this;
+    return {
+      touched: () => touched.touch(shard),
+      gathered: () => {
+        touched.touch(shard);
+        this.wake();
+      },
+      wake: () => {
+        touched.touch(shard);
+        backlog.noteLoad(shard);
+        this.wake();
+      },
+      replied: () => {
+        touched.touch(shard);
+        if (this.#phase === "idle") this.wake();
+      },
+      turnWallMs: () => this.wallMs,
+    };
+  }
+
+  run(): void {
+    this.isScheduled = false;
+    if (this.isStopped) return;
+    const { touched, backlog } = this;
+    this.count += 1;
+    this.#phase = "driving";
+    touched.beginTurn();
+    backlog.pump();
+    this.#events.begun();
+    let passes = 0;
+    for (; passes < PASSES_MAX && touched.drive(); passes++) {
+      this.#events.flushPeers();
+      touched.flush();
+    }
+    this.#phase = "ending";
+    if (passes === 0) this.#events.flushPeers();
+    for (const shard of touched.shards) backlog.noteLoad(shard);
+    this.flushClients?.();
+    touched.endTurn();
+    if (touched.owesSteps) {
+      this.flushClients?.();
+      this.#scheduleStep();
+    }
+    this.#phase = "idle";
+    if (passes === PASSES_MAX) this.wake();
+    this.#events.ended();
+  }
+
+  /** The turn begins when a poll of the sockets has brought nothing new, or after enough polls. */
+  #linger(polls: number): void {
+    const seen = this.#arrivals;
+    this.#time.own.soon(() => {
+      // A turn that ran meanwhile has done this one's work.
+      if (!this.isScheduled) return;
+      if (this.#arrivals > seen && polls < LINGER_POLLS_MAX) this.#linger(polls + 1);
+      else this.run();
+    });
+  }
+
+  #scheduleStep(): void {
+    if (this.#isStepScheduled) return;
+    this.#isStepScheduled = true;
+    this.#time.soon(() => {
+      this.#isStepScheduled = false;
+      if (this.isStopped) return;
+      this.touched.step(this.#time.monotonicMs());
+      if (this.touched.owesSteps) this.#scheduleStep();
+      else this.#wakeWhenDue();
+    });
+  }
+
+  /** Work that is due after the next tick is left to the tick. */
+  #wakeWhenDue(): void {
+    const dueInMs = this.touched.nextDueMs - this.#time.monotonicMs();
+    if (this.#dueTimer !== null || dueInMs >= this.#tickMs) return;
+    this.#dueTimer = this.#time.after(Math.max(1, dueInMs), () => {
+      this.#dueTimer = null;
+      this.touched.touchDue(this.#time.monotonicMs());
+      this.wake();
+    });
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Executes the operations on keys of one client of the binary protocol: single ones, batches and atomic batches. The session has
+ * checked rights and deadlines. Main thread only.
+ */
+import type { BucketRef, Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
+import { Write, type WriteOptions } from "../../cluster/write.ts";
+import { ownedSession } from "../../core/session-owner.ts";
+import { NIL, type Result } from "../../record/result.ts";
+import type { Condition, Transaction } from "../../record/transaction-format.ts";
+import type {
+  BatchRequest,
+  BinaryLimits,
+  BinaryReadMode,
+  BinaryReply,
+  KeyOperation,
+  OperationRequest,
+} from "../../wire/binary-messages.ts";
+import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
+import { FIRST_BUCKET } from "../session.ts";
+import { atomicReplies, BatchReplies } from "./batch.ts";
+import { bucketNameProblem } from "./bucket-requests.ts";
+import type { Guard } from "./guard.ts";
+import {
+  isReadOperation,
+  isVersionedRead,
+  needsTransaction,
+  problemWith,
+  transactionCondition,
+  transactionPart,
+  WholeRange,
+  WriteCommand,
+  type WriteOperation,
+} from "./key-commands.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import { failure, formOf, operationReply, type ReplyForm, writtenReply } from "./replies.ts";
+import type { ReplySink } from "./reply-sink.ts";
+
+/** Reads are gathered while their expected size is below this. Large values are sent one by one. */
+const GATHERED_BYTES_MAX = 256 * 1024;
+const STALE_MS_MAX = 86_400_000;
+/** Room in a frame besides values. */
+const REPLY_SLACK_BYTES = 4096;
+
+const KEY = new WholeRange();
+const VALUE = new WholeRange();
+const COMMAND = new WriteCommand();
+const WRITE = new Write();
+
+/** The part of a request that concerns writes. */
+type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion">;
+
+export class KeyRequests implements Waiter {
+  readonly ordering: Ordering;
+  readonly #coordinator: Coordinator;
+  readonly #limits: BinaryLimits;
+  readonly #sink: ReplySink;
+  readonly #guard: Guard;
+  readonly #pending: PendingRequests;
+  readonly #reads = new ReadEstimate();
+  /** The last bucket, because most clients stay with one. */
+  #bucket: BucketRef;
+  /** The last session, and its number in the shards. */
+  #session = 0;
+  #sessionOwner = "";
+  #ownedSession = 0;
+  #mode: BinaryReadMode = "linearizable";
+  #staleMs = 0;
+
+  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink, guard: Guard) {
+    this.#coordinator = coordinator;
+    this.#limits = limits;
+    this.#pending = pending;
+    this.#sink = sink;
+    this.#guard = guard;
+    this.#bucket = coordinator.bucket(FIRST_BUCKET);
+    this.ordering = coordinator.newOrdering();
+  }
+
+  get bucketName(): string {
+    return this.#bucket.name;
+  }
+
+  /** Expected size of the answers to open reads. */
+  get expectedBytes(): number {
+    return this.#reads.bytes;
+  }
+
+  /** The result of a request's operation, or of its transaction. */
+  resolve(tag: number, result: Result): void {
+    const pending = this.#pending.end(tag);
+    const { kind, forms } = pending;
+    if (kind !== "operation") this.#countAnswered(forms, result);
+    else if (forms[0]!.bringsValue) this.#reads.answered(valueBytesOf(result));
+    if (result.kind === "error" && result.code === "SESSION_GONE") this.#guard.missedSession();
+    if (!this.#pending.answer(pending)) return this.#sink.eased();
+    const reply = kind === "operation" ? operationReply(forms[0]!, result) : this.#transacted(forms, result);
+    this.#sink.reply(pending.id, reply);
+  }
+
+  // ── one key ──
+
+  operation(id: number, request: OperationRequest, deadlineMs: number): void {
+    const { operation, mode, staleMs } = request;
+    const problem = this.#problem(request.bucket, mode, staleMs) ?? problemWith(operation, this.#limits, false);
+    if (problem !== null) return this.#sink.reply(id, problem);
+    const form = formOf(operation);
+    const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
+    if (form.bringsValue) this.#reads.opened();
+    if (!isReadOperation(operation)) return this.#write(operation, request, this, tag);
+    this.#chooseMode(mode, staleMs);
+    this.#read(this.#bucket, operation, this, tag);
+    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.settleReads();
+  }
+
+  /** Finds the bucket of a request. A name other than the last one is checked first. */
+  #problem(name: string, mode: BinaryReadMode, staleMs: number): BinaryReply | null {
+    if (mode === "stale" && staleMs > STALE_MS_MAX) {
+      return failure("INVALID_ARGUMENT", `staleMs is ${staleMs}; the limit is ${STALE_MS_MAX}`);
+    }
+    if (name === this.#bucket.name) return null;
+    const problem = bucketNameProblem(name);
+    if (problem === null) this.#bucket = this.#coordinator.bucket(name);
+    return problem;
+  }
+
+  #chooseMode(mode: BinaryReadMode, staleMs: number): void {
+    if (mode === this.#mode && staleMs === this.#staleMs) return;
+    this.#mode = mode;
+    this.#staleMs = staleMs;
+    this.#coordinator.setReadMode(this.ordering, mode, staleMs);
+  }
+
+  #read(bucket: BucketRef, operation: KeyOperation, waiter: Waiter, tag: number): void {
+    this.#sink.gathering();
+    const key = KEY.over(operation.key);
+    const metadataOnly = operation.type === "metadata";
+    if (isVersionedRead(operation))
+      this.#coordinator.readStamped(this.ordering, bucket, key, metadataOnly, waiter, tag);
+    else this.#coordinator.read(this.ordering, bucket, key, metadataOnly, waiter, tag);
+  }
+
+  #write(operation: WriteOperation, request: WriteRequest, waiter: Waiter, tag: number): void {
+    if (needsTransaction(operation)) return this.#transact([operation], request, waiter, tag);
+    const bucket = this.#bucket;
+    const { type, modifiers, value, expiryMs } = COMMAND.become(operation, this.#timeOf(bucket, operation), false);
+    WRITE.set(type, KEY.over(operation.key), VALUE.over(value), modifiers, expiryMs).with(this.#optionsOf(request));
+    this.#coordinator.write(this.ordering, bucket, WRITE, waiter, tag);
+  }
+
+  #optionsOf({ once, tellsVersion: isVersioned = false }: WriteRequest): WriteOptions {
+    if (once === null) return { once: undefined, isVersioned };
+    return { once: { session: this.#owned(once.session), sequence: once.sequence }, isVersioned };
+  }
+
+  /** Clients use a session for many writes. */
+  #owned(session: number): number {
+    const owner = this.#guard.sessionOwner;
+    if (owner === "") return session;
+    if (session !== this.#session || owner !== this.#sessionOwner) {
+      this.#session = session;
+      this.#sessionOwner = owner;
+      this.#ownedSession = ownedSession(owner, session);
+    }
+    return this.#ownedSession;
+  }
+
+  #timeOf(bucket: BucketRef, operation: KeyOperation): number {
+    const hasTtl = (operation.type === "put" || operation.type === "expire") && operation.expiry.kind === "ttl";
+    return hasTtl ? this.#coordinator.timeOf(bucket, KEY.over(operation.key)) : 0;
+  }
+
+  /** A transaction is decided; without execution it has no results. */
+  #countAnswered(forms: readonly ReplyForm[], result: Result): void {
+    const decided = result.kind === "written" ? result.result : result;
+    const results = decided.kind === "results" ? decided.results : [];
+    for (const [i, { bringsValue }] of forms.entries())
+      if (bringsValue) this.#reads.answered(valueBytesOf(results[i] ?? NIL));
+  }
+
+  // ── several ──
+
+  batch(id: number, request: BatchRequest, deadlineMs: number): void {
+    const { operations, isAtomic, mode, staleMs } = request;
+    const problem = this.#problem(request.bucket, mode, staleMs) ?? this.#batchProblem(request);
+    if (problem !== null) return this.#sink.reply(id, problem);
+    if (operations.length === 0) return this.#sink.reply(id, { type: "results", results: [] });
+    const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
+    if (isAtomic) {
+      for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
+      return this.#transact(operations, request, this, pending.tag);
+    }
+    const replies = new BatchReplies(pending.forms, this.#reads, this.#replyBytesMax, (results) =>
+      this.#pending.finish(pending, this.#sink, { type: "results", results }),
+    );
+    pending.stop = () => {
+      replies.isDropped = true;
+    };
+    this.#chooseMode(mode, staleMs);
+    for (let place = 0; place < operations.length; place++) this.#batchPart(request, replies, place);
+  }
+
+  #batchPart(request: BatchRequest, replies: BatchReplies, place: number): void {
+    const operation = request.operations[place]!;
+    const wrong = problemWith(operation, this.#limits, false);
+    if (wrong !== null) return replies.refuse(place, wrong);
+    replies.submitting(place);
+    if (isReadOperation(operation)) this.#read(this.#bucket, operation, replies, place);
+    else this.#write(operation, request, replies, place);
+  }
+
+  get #replyBytesMax(): number {
+    return this.#limits.frameBytesMax - REPLY_SLACK_BYTES;
+  }
+
+  #batchProblem({ operations, isAtomic, once }: BatchRequest): BinaryReply | null {
+    if (!isAtomic)
+      return once === null ? null : failure("INVALID_ARGUMENT", "only an atomic batch is carried out once");
+    for (const operation of operations) {
+      const problem = problemWith(operation, this.#limits, true);
+      if (problem !== null) return problem;
+    }
+    return null;
+  }
+
+  #transact(operations: readonly KeyOperation[], request: WriteRequest, waiter: Waiter, tag: number): void {
+    const bucket = this.#bucket;
+    const transaction: Transaction = {
+      conditions: operations
+        .map(transactionCondition)
+        .filter((condition): condition is Condition => condition !== null),
+      operations: operations.map((operation) => transactionPart(operation, this.#timeOf(bucket, operation), COMMAND)),
+    };
+    this.#coordinator.transact(this.ordering, bucket, transaction, waiter, tag, this.#optionsOf(request));
+  }
+
+  #transacted(forms: readonly ReplyForm[], result: Result): BinaryReply {
+    if (result.kind === "error") return failure(result.code, result.message);
+    if (result.kind === "written") {
+      const reply = this.#transacted(forms, result.result);
+      if (reply.type !== "results") return reply;
+      const replies = reply.results.map((one, i) => (forms[i]?.isWrite === true ? writtenReply(one, result) : one));
+      return { type: "results", results: replies };
+    }
+    if (result.kind !== "results") return failure("IO", `a transaction came to ${result.kind}`);
+    return { type: "results", results: atomicReplies(forms, result.results, this.#replyBytesMax) };
+  }
+}
