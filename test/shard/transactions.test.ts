@@ -28,6 +28,8 @@ function said(result: Result | undefined): string {
       return result.code;
     case "results":
       return `[${result.results.map(said).join(" ")}]`;
+    case "written":
+      return said(result.result);
     default:
       return result.kind;
   }
@@ -228,7 +230,7 @@ test("it waits as a whole for room in a memtable", () => {
   for (let i = 0; i < 60; i++) expect(shard.get(`a${i}`)).toBe(shard.get(`b${i}`));
 });
 
-test("in a session it is carried out once, and a retry is told what it came to", () => {
+test("in a session it is executed once, and a retry gets the first result", () => {
   using shard = new ShardHarness();
   const session = 77;
   const value = encodeSessionTtl(10_000);
