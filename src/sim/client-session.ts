@@ -36,11 +36,11 @@ export interface SessionConnection {
 /** Receives the outcome of a request. */
 export interface Expectation {
   /** The answer. */
-  settle(result: Result): void;
+  answered(result: Result): void;
   /** The client has stopped waiting. */
-  forsake(): void;
+  abandoned?(): void;
   /** An answer after that. */
-  late(result: Result): void;
+  late?(result: Result): void;
 }
 
 /** The part of a client that a session uses. */
@@ -79,7 +79,7 @@ export class ClientSession<C extends SessionConnection> {
   /** Unanswered sequences of this session, oldest first. */
   readonly #unanswered = new Set<number>();
   /** Commands that have to be sent again. */
-  #unsettled: Command[] = [];
+  #retries: Command[] = [];
   #isDue = false;
 
   /** `ttlMs`: lifetime of its sessions after each use; 0: it opens none. */
@@ -90,8 +90,8 @@ export class ClientSession<C extends SessionConnection> {
   }
 
   /** Number of commands that have to be sent again. */
-  get unsettledCount(): number {
-    return this.#unsettled.length;
+  get retryCount(): number {
+    return this.#retries.length;
   }
 
   /** Opens a session if there is none; sometimes closes it. */
@@ -115,24 +115,24 @@ export class ClientSession<C extends SessionConnection> {
 
   #open(connection: C): void {
     this.#isOpening = true;
-    const settle = (result: Result): void => {
+    const answered = (result: Result): void => {
       this.#isOpening = false;
       if (result.kind !== "integer") return;
       this.#number = Number(result.value);
       this.#lastSequence = 0;
       this.#unanswered.clear();
     };
-    const forsake = (): void => {
+    const abandoned = (): void => {
       this.#isOpening = false;
     };
-    this.#host.send(connection, { settle, forsake, late: ignore }, (tag) =>
+    this.#host.send(connection, { answered, abandoned }, (tag) =>
       connection.coordinator.openSession("", this.#ttlMs, this.#host, tag),
     );
   }
 
   #close(connection: C, number: number): void {
     this.#number = null;
-    this.#host.send(connection, { settle: ignore, forsake: ignore, late: ignore }, (tag) =>
+    this.#host.send(connection, { answered: () => undefined }, (tag) =>
       connection.coordinator.closeSession(number, this.#host, tag),
     );
   }
@@ -142,7 +142,7 @@ export class ClientSession<C extends SessionConnection> {
     const { session, sequence, call, input, expiryMs } = command;
     command.attemptCount += 1;
     const isFirst = command.attemptCount === 1;
-    const settle = (result: Result): void => {
+    const answered = (result: Result): void => {
       this.#hear(command, result);
       const outcome = onceOutcomeOf(result, isFirst);
       if (outcome === "unknown") return this.#sendAgain(command);
@@ -150,9 +150,9 @@ export class ClientSession<C extends SessionConnection> {
       if (session === this.#number && isError(result, "SESSION_GONE")) this.#number = null;
       this.#host.note(call, outcome, result);
     };
-    const forsake = (): void => this.#sendAgain(command);
+    const abandoned = (): void => this.#sendAgain(command);
     const late = (result: Result): void => this.#hear(command, result);
-    this.#host.send(connection, { settle, forsake, late }, (tag) => {
+    this.#host.send(connection, { answered, abandoned, late }, (tag) => {
       const { coordinator, ordering } = connection;
       const [type, modifiers, value] = commandOf(call, input);
       const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs);
@@ -172,7 +172,7 @@ export class ClientSession<C extends SessionConnection> {
 
   #sendAgain(command: Command): void {
     this.#host.sentAgain(command.call);
-    this.#unsettled.push(command);
+    this.#retries.push(command);
     this.#sendAgainLater();
   }
 
@@ -183,11 +183,9 @@ export class ClientSession<C extends SessionConnection> {
       this.#isDue = false;
       const connection = this.#host.connect(this.#scheduler.random.chance(OTHER_NODE_CHANCE));
       if (connection === null) return this.#sendAgainLater();
-      const commands = this.#unsettled.sort((a, b) => a.call.calledAt - b.call.calledAt);
-      this.#unsettled = [];
+      const commands = this.#retries.sort((a, b) => a.call.calledAt - b.call.calledAt);
+      this.#retries = [];
       for (const command of commands) this.#send(connection, command);
     });
   }
 }
-
-function ignore(): void {}

@@ -29,10 +29,9 @@ import {
   isHunted,
   type Season,
   seasonOf,
+  SEASONS,
   shapeOf,
   syncDelayOf,
-  troubledMsOf,
-  usedNodeCountOf,
   wireOf,
   workloadOf,
 } from "./season.ts";
@@ -120,7 +119,7 @@ class ClusterSim {
     this.#trace = new Trace(this.#scheduler, listener);
     const { random } = this.#scheduler;
     const season = seasonOf(weather, random.fraction());
-    this.#troubledMs = Math.min(troubledMsOf(season), shortening.troubledMsMax);
+    this.#troubledMs = Math.min(SEASONS[season].troubledMs, shortening.troubledMsMax);
     this.#shape = shapeOf(random, season);
     const wire = new Wire(this.#scheduler, wireOf(random, season));
     const syncDelayMs = syncDelayOf(random);
@@ -131,7 +130,7 @@ class ClusterSim {
     this.#watch = new Watch(this.#nodes, this.#rules, this.#states);
     this.#watched = [this.#rules.violations, this.#watch.violations, this.#states.violations];
     for (const node of this.#nodes) node.start();
-    const usedCount = usedNodeCountOf(season);
+    const usedCount = SEASONS[season].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(season, usedNodes, shortening.clientsMax);
     this.#misfortunes = new Misfortunes(seed, shortening);
@@ -144,14 +143,18 @@ class ClusterSim {
   }
 
   #newNemesis(season: Season, wire: Wire, recruit: (name: string) => SimNode): Nemesis {
-    const parts = [this.#scheduler, wire, this.#trace, this.#nodes] as const;
-    const nemesis = new Nemesis(this.#seed, ...parts, season, this.#shape.electionMs, this.#misfortunes, recruit);
-    if (season === "members") this.#watch.hunt = new Schism(...parts, nemesis, this.#misfortunes);
-    if (season === "full") {
-      const full = new FullDisks(...parts, nemesis, this.#misfortunes, this.#shape.electionMs);
-      this.#watched.push(full.violations);
-    }
-    if (isHunted(season)) this.#watch.hunt = new Hunt(...parts, nemesis, this.#misfortunes, season === "ballots");
+    const stage = {
+      scheduler: this.#scheduler,
+      wire,
+      trace: this.#trace,
+      nodes: this.#nodes,
+      misfortunes: this.#misfortunes,
+      electionMs: this.#shape.electionMs,
+    };
+    const nemesis = new Nemesis(this.#seed, stage, season, recruit);
+    if (season === "members") this.#watch.hunt = new Schism(stage, nemesis);
+    if (season === "full") this.#watched.push(new FullDisks(stage, nemesis).violations);
+    if (isHunted(season)) this.#watch.hunt = new Hunt(stage, nemesis, season === "ballots");
     return nemesis;
   }
 

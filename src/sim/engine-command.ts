@@ -2,6 +2,7 @@
  * The commands of a simulated engine's log: chosen at random in a form for the model, and encoded into entries for the engine.
  * Keys and values are strings with one character per byte, so that they can be keys of a `Map` and sort like bytes.
  */
+import { at } from "../core/assert.ts";
 import { type BitFieldOperation, encodeBitFields, FieldOperation, Overflow } from "../record/bit-field-format.ts";
 import { encode } from "@msgpack/msgpack";
 import { viewOf } from "../core/bytes.ts";
@@ -178,17 +179,13 @@ function partDraft(bucket: number, key: string, place: number): CommandDraft {
 /** Two to four operations on overlapping fields, with all kinds of overflow. */
 function fieldsAt(place: number): readonly BitFieldOperation[] {
   return Array.from({ length: 2 + (place % 3) }, (_, i) => ({
-    operation: oneOfThree(FieldOperation.get, FieldOperation.set, FieldOperation.add, place + i),
-    overflow: oneOfThree(Overflow.wrap, Overflow.saturate, Overflow.fail, place * i),
+    operation: at([FieldOperation.get, FieldOperation.set, FieldOperation.add], (place + i) % 3),
+    overflow: at([Overflow.wrap, Overflow.saturate, Overflow.fail], (place * i) % 3),
     isSigned: (place + i) % 2 === 0,
     width: 1 + ((place * 7 + i * 13) % 63),
     offset: (place * 5 + i) % 90,
     operand: BigInt(place * 1_000_003 * (i - 1)),
   }));
-}
-
-function oneOfThree<T>(first: T, second: T, third: T, choice: number): T {
-  return [first, second, third][choice % 3] ?? first;
 }
 
 export function putDraft(bucket: number, key: string, expiryMs: number): CommandDraft {

@@ -109,11 +109,9 @@ export class EngineHost {
     const memory = createShardMemory(this.#memtableBytes, 3);
     this.#state = new SharedState(memory.state);
     this.condition = { kind: "up" };
-    try {
+    this.guard(() => {
       this.#shard = Shard.open(this.#environment("shard"), this.#options, memory, (reply) => this.#replied(reply));
-    } catch (thrown) {
-      this.#thrown(thrown);
-    }
+    });
   }
 
   /** Opens another shard of this process in its own directory. Null if that fails; `onReply` or `condition` has the reason. */
@@ -159,12 +157,8 @@ export class EngineHost {
 
   /** Lets the shard work. An exception ends its life. */
   run(work: (shard: Shard) => void): void {
-    if (this.#shard === null || !this.isUp) return;
-    try {
-      work(this.#shard);
-    } catch (thrown) {
-      this.#thrown(thrown);
-    }
+    const shard = this.#shard;
+    if (shard !== null) this.guard(() => work(shard));
   }
 
   /** Lets time pass, so that syncs complete. */

@@ -1,5 +1,5 @@
 /**
- * What was sent to a simulated engine's log and what was acknowledged: the append requests of a life, in order, after a log that
+ * The sent and the acknowledged entries of a simulated engine's log: the append requests of a life, in order, after a log that
  * is certain. After a crash the engine must restart with the log as it was after one of these requests, not before the last
  * acknowledged one. After a power cut it may lose everything since the last acknowledged request that asked for a sync.
  *

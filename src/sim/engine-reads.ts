@@ -10,7 +10,7 @@ import type { ModelValue } from "./transaction-model.ts";
 
 type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
-/** What is wrong with an answer; null if it is right. */
+/** The error in an answer; null if it is right. */
 export function judgeRead(
   model: EngineModel,
   read: ReadRequest,

@@ -55,7 +55,7 @@ export function isRefusedForDamage({ result }: CommandResult): boolean {
   return result.kind === "error" && result.code === "CORRUPTION";
 }
 
-/** What is wrong with a start's configurations, or null. The engine must know the last one in tables and all later ones. */
+/** The error in a start's configurations, or null. The engine must know the last one in tables and all later ones. */
 export function configurationFault({ configurations }: ShardBoot, state: readonly EngineEntry[]): string | null {
   const all = configurationsOf(state);
   const found = configurations.map(({ index, body }) => `${index} ${textOf(body)}`);

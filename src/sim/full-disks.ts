@@ -6,13 +6,12 @@
 import type { Coordinator, Waiter } from "../cluster/coordinator.ts";
 import type { Random } from "../core/random.ts";
 import type { Result } from "../record/result.ts";
-import { drawn, type Misfortunes } from "./misfortunes.ts";
+import { drawn } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range, Scheduler } from "./scheduler.ts";
-import type { Wire } from "./sim-network.ts";
+import type { Range } from "./scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
 import { SEGMENT_BYTES } from "./sim-shard.ts";
-import type { Trace } from "./trace.ts";
+import type { Stage } from "./stage.ts";
 
 /** Free space on a disk: from where a leader refuses writes down to where followers accept only urgent entries. */
 const ROOM_SEGMENTS: Range = { min: 1.25, max: 1.6 };
@@ -31,46 +30,28 @@ const ROOMY_MS: Range = { min: 50, max: 500 };
 
 export class FullDisks {
   readonly violations: string[] = [];
-  readonly #scheduler: Scheduler;
-  readonly #wire: Wire;
-  readonly #trace: Trace;
-  readonly #nodes: readonly SimNode[];
+  readonly #stage: Stage;
   readonly #nemesis: Nemesis;
-  readonly #misfortunes: Misfortunes;
-  readonly #electionMs: number;
   #isFull = false;
 
-  constructor(
-    scheduler: Scheduler,
-    wire: Wire,
-    trace: Trace,
-    nodes: readonly SimNode[],
-    nemesis: Nemesis,
-    misfortunes: Misfortunes,
-    electionMs: number,
-  ) {
-    this.#scheduler = scheduler;
-    this.#wire = wire;
-    this.#trace = trace;
-    this.#nodes = nodes;
+  constructor(stage: Stage, nemesis: Nemesis) {
+    this.#stage = stage;
     this.#nemesis = nemesis;
-    this.#misfortunes = misfortunes;
-    this.#electionMs = electionMs;
-    this.#fillLater(scheduler.random);
+    this.#fillLater(stage.scheduler.random);
   }
 
   #later(ms: number, run: () => void): void {
-    this.#scheduler.schedule(ms, null, () => {
+    this.#stage.scheduler.schedule(ms, null, () => {
       if (!this.#nemesis.isOver) run();
     });
   }
 
   #fillLater(random: Random): void {
     this.#later(drawn(random, ROOMY_MS), () => {
-      const misfortune = this.#misfortunes.next();
+      const misfortune = this.#stage.misfortunes.next();
       if (misfortune === null) return this.#fillLater(random);
-      this.#trace.note(`nemesis: ${misfortune.number} all disks are full`);
-      const rooms = this.#nodes.map(() => Math.floor(drawn(misfortune.random, ROOM_SEGMENTS) * SEGMENT_BYTES));
+      this.#stage.trace.note(`nemesis: ${misfortune.number} all disks are full`);
+      const rooms = this.#stage.nodes.map(() => Math.floor(drawn(misfortune.random, ROOM_SEGMENTS) * SEGMENT_BYTES));
       this.#isFull = true;
       this.#refill(rooms);
       this.#changeLater(misfortune.random, misfortune.random.between(1, CHANGES_MAX), FILLING_MS);
@@ -79,7 +60,8 @@ export class FullDisks {
 
   #refill(rooms: readonly number[]): void {
     if (!this.#isFull) return;
-    for (const [i, { disk }] of this.#nodes.entries()) if (disk.freeBytes("") > rooms[i]!) disk.leaveRoom(rooms[i]!);
+    for (const [i, { disk }] of this.#stage.nodes.entries())
+      if (disk.freeBytes("") > rooms[i]!) disk.leaveRoom(rooms[i]!);
     this.#later(REFILL_MS, () => this.#refill(rooms));
   }
 
@@ -92,42 +74,42 @@ export class FullDisks {
   }
 
   #changeLeader(random: Random): void {
-    const leader = this.#nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
+    const leader = this.#stage.nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
     const dice = random.fraction();
     if (dice < 0.2) {
-      for (const node of this.#nodes) if (node.isUp) this.#nemesis.powerCut(node, drawn(random, DOWN_MS));
+      for (const node of this.#stage.nodes) if (node.isUp) this.#nemesis.powerCut(node, drawn(random, DOWN_MS));
     } else if (leader === undefined) return;
     else if (dice < 0.6) this.#nemesis.powerCut(leader, drawn(random, DOWN_MS));
     else {
       this.#nemesis.isolate([leader]);
-      this.#later(drawn(random, CUT_OFF_MS), () => this.#wire.healAll());
+      this.#later(drawn(random, CUT_OFF_MS), () => this.#stage.wire.healAll());
     }
   }
 
   /** Checks that every node answers a read of every shard. */
   #expectReads(random: Random): void {
-    this.#wire.healAll();
-    const questions = this.#nodes.flatMap((node) =>
+    this.#stage.wire.healAll();
+    const questions = this.#stage.nodes.flatMap((node) =>
       (node.coordinator?.shards() ?? []).map(({ shard }) => ({ node, shard })),
     );
     let openCount = questions.length;
     const answered = (): void => {
       openCount -= 1;
       if (openCount > 0) return;
-      this.#trace.note("nemesis: reads go on, and there is room again");
+      this.#stage.trace.note("nemesis: reads go on, and there is room again");
       this.#isFull = false;
-      for (const { disk } of this.#nodes) disk.giveRoom();
+      for (const { disk } of this.#stage.nodes) disk.giveRoom();
       this.#fillLater(random);
     };
-    const deadlineMs = this.#scheduler.nowMs + PATIENCE_ELECTIONS * this.#electionMs;
+    const deadlineMs = this.#stage.scheduler.nowMs + PATIENCE_ELECTIONS * this.#stage.electionMs;
     for (const { node, shard } of questions) this.#ask(node, shard, deadlineMs, answered);
   }
 
   #ask(node: SimNode, shard: number, deadlineMs: number, answered: () => void): void {
     const { process, coordinator } = node;
     const again = (): void => this.#later(ASK_AGAIN_MS, () => this.#ask(node, shard, deadlineMs, answered));
-    if (this.#scheduler.nowMs > deadlineMs) {
-      const rooms = this.#nodes.map(({ disk }) => disk.freeBytes(""));
+    if (this.#stage.scheduler.nowMs > deadlineMs) {
+      const rooms = this.#stage.nodes.map(({ disk }) => disk.freeBytes(""));
       this.violations.push(
         `${node.name} answers no read of shard ${shard} while disks are full: ${rooms.join()} bytes are free`,
       );
@@ -135,16 +117,16 @@ export class FullDisks {
     }
     if (process === null || coordinator === null) return again();
     let isOver = false;
-    const settle = (isAnswer: boolean): void => {
+    const finish = (isAnswer: boolean): void => {
       if (isOver) return;
       isOver = true;
       if (isAnswer) this.#later(0, answered);
       else again();
     };
-    const waiter: Waiter = { resolve: (_tag: number, result: Result) => settle(result.kind !== "error") };
-    this.#scheduler.schedule(0, process, () => countKeys(coordinator, shard, waiter));
+    const waiter: Waiter = { resolve: (_tag: number, result: Result) => finish(result.kind !== "error") };
+    this.#stage.scheduler.schedule(0, process, () => countKeys(coordinator, shard, waiter));
     // Its process may have ended by then.
-    this.#later(REPLY_ELECTIONS * this.#electionMs, () => settle(false));
+    this.#later(REPLY_ELECTIONS * this.#stage.electionMs, () => finish(false));
   }
 }
 

@@ -4,12 +4,11 @@
  * that voter restarts during the same election.
  */
 import type { Random } from "../core/random.ts";
-import { drawn, type Misfortunes } from "./misfortunes.ts";
+import { drawn } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range, Scheduler } from "./scheduler.ts";
-import type { Wire } from "./sim-network.ts";
+import type { Range } from "./scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
-import type { Trace } from "./trace.ts";
+import type { Stage } from "./stage.ts";
 
 /** Chance that a leader is isolated before its first entry reaches another node, instead of at its first commit. */
 const AT_ONCE_CHANCE = 0.5;
@@ -26,40 +25,24 @@ const FOUND_AGAIN_MS: Range = { min: 60, max: 200 };
 const VOTES_AGAIN_MS: Range = { min: 460, max: 600 };
 
 export class Hunt {
-  readonly #scheduler: Scheduler;
-  readonly #wire: Wire;
-  readonly #trace: Trace;
-  readonly #nodes: readonly SimNode[];
+  readonly #stage: Stage;
   readonly #nemesis: Nemesis;
-  readonly #misfortunes: Misfortunes;
   readonly #isOfBallots: boolean;
   #prey: { readonly name: string; readonly random: Random } | null = null;
   #caughtCount = 0;
   /** The last isolated leader. */
   #isolated: string | null = null;
 
-  constructor(
-    scheduler: Scheduler,
-    wire: Wire,
-    trace: Trace,
-    nodes: readonly SimNode[],
-    nemesis: Nemesis,
-    misfortunes: Misfortunes,
-    isOfBallots: boolean,
-  ) {
-    this.#scheduler = scheduler;
-    this.#wire = wire;
-    this.#trace = trace;
-    this.#nodes = nodes;
+  constructor(stage: Stage, nemesis: Nemesis, isOfBallots: boolean) {
+    this.#stage = stage;
     this.#nemesis = nemesis;
-    this.#misfortunes = misfortunes;
     this.#isOfBallots = isOfBallots;
   }
 
   /** Call this for every new leader. */
   elected(leaderName: string): void {
     if (this.#nemesis.isOver) return;
-    const misfortune = this.#misfortunes.next();
+    const misfortune = this.#stage.misfortunes.next();
     if (misfortune === null) return;
     const { random } = misfortune;
     if (this.#isOfBallots || random.chance(AT_ONCE_CHANCE)) this.#catch(leaderName, random);
@@ -74,27 +57,27 @@ export class Hunt {
   changed(): void {}
 
   #catch(leaderName: string, random: Random): void {
-    const leader = this.#nodes.find((node) => node.name === leaderName);
+    const leader = this.#stage.nodes.find((node) => node.name === leaderName);
     if (leader === undefined || this.#nemesis.isOver) return;
-    this.#trace.note(`nemesis: caught ${leaderName}`);
+    this.#stage.trace.note(`nemesis: caught ${leaderName}`);
     this.#prey = null;
     const caught = ++this.#caughtCount;
-    this.#wire.healAll();
+    this.#stage.wire.healAll();
     this.#nemesis.isolate([leader]);
     this.#isolated = leaderName;
     const patienceMs = this.#isOfBallots ? BALLOTS_PATIENCE_MS : HUNT_PATIENCE_MS;
-    this.#scheduler.schedule(patienceMs, null, () => {
-      if (this.#caughtCount === caught) this.#wire.healAll();
+    this.#stage.scheduler.schedule(patienceMs, null, () => {
+      if (this.#caughtCount === caught) this.#stage.wire.healAll();
     });
     if (this.#isOfBallots) {
-      for (const node of this.#nodes) {
+      for (const node of this.#stage.nodes) {
         if (node === leader || !random.chance(BALLOT_LOST_CHANCE)) continue;
         this.#loseVoter(node, drawn(random, BALLOTS_DOWN_MS));
         this.#holdBack(node, random);
       }
       return;
     }
-    const voter = this.#nodes[random.below(this.#nodes.length)];
+    const voter = this.#stage.nodes[random.below(this.#stage.nodes.length)];
     if (voter !== undefined && random.chance(VOTER_LOST_CHANCE)) this.#loseVoter(voter, drawn(random, SHORT_DOWN_MS));
   }
 
@@ -103,20 +86,20 @@ export class Hunt {
    * everything sent to it is delayed for the rest of its quiet time.
    */
   #holdBack(voter: SimNode, random: Random): void {
-    const others = this.#nodes.filter((node) => node !== voter);
+    const others = this.#stage.nodes.filter((node) => node !== voter);
     const caught = this.#caughtCount;
     const isSame = (): boolean => this.#caughtCount === caught && !this.#nemesis.isOver;
-    this.#scheduler.schedule(drawn(random, FOUND_AGAIN_MS), null, () => {
-      if (isSame()) for (const { name } of others) this.#wire.block(name, voter.name);
+    this.#stage.scheduler.schedule(drawn(random, FOUND_AGAIN_MS), null, () => {
+      if (isSame()) for (const { name } of others) this.#stage.wire.block(name, voter.name);
     });
-    this.#scheduler.schedule(drawn(random, VOTES_AGAIN_MS), null, () => {
-      if (isSame()) for (const { name } of others) if (name !== this.#isolated) this.#wire.heal(name, voter.name);
+    this.#stage.scheduler.schedule(drawn(random, VOTES_AGAIN_MS), null, () => {
+      if (isSame()) for (const { name } of others) if (name !== this.#isolated) this.#stage.wire.heal(name, voter.name);
     });
   }
 
   /** Runs as a separate event, because the present one may belong to the voter. */
   #loseVoter(voter: SimNode, downMs: number): void {
-    this.#scheduler.schedule(0, null, () => {
+    this.#stage.scheduler.schedule(0, null, () => {
       if (voter.isUp) this.#nemesis.powerCut(voter, downMs);
     });
   }

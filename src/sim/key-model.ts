@@ -1,5 +1,5 @@
 /**
- * What one object of the database must behave like: the model against which histories are checked. Most objects are keys.
+ * The model of one object of the database, against which histories are checked. Most objects are keys.
  * Others are what a shard has of a set of keys, told by one page of them: what `list` answers; and pairs of keys that
  * only transactions touch (pair-model.ts).
  *
@@ -98,7 +98,7 @@ function shown(state: KeyState): string {
   return state === null ? "nil" : `=${state}`;
 }
 
-/** What a swap that was done says of the version that it took the place of: `before`, as a read of it says. */
+/** The output of a successful swap. `before` is the output of a read of the replaced version. */
 export function swapOutput(before: string): string {
   return `swapped ${before}`;
 }
@@ -128,7 +128,7 @@ export function isRead(input: KeyInput): boolean {
   return input.kind === "get" || input.kind === "list" || input.kind === "look";
 }
 
-/** What `list` answers. */
+/** The output of `list`. */
 function listOutput(members: readonly string[]): string {
   return `[${members.toSorted().join(" ")}]`;
 }
@@ -137,8 +137,8 @@ function listOutput(members: readonly string[]): string {
  * The same history, easier to search. Every value is written once and every increment adds a bit of its own, so what
  * was shown tells what took effect:
  *
- *   - a write of unknown outcome whose value or bit somebody was shown did happen, before the first such answer returned
- *   - those whose value or bit nobody was shown can be no more than the reason why a key was there: they are all alike
+ *   - a write of unknown outcome whose value or bit appears in an answer did happen, before the first such answer returned
+ *   - those whose value or bit appears in no answer can only explain why a key existed, so they are interchangeable
  */
 export function sharpened(history: readonly Operation<KeyInput, string>[]): Operation<KeyInput, string>[] {
   const shown = new Map<string, number>();

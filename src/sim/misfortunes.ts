@@ -8,39 +8,10 @@ import type { Range } from "./scheduler.ts";
 import type { Season } from "./season.ts";
 import type { Shortening } from "./shortening.ts";
 
-export type Misfortune =
-  | "powerCut"
-  | "powerCutOfAll"
-  | "kill"
-  | "crashInsideDiskCall"
-  | "tornWrite"
-  | "diskError"
-  | "failingSync"
-  | "diskFull"
-  | "slowDisk"
-  | "partition"
-  | "oneWayPartition"
-  | "bridge"
-  | "isolateLeader"
-  | "muteLeader"
-  | "slowLink"
-  | "cutStreams"
-  | "pause"
-  | "freezeLeader"
-  | "stallLeader"
-  | "suspendLeader"
-  | "clockJump"
-  | "clockLeap"
-  | "wipe"
-  | "rot"
-  | "join"
-  | "leave"
-  | "replace";
+export type Misfortune = (typeof RATES)[Season][number][0];
 
 /** The frequency of each fault, relative to the sum. */
-type Rates = readonly (readonly [Misfortune, number])[];
-
-const ORDINARY_RATES: Rates = [
+const ORDINARY_RATES = [
   ["powerCut", 10],
   ["powerCutOfAll", 2],
   ["kill", 4],
@@ -62,18 +33,18 @@ const ORDINARY_RATES: Rates = [
   ["clockJump", 2],
   ["clockLeap", 1],
   ["wipe", 2],
-];
+] as const;
 
 /** Leaders change while all nodes run: requests to a former leader are refused. */
-const RENEWALS_RATES: Rates = [
+const RENEWALS_RATES = [
   ["crashInsideDiskCall", 1],
   ["slowDisk", 4],
   ["muteLeader", 12],
   ["pause", 2],
-];
+] as const;
 
 /** Leaders change between nodes with very different clocks, and restart with another time. */
-const CLOCKS_RATES: Rates = [
+const CLOCKS_RATES = [
   ["clockJump", 4],
   ["clockLeap", 12],
   ["powerCut", 3],
@@ -83,10 +54,10 @@ const CLOCKS_RATES: Rates = [
   ["muteLeader", 4],
   ["pause", 3],
   ["freezeLeader", 4],
-];
+] as const;
 
 /** Leaders that do not know of a newer one, or learn of it late, get reads. */
-const LEASES_RATES: Rates = [
+const LEASES_RATES = [
   ["stallLeader", 12],
   ["freezeLeader", 10],
   ["suspendLeader", 8],
@@ -96,10 +67,10 @@ const LEASES_RATES: Rates = [
   ["oneWayPartition", 3],
   ["powerCut", 2],
   ["kill", 1],
-];
+] as const;
 
 /** One node's files are damaged while nodes stop and restart. */
-const ROT_RATES: Rates = [
+const ROT_RATES = [
   ["rot", 16],
   ["powerCut", 6],
   ["powerCutOfAll", 2],
@@ -109,10 +80,10 @@ const ROT_RATES: Rates = [
   ["isolateLeader", 6],
   ["muteLeader", 3],
   ["pause", 2],
-];
+] as const;
 
 /** Members of the cluster change while its leaders do. */
-const MEMBERS_RATES: Rates = [
+const MEMBERS_RATES = [
   ["join", 6],
   ["leave", 6],
   ["replace", 4],
@@ -128,9 +99,9 @@ const MEMBERS_RATES: Rates = [
   ["muteLeader", 4],
   ["pause", 2],
   ["freezeLeader", 3],
-];
+] as const;
 
-const RATES: Readonly<Record<Season, Rates>> = {
+const RATES = {
   ordinary: ORDINARY_RATES,
   renewals: RENEWALS_RATES,
   clocks: CLOCKS_RATES,
@@ -141,10 +112,10 @@ const RATES: Readonly<Record<Season, Rates>> = {
   hunt: [],
   ballots: [],
   full: [],
-};
+} as const;
 
 export function chooseMisfortune(random: Random, season: Season): Misfortune {
-  const rates = RATES[season];
+  const rates: readonly (readonly [Misfortune, number])[] = RATES[season];
   let dice = random.fraction() * rates.reduce((sum, [, rate]) => sum + rate, 0);
   for (const [misfortune, rate] of rates) {
     dice -= rate;

@@ -7,30 +7,18 @@
  */
 import { unreachable } from "../core/assert.ts";
 import type { Random } from "../core/random.ts";
-import { chanceOf, chooseMisfortune, drawn, type Misfortune, type Misfortunes } from "./misfortunes.ts";
+import { chanceOf, chooseMisfortune, drawn, type Misfortune } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
-import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
-import { isStruck, type Season } from "./season.ts";
-import type { Wire } from "./sim-network.ts";
+import type { Range, SimProcess } from "./scheduler.ts";
+import { isStruck, type Season, SEASONS } from "./season.ts";
 import type { SimNode } from "./sim-node.ts";
-import type { Trace } from "./trace.ts";
+import type { Stage } from "./stage.ts";
 import { Turnover } from "./turnover.ts";
 
 const EMPTYING_LOST_CHANCE = 0.1;
 /** About the time to give a bucket a new id and to fence the old one. */
 const EMPTYING_MS: Range = { min: 1, max: 15 };
 
-const BETWEEN_MS: Readonly<Record<Season, Range>> = {
-  ordinary: { min: 50, max: 700 },
-  renewals: { min: 50, max: 300 },
-  clocks: { min: 50, max: 400 },
-  leases: { min: 50, max: 300 },
-  rot: { min: 50, max: 500 },
-  members: { min: 50, max: 500 },
-  hunt: { min: 0, max: 0 },
-  ballots: { min: 0, max: 0 },
-  full: { min: 0, max: 0 },
-};
 const DOWN_MS: Range = { min: 20, max: 600 };
 /** Longer than the fencing of an emptied bucket: the node does not know the name's new id but serves clients. */
 const SLOW_SYNC_MS: Range = { min: 50, max: 300 };
@@ -53,41 +41,21 @@ const LEAP_MS_MAX = 3_600_000;
 const ROT_RESTART_CHANCE = 0.5;
 
 export class Nemesis {
-  readonly #scheduler: Scheduler;
+  readonly #stage: Stage;
   /** For consequences of faults, and for the time between them. */
   readonly #random: Random;
-  readonly #wire: Wire;
-  readonly #trace: Trace;
-  readonly #nodes: readonly SimNode[];
   readonly #season: Season;
-  readonly #electionMs: number;
-  readonly #misfortunes: Misfortunes;
   readonly #turnover: Turnover;
   #spoiled: SimNode | null = null;
   /** True when there are no more faults. */
   isOver = false;
 
-  constructor(
-    seed: number,
-    scheduler: Scheduler,
-    wire: Wire,
-    trace: Trace,
-    nodes: readonly SimNode[],
-    season: Season,
-    electionMs: number,
-    misfortunes: Misfortunes,
-    recruit: (name: string) => SimNode,
-  ) {
-    this.#scheduler = scheduler;
+  constructor(seed: number, stage: Stage, season: Season, recruit: (name: string) => SimNode) {
+    this.#stage = stage;
     this.#random = chanceOf(seed, 0);
-    this.#wire = wire;
-    this.#trace = trace;
-    this.#nodes = nodes;
     this.#season = season;
-    this.#electionMs = electionMs;
-    this.#misfortunes = misfortunes;
-    this.#turnover = new Turnover(scheduler, trace, nodes, (name) => this.#watched(recruit(name)));
-    for (const node of nodes) this.#watched(node);
+    this.#turnover = new Turnover(stage, (name) => this.#watched(recruit(name)));
+    for (const node of stage.nodes) this.#watched(node);
     if (isStruck(season)) this.#strikeLater();
   }
 
@@ -97,14 +65,14 @@ export class Nemesis {
    */
   emptying(process: SimProcess, usedNodes: readonly SimNode[]): void {
     if (this.#season !== "renewals" || this.isOver) return;
-    const node = this.#nodes.find((one) => one.process === process);
-    const misfortune = this.#misfortunes.next();
+    const node = this.#stage.nodes.find((one) => one.process === process);
+    const misfortune = this.#stage.misfortunes.next();
     if (node === undefined || misfortune === null || !misfortune.random.chance(EMPTYING_LOST_CHANCE)) return;
     const { random } = misfortune;
     const others = usedNodes.filter((one) => one !== node && one.isUp);
     const behind = others[random.below(Math.max(1, others.length))];
     if (behind !== undefined) this.#slow(behind, random);
-    this.#scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
+    this.#stage.scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
       if (this.isOver || node.process !== process) return;
       node.kill();
       this.#restartLater(node, random);
@@ -114,9 +82,9 @@ export class Nemesis {
   /** Repairs everything and starts all undamaged nodes. Paused nodes continue by themselves soon. */
   end(): void {
     this.isOver = true;
-    this.#wire.healAll();
+    this.#stage.wire.healAll();
     this.#spoiled?.retire();
-    for (const node of this.#nodes) {
+    for (const node of this.#stage.nodes) {
       node.disk.cancelPlans();
       node.disk.giveRoom();
       node.disk.slowSyncs(null);
@@ -138,7 +106,7 @@ export class Nemesis {
 
   isolate(side: readonly SimNode[]): void {
     for (const inside of side) {
-      for (const outside of this.#nodes) {
+      for (const outside of this.#stage.nodes) {
         if (!side.includes(outside)) this.#separate(inside, outside);
       }
     }
@@ -152,9 +120,9 @@ export class Nemesis {
   }
 
   #strikeLater(): void {
-    this.#scheduler.schedule(drawn(this.#random, BETWEEN_MS[this.#season]), null, () => {
+    this.#stage.scheduler.schedule(drawn(this.#random, SEASONS[this.#season].betweenMs), null, () => {
       if (this.isOver) return;
-      const misfortune = this.#misfortunes.next();
+      const misfortune = this.#stage.misfortunes.next();
       if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);
       this.#strikeLater();
     });
@@ -162,10 +130,10 @@ export class Nemesis {
 
   #strike(number: number, random: Random): void {
     const misfortune = chooseMisfortune(random, this.#season);
-    const up = this.#nodes.filter((node) => node.isUp);
+    const up = this.#stage.nodes.filter((node) => node.isUp);
     const victim = up[random.below(Math.max(1, up.length))];
     if (victim === undefined) return;
-    this.#trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);
+    this.#stage.trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);
     this.#bring(misfortune, victim, random);
   }
 
@@ -175,7 +143,7 @@ export class Nemesis {
         return this.#cut([victim], random);
       case "powerCutOfAll":
         return this.#cut(
-          this.#nodes.filter((node) => node.isUp),
+          this.#stage.nodes.filter((node) => node.isUp),
           random,
         );
       case "kill":
@@ -195,7 +163,7 @@ export class Nemesis {
         return this.#slow(victim, random);
       case "partition":
         return this.#split(
-          this.#nodes.filter(() => random.chance(0.5)),
+          this.#stage.nodes.filter(() => random.chance(0.5)),
           random,
         );
       case "isolateLeader":
@@ -209,7 +177,7 @@ export class Nemesis {
       case "slowLink":
         return this.#slowLinks(victim, random);
       case "cutStreams":
-        return this.#wire.cutStreams(victim.name);
+        return this.#stage.wire.cutStreams(victim.name);
       case "pause":
         return victim.pause(drawn(random, PAUSE_MS));
       case "freezeLeader":
@@ -244,13 +212,13 @@ export class Nemesis {
   /** Another program fills nearly the whole disk, for a while. */
   #fill(victim: SimNode, random: Random): void {
     victim.disk.leaveRoom(random.below(ROOM_BYTES_MAX));
-    this.#scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.giveRoom());
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.giveRoom());
   }
 
   /** The node's log and applied state fall behind, while it still receives and answers messages. */
   #slow(victim: SimNode, random: Random): void {
     victim.disk.slowSyncs(SLOW_SYNC_MS);
-    this.#scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.slowSyncs(null));
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.slowSyncs(null));
   }
 
   /**
@@ -258,7 +226,7 @@ export class Nemesis {
    * that was never heard cannot be recognized as another one, and the others do not work without its answer.
    */
   #wipe(victim: SimNode, random: Random): void {
-    const others = this.#nodes.filter((node) => node !== victim);
+    const others = this.#stage.nodes.filter((node) => node !== victim);
     const isKnown = others.every((node) => node.hasBound(victim.name) && victim.hasBound(node.name));
     if (this.#spoiled !== null || !isKnown || others.length < 2) return;
     this.#spoiled = victim;
@@ -267,7 +235,7 @@ export class Nemesis {
   }
 
   #rot(victim: SimNode, random: Random): void {
-    if (this.#nodes.length < 3) return;
+    if (this.#stage.nodes.length < 3) return;
     this.#spoiled ??= victim;
     const node = this.#spoiled;
     const done = rot(node.disk, random);
@@ -292,16 +260,16 @@ export class Nemesis {
   }
 
   #restartAfter(node: SimNode, downMs: number): void {
-    this.#scheduler.schedule(downMs, null, () => {
+    this.#stage.scheduler.schedule(downMs, null, () => {
       if (!node.isUp && !node.isRetired) node.start();
     });
   }
 
   /** A failed shard stays silent for the rest of its life, so the operator restarts the process. */
   #failed(node: SimNode, why: string): void {
-    this.#trace.note(`${node.name} has failed: ${why}`);
+    this.#stage.trace.note(`${node.name} has failed: ${why}`);
     const { process } = node;
-    this.#scheduler.schedule(0, null, () => {
+    this.#stage.scheduler.schedule(0, null, () => {
       if (node.process === null || node.process !== process) return;
       node.kill();
       this.#restartLater(node, this.#random);
@@ -309,7 +277,7 @@ export class Nemesis {
   }
 
   #leader(): SimNode | undefined {
-    return this.#nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
+    return this.#stage.nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
   }
 
   /** Pauses a node until others lead. It may learn of them late, and so may a node that still follows it. */
@@ -319,9 +287,9 @@ export class Nemesis {
     stop: (leader: SimNode, ms: number) => void,
     apartChance = FROZEN_APART_CHANCE,
   ): void {
-    stop(leader, this.#electionMs * drawn(random, FREEZE_ELECTIONS));
+    stop(leader, this.#stage.electionMs * drawn(random, FREEZE_ELECTIONS));
     if (!random.chance(apartChance)) return;
-    const others = this.#nodes.filter((node) => node !== leader);
+    const others = this.#stage.nodes.filter((node) => node !== leader);
     const companions = others.length >= 4 && random.chance(0.5) ? [others[random.below(others.length)]!] : [];
     this.#split([leader, ...companions], random);
   }
@@ -329,8 +297,8 @@ export class Nemesis {
   // ---- the network
 
   #separate(one: SimNode, other: SimNode): void {
-    this.#wire.block(one.name, other.name);
-    this.#wire.block(other.name, one.name);
+    this.#stage.wire.block(one.name, other.name);
+    this.#stage.wire.block(other.name, one.name);
   }
 
   #split(side: readonly SimNode[], random: Random): void {
@@ -340,7 +308,7 @@ export class Nemesis {
 
   /** Two halves that only one node connects. */
   #bridge(bridge: SimNode, random: Random): void {
-    const others = this.#nodes.filter((node) => node !== bridge);
+    const others = this.#stage.nodes.filter((node) => node !== bridge);
     const half = random.between(1, Math.max(1, others.length - 1));
     for (const one of others.slice(0, half)) for (const other of others.slice(half)) this.#separate(one, other);
     this.#healLater(random);
@@ -348,10 +316,10 @@ export class Nemesis {
 
   #deafen(victim: SimNode, random: Random): void {
     const hears = random.chance(0.5);
-    for (const other of this.#nodes) {
+    for (const other of this.#stage.nodes) {
       if (other === victim || random.chance(0.3)) continue;
-      if (hears) this.#wire.block(victim.name, other.name);
-      else this.#wire.block(other.name, victim.name);
+      if (hears) this.#stage.wire.block(victim.name, other.name);
+      else this.#stage.wire.block(other.name, victim.name);
     }
     this.#healLater(random);
   }
@@ -360,23 +328,23 @@ export class Nemesis {
   #slowLinks(victim: SimNode, random: Random): void {
     const isAll = random.chance(0.3);
     const isBoth = random.chance(0.5);
-    const others = this.#nodes.filter((node) => node !== victim);
+    const others = this.#stage.nodes.filter((node) => node !== victim);
     const one = others[random.below(Math.max(1, others.length))];
     for (const other of isAll ? others : others.filter((node) => node === one)) {
-      this.#wire.slowDown(victim.name, other.name, SLOW_LINK_MS);
-      if (isBoth) this.#wire.slowDown(other.name, victim.name, SLOW_LINK_MS);
+      this.#stage.wire.slowDown(victim.name, other.name, SLOW_LINK_MS);
+      if (isBoth) this.#stage.wire.slowDown(other.name, victim.name, SLOW_LINK_MS);
     }
     this.#healLater(random);
   }
 
   /** No node receives its messages, so another one is elected, of which it hears at once. */
   #mute(leader: SimNode, random: Random): void {
-    for (const { name } of this.#nodes) if (name !== leader.name) this.#wire.block(leader.name, name);
-    this.#scheduler.schedule(drawn(random, MUTE_MS), null, () => this.#wire.healAll());
+    for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
+    this.#stage.scheduler.schedule(drawn(random, MUTE_MS), null, () => this.#stage.wire.healAll());
   }
 
   #healLater(random: Random): void {
-    this.#scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.#wire.healAll());
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.#stage.wire.healAll());
   }
 }
 

@@ -30,7 +30,7 @@ interface Committed {
   readonly by: string;
 }
 
-/** What is known of one node's log. */
+/** The known state of one node's log. */
 export interface KnownLog {
   readonly firstIndex: number;
   termAt(index: number): number | undefined;

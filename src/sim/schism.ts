@@ -4,12 +4,10 @@
  * other without knowing of each other, which Raft's rules for changes must handle.
  */
 import type { Random } from "../core/random.ts";
-import { drawn, type Misfortunes } from "./misfortunes.ts";
+import { drawn } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range, Scheduler } from "./scheduler.ts";
-import type { Wire } from "./sim-network.ts";
-import type { SimNode } from "./sim-node.ts";
-import type { Trace } from "./trace.ts";
+import type { Range } from "./scheduler.ts";
+import type { Stage } from "./stage.ts";
 
 const PARTED_CHANCE = 0.4;
 /** Chance for each member to stay connected to a leader that has proposed a change, and to the next one. */
@@ -18,36 +16,21 @@ const ELECTED_WITH_CHANCE = 0.35;
 const PATIENCE_MS: Range = { min: 60, max: 300 };
 
 export class Schism {
-  readonly #scheduler: Scheduler;
-  readonly #wire: Wire;
-  readonly #trace: Trace;
-  readonly #nodes: readonly SimNode[];
+  readonly #stage: Stage;
   readonly #nemesis: Nemesis;
-  readonly #misfortunes: Misfortunes;
   /** The generator of the present partition; null if there is none. */
   #random: Random | null = null;
   #partedCount = 0;
 
-  constructor(
-    scheduler: Scheduler,
-    wire: Wire,
-    trace: Trace,
-    nodes: readonly SimNode[],
-    nemesis: Nemesis,
-    misfortunes: Misfortunes,
-  ) {
-    this.#scheduler = scheduler;
-    this.#wire = wire;
-    this.#trace = trace;
-    this.#nodes = nodes;
+  constructor(stage: Stage, nemesis: Nemesis) {
+    this.#stage = stage;
     this.#nemesis = nemesis;
-    this.#misfortunes = misfortunes;
   }
 
   /** Call this when a leader has proposed a change of members. */
   changed(leaderName: string): void {
     if (this.#nemesis.isOver || this.#random !== null) return;
-    const misfortune = this.#misfortunes.next();
+    const misfortune = this.#stage.misfortunes.next();
     if (misfortune === null || !misfortune.random.chance(PARTED_CHANCE)) return;
     this.#random = misfortune.random;
     this.#part(leaderName, misfortune.random, FOLLOWED_CHANCE);
@@ -62,15 +45,15 @@ export class Schism {
   committed(): void {}
 
   #part(leaderName: string, random: Random, withChance: number): void {
-    const side = this.#nodes.filter(({ name }) => name === leaderName || random.chance(withChance));
-    this.#trace.note(`nemesis: ${side.map(({ name }) => name).join(" ")} parted from the others`);
-    this.#wire.healAll();
+    const side = this.#stage.nodes.filter(({ name }) => name === leaderName || random.chance(withChance));
+    this.#stage.trace.note(`nemesis: ${side.map(({ name }) => name).join(" ")} parted from the others`);
+    this.#stage.wire.healAll();
     this.#nemesis.isolate(side);
     const parted = ++this.#partedCount;
-    this.#scheduler.schedule(drawn(random, PATIENCE_MS), null, () => {
+    this.#stage.scheduler.schedule(drawn(random, PATIENCE_MS), null, () => {
       if (this.#partedCount !== parted) return;
       this.#random = null;
-      this.#wire.healAll();
+      this.#stage.wire.healAll();
     });
   }
 }

@@ -29,61 +29,54 @@ const PADDING_BYTES = 6000;
 /** Chance that a client opens sessions. */
 const SESSION_CHANCE = 0.4;
 const LONG_TTL_MS = 60_000;
-/** While buckets are emptied, all clients use only this many nodes, so that operations of many connections mix. */
-const CROWDED_NODE_COUNT = 2;
-
 /** Replicas of a shard if members of the cluster change. */
 const PLACED_REPLICAS = 3;
 
-const NODE_COUNTS: Readonly<Record<Season, readonly number[]>> = {
-  ordinary: [3, 3, 3, 3, 3, 3, 5, 1],
-  renewals: [5],
-  clocks: [3, 3, 5, 1],
-  leases: [3, 5, 5],
-  rot: [3, 3, 5],
-  hunt: [3],
-  ballots: [5],
-  members: [3, 3, 4, 5, 1],
-  full: [3, 3, 5],
+const ORDINARY = {
+  nodeCounts: [3, 3, 3, 3, 3, 3, 5, 1],
+  /** How many of the nodes the clients use. */
+  usedNodeCount: Infinity,
+  thinkMsMax: 40,
+  giveUpMs: 1500,
+  /** Virtual time with faults, and between two faults that occur at random times. */
+  troubledMs: 4000,
+  betweenMs: { min: 50, max: 700 },
+  /** About a tenth of the defaults, so that little virtual time is enough. */
+  timings: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
 };
 
-const THINK_MS_MAX: Readonly<Record<Season, number>> = {
-  ordinary: 40,
-  renewals: 10,
-  clocks: 30,
-  leases: 8,
-  rot: 15,
-  hunt: 10,
-  ballots: 200,
-  members: 40,
-  full: 10,
-};
-const GIVE_UP_MS: Readonly<Record<Season, number>> = {
-  ordinary: 1500,
-  renewals: 500,
-  clocks: 600,
-  leases: 600,
-  rot: 600,
-  hunt: 100,
-  ballots: 1500,
-  members: 1000,
-  full: 600,
-};
-
-/**
- * About a tenth of the defaults, so that little virtual time is enough. Not for `ballots`: there a peer is dialed again after a
- * fixed time, and a vote must be requested again during the same election.
- */
-const TIMINGS: Readonly<Record<Season, Pick<SimClusterShape, "heartbeatMs" | "electionMs" | "requestTimeoutMs">>> = {
-  ordinary: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  renewals: { heartbeatMs: 20, electionMs: 60, requestTimeoutMs: 400 },
-  clocks: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  leases: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  rot: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  hunt: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  ballots: { heartbeatMs: 150, electionMs: 450, requestTimeoutMs: 3000 },
-  members: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
-  full: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
+export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
+  ordinary: ORDINARY,
+  renewals: {
+    ...ORDINARY,
+    nodeCounts: [5],
+    // Few nodes, so that operations of many connections mix.
+    usedNodeCount: 2,
+    thinkMsMax: 10,
+    giveUpMs: 500,
+    betweenMs: { min: 50, max: 300 },
+    timings: { heartbeatMs: 20, electionMs: 60, requestTimeoutMs: 400 },
+  },
+  clocks: { ...ORDINARY, nodeCounts: [3, 3, 5, 1], thinkMsMax: 30, giveUpMs: 600, betweenMs: { min: 50, max: 400 } },
+  leases: { ...ORDINARY, nodeCounts: [3, 5, 5], thinkMsMax: 8, giveUpMs: 600, betweenMs: { min: 50, max: 300 } },
+  rot: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 15, giveUpMs: 600, betweenMs: { min: 50, max: 500 } },
+  hunt: { ...ORDINARY, nodeCounts: [3], thinkMsMax: 10, giveUpMs: 100 },
+  ballots: {
+    ...ORDINARY,
+    nodeCounts: [5],
+    thinkMsMax: 200,
+    troubledMs: 15_000,
+    // A peer is dialed again after a fixed time, and a vote must be requested again during the same election.
+    timings: { heartbeatMs: 150, electionMs: 450, requestTimeoutMs: 3000 },
+  },
+  members: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 4, 5, 1],
+    giveUpMs: 1000,
+    troubledMs: 8000,
+    betweenMs: { min: 50, max: 500 },
+  },
+  full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
 };
 
 /** `chance`: uniform in [0, 1). */
@@ -107,19 +100,14 @@ export function isHunted(season: Season): boolean {
   return season === "hunt" || season === "ballots";
 }
 
-/** Virtual time with faults. */
-export function troubledMsOf(season: Season): number {
-  return season === "ballots" ? 15_000 : season === "members" ? 8000 : 4000;
-}
-
 export function shapeOf(random: Random, season: Season): SimClusterShape {
-  const counts = NODE_COUNTS[season];
+  const counts = SEASONS[season].nodeCounts;
   const nodeCount = counts[counts.length === 1 ? 0 : random.below(counts.length)] ?? 3;
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(season) ? 1 : random.between(1, 2),
     replicationFactor: season === "members" ? PLACED_REPLICAS : nodeCount,
-    ...TIMINGS[season],
+    ...SEASONS[season].timings,
   };
 }
 
@@ -179,18 +167,13 @@ export function workloadOf(random: Random, season: Season, shardCount: number): 
   };
 }
 
-/** How many of the cluster's nodes the clients use. */
-export function usedNodeCountOf(season: Season): number {
-  return season === "renewals" ? CROWDED_NODE_COUNT : Infinity;
-}
-
 export function clientOf(random: Random, season: Season): ClientOptions {
   const isCrowded = season === "renewals";
   const isPipelining = isCrowded || random.chance(0.4);
   return {
     depthMax: isPipelining ? random.between(2, 8) : 1,
-    thinkMs: { min: 0, max: THINK_MS_MAX[season] * (isPipelining ? 2 : 1) },
-    giveUpMs: GIVE_UP_MS[season],
+    thinkMs: { min: 0, max: SEASONS[season].thinkMsMax * (isPipelining ? 2 : 1) },
+    giveUpMs: SEASONS[season].giveUpMs,
     leaderChance: isHunted(season) ? 0.8 : season === "leases" ? 0.5 : 0.2,
     leaseChance: season === "leases" ? 0.4 : 0,
     sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,

@@ -120,7 +120,7 @@ export class SimClient implements SessionHost<Connection> {
   }
 
   get isIdle(): boolean {
-    return this.#pending.size === 0 && this.#session.unsettledCount === 0;
+    return this.#pending.size === 0 && this.#session.retryCount === 0;
   }
 
   /** Reads an object once for the end of a history; repeats this until a node answers. */
@@ -145,12 +145,12 @@ export class SimClient implements SessionHost<Connection> {
   #resolve(tag: number, result: Result): void {
     if (this.#resolved.has(tag)) this.complain(`an operation of ${this.#name} was answered twice`);
     this.#resolved.add(tag);
-    this.#forsaken.get(tag)?.late(result);
+    this.#forsaken.get(tag)?.late?.(result);
     this.#forsaken.delete(tag);
     const pending = this.#pending.get(tag);
     if (pending === undefined) return;
     this.#pending.delete(tag);
-    pending.expectation.settle(result);
+    pending.expectation.answered(result);
     this.#think();
   }
 
@@ -159,7 +159,7 @@ export class SimClient implements SessionHost<Connection> {
     this.#isThinking = true;
     this.#scheduler.schedule(this.#scheduler.duration(this.#options.thinkMs), null, () => {
       this.#isThinking = false;
-      const room = this.#options.depthMax - this.#pending.size - this.#session.unsettledCount;
+      const room = this.#options.depthMax - this.#pending.size - this.#session.retryCount;
       if (this.#stopped || room <= 0) return;
       const connection = this.connect(this.#options.depthMax === 1);
       if (connection !== null) {
@@ -201,7 +201,7 @@ export class SimClient implements SessionHost<Connection> {
     this.#pending.clear();
     for (const [tag, { expectation }] of forsaken) {
       this.#forsaken.set(tag, expectation);
-      expectation.forsake();
+      expectation.abandoned?.();
     }
     if (connection?.process.alive === true) connection.coordinator.endOrdering(connection.ordering);
   }
@@ -227,7 +227,7 @@ export class SimClient implements SessionHost<Connection> {
     const { bucket } = wish;
     switch (wish.kind) {
       case "operation":
-        return this.#operate(connection, bucket, wish.key, wish.input, null, ignore);
+        return this.#operate(connection, bucket, wish.key, wish.input, null, () => undefined);
       case "renew":
         return this.#renew(connection, bucket);
       case "create":
@@ -257,16 +257,16 @@ export class SimClient implements SessionHost<Connection> {
       this.#session.write(connection, call, input, expiryMs)
     )
       return;
-    const settle = (result: Result): void => {
+    const answered = (result: Result): void => {
       const outcome = outcomeOf(result, input);
       this.note(call, outcome, result);
       done(outcome);
     };
-    const forsake = (): void => {
+    const abandoned = (): void => {
       this.#history.forsaken(call);
       done("unknown");
     };
-    this.send(connection, { settle, forsake, late: ignore }, (tag) => {
+    this.send(connection, { answered, abandoned }, (tag) => {
       const { coordinator, ordering } = connection;
       const ref = coordinator.bucket(bucket);
       if (input.kind === "list") {
@@ -297,11 +297,11 @@ export class SimClient implements SessionHost<Connection> {
   #swap(connection: Connection, call: Call, value: string, done: (outcome: Outcome) => void): void {
     const { coordinator, ordering } = connection;
     const ref = coordinator.bucket(call.bucket);
-    const settle = (outcome: Outcome, result: Result): void => {
+    const answered = (outcome: Outcome, result: Result): void => {
       this.note(call, outcome, result);
       done(outcome);
     };
-    const forsake = (): void => {
+    const abandoned = (): void => {
       this.#history.forsaken(call);
       done("unknown");
     };
@@ -310,48 +310,46 @@ export class SimClient implements SessionHost<Connection> {
       const written = (result: Result): void => {
         if (result.kind !== "results") {
           const isConflict = isError(result, "CONFLICT");
-          return settle(isConflict ? "notExecuted" : outcomeOf(result, call.input), result);
+          return answered(isConflict ? "notExecuted" : outcomeOf(result, call.input), result);
         }
         this.#history.returned(call, swapOutput(before));
         done("returned");
       };
       const transaction = swapTransaction(call.key, value, read);
-      this.send(connection, { settle: written, forsake, late: ignore }, (tag) =>
+      this.send(connection, { answered: written, abandoned }, (tag) =>
         coordinator.transact(ordering, ref, transaction, this, tag),
       );
     };
     const read = (result: Result): void => {
       if (result.kind === "stamped" || result.kind === "nil") return write(detached(result));
-      settle(isError(result, "NO_BUCKET") ? "noBucket" : "notExecuted", result);
+      answered(isError(result, "NO_BUCKET") ? "noBucket" : "notExecuted", result);
     };
     const unread = (): void => {
       this.#history.notExecuted(call);
       done("notExecuted");
     };
-    this.send(connection, { settle: read, forsake: unread, late: ignore }, (tag) =>
+    this.send(connection, { answered: read, abandoned: unread }, (tag) =>
       coordinator.readStamped(ordering, ref, keyRangeOf(call), false, this, tag),
     );
   }
 
   #renew(connection: Connection, bucket: string): void {
     const renewal = this.#history.renew(bucket);
-    const settle = (result: Result): void => {
+    const answered = (result: Result): void => {
       if (result.kind === "ok") this.#history.renewed(renewal);
       else if (isRefused(result)) renewal.void = true;
     };
-    this.send(connection, { settle, forsake: ignore, late: ignore }, (tag) => {
+    this.send(connection, { answered }, (tag) => {
       connection.coordinator.renewBucket(bucket, this, tag);
       this.onRenewal(connection.process);
     });
   }
 
   #create(connection: Connection, bucket: string): void {
-    const settle = (result: Result): void => {
+    const answered = (result: Result): void => {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
-    this.send(connection, { settle, forsake: ignore, late: ignore }, (tag) =>
-      connection.coordinator.createBucket(bucket, null, this, tag),
-    );
+    this.send(connection, { answered }, (tag) => connection.coordinator.createBucket(bucket, null, this, tag));
   }
 
   send(connection: Connection, expectation: Expectation, submit: (tag: number) => void): void {
@@ -387,5 +385,3 @@ export class SimClient implements SessionHost<Connection> {
     this.broken ??= what;
   }
 }
-
-function ignore(): void {}

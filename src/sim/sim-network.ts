@@ -7,10 +7,8 @@
  * first chunks of a stream, with the hello, are not affected.
  */
 import { EnvelopeError } from "../core/errors.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
+import type { Accept, Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
 import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
-
-type Accept = (connection: Connection) => ConnectionHandler;
 
 export interface WireOptions {
   readonly delayMs: Range;

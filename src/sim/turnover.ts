@@ -1,15 +1,14 @@
 /**
  * Members that join and leave a simulated cluster, in the season `members`. New nodes join through any running one. A leaving
- * node is told so by its operator, and moves its replicas by itself. A node may also lose its disk for good; then its operator
+ * node is retired by its operator, and moves its replicas by itself. A node may also lose its disk for good; then its operator
  * removes it and adds another one. There are only as many losses as a cluster must tolerate: one at a time, until the cluster has
  * removed the node, and none that would leave a group without a majority by any member's log.
  */
 import type { Random } from "../core/random.ts";
 import type { MemberRecord } from "../record/member-format.ts";
 import { censusOf } from "./rest.ts";
-import type { Scheduler } from "./scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
-import type { Trace } from "./trace.ts";
+import type { Stage } from "./stage.ts";
 
 /** Limit of nodes at the same time. */
 const NODES_MAX = 6;
@@ -19,30 +18,26 @@ const STAYING_MIN = 3;
 const OPERATOR_MS = 150;
 
 export class Turnover {
-  readonly #scheduler: Scheduler;
-  readonly #trace: Trace;
-  readonly #nodes: readonly SimNode[];
+  readonly #stage: Stage;
   readonly #recruit: (name: string) => SimNode;
   readonly #leaving = new Set<string>();
   #lost: SimNode | null = null;
 
   /** `recruit` creates another node, which then belongs to `nodes`. */
-  constructor(scheduler: Scheduler, trace: Trace, nodes: readonly SimNode[], recruit: (name: string) => SimNode) {
-    this.#scheduler = scheduler;
-    this.#trace = trace;
-    this.#nodes = nodes;
+  constructor(stage: Stage, recruit: (name: string) => SimNode) {
+    this.#stage = stage;
     this.#recruit = recruit;
   }
 
   join(random: Random): void {
-    if (this.#nodes.filter((node) => !node.isRetired).length >= NODES_MAX) return;
-    const node = this.#recruit(`n${this.#nodes.length + 1}`);
-    const { random: chance } = this.#scheduler;
+    if (this.#stage.nodes.filter((node) => !node.isRetired).length >= NODES_MAX) return;
+    const node = this.#recruit(`n${this.#stage.nodes.length + 1}`);
+    const { random: chance } = this.#stage.scheduler;
     node.seedName = () => {
-      const members = this.#nodes.filter((one) => one.isUp && one !== node && one.members.length > 0);
-      return (members[chance.below(Math.max(1, members.length))] ?? this.#nodes[0] ?? node).name;
+      const members = this.#stage.nodes.filter((one) => one.isUp && one !== node && one.members.length > 0);
+      return (members[chance.below(Math.max(1, members.length))] ?? this.#stage.nodes[0] ?? node).name;
     };
-    this.#scheduler.schedule(random.below(100), null, () => {
+    this.#stage.scheduler.schedule(random.below(100), null, () => {
       if (!node.isUp && !node.isRetired) node.start();
     });
   }
@@ -56,7 +51,7 @@ export class Turnover {
     const census = this.#census;
     const isKnown = (node: SimNode): boolean => census.some(({ name }) => name === node.name);
     if ((this.#lost !== null && isKnown(this.#lost)) || !isKnown(victim) || !this.#isSpare(victim)) return;
-    this.#trace.note(`${victim.name} loses its disk for good`);
+    this.#stage.trace.note(`${victim.name} loses its disk for good`);
     this.#lost = victim;
     victim.retire();
     this.#letGo(victim.name);
@@ -64,14 +59,14 @@ export class Turnover {
   }
 
   get #census(): readonly MemberRecord[] {
-    return censusOf(this.#nodes);
+    return censusOf(this.#stage.nodes);
   }
 
   /** By all logs, including those of nodes that are down. */
   #isSpare(victim: SimNode): boolean {
     const isGone = (name: string): boolean =>
-      name === victim.name || this.#nodes.some((node) => node.name === name && node.isRetired);
-    return this.#nodes.every(
+      name === victim.name || this.#stage.nodes.some((node) => node.name === name && node.isRetired);
+    return this.#stage.nodes.every(
       (node) =>
         node.isRetired ||
         node.votersKnown.every((voters) => voters.filter((name) => !isGone(name)).length * 2 > voters.length),
@@ -83,14 +78,14 @@ export class Turnover {
     const again = (): void => {
       const record = this.#census.find((member) => member.name === name);
       if (record?.state === "leaving") return;
-      const up = this.#nodes.filter((node) => node.memberAdmin !== null);
-      const node = up[this.#scheduler.random.below(Math.max(1, up.length))];
+      const up = this.#stage.nodes.filter((node) => node.memberAdmin !== null);
+      const node = up[this.#stage.scheduler.random.below(Math.max(1, up.length))];
       // Its process may end at any time without an answer, so the request is repeated.
       if (record !== undefined && node?.process?.alive === true)
         node.memberAdmin?.retire(record, false, () => undefined);
-      this.#scheduler.schedule(OPERATOR_MS, null, again);
+      this.#stage.scheduler.schedule(OPERATOR_MS, null, again);
     };
-    this.#trace.note(`${name} is to leave the cluster`);
+    this.#stage.trace.note(`${name} is to leave the cluster`);
     again();
   }
 }
