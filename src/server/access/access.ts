@@ -20,7 +20,7 @@ import { type Denial, DenialLog } from "./denial-log.ts";
 import { LoginThrottle } from "./login-throttle.ts";
 import { hashesOf, PasswordChecks } from "./password-checks.ts";
 import { ANYBODY, NOBODY, Principal } from "./principal.ts";
-import { BUILT_IN_ROLES, isDefaultLeftOpen } from "./roles.ts";
+import { allGrants, isDefaultLeftOpen } from "./roles.ts";
 import { isRevoked } from "./token-revocations.ts";
 import { readToken, TOKEN_BYTES_MAX, type TokenClaims } from "./tokens.ts";
 
@@ -223,9 +223,8 @@ export class Access {
   }
 
   /** The user's own grants and those of the roles. */
-  grantsOf({ grants, roles }: UserRecord): readonly Grant[] {
-    const of = (role: string) => BUILT_IN_ROLES.get(role) ?? this.content.roles.get(role)?.grants ?? [];
-    return [...grants, ...roles.flatMap(of)];
+  grantsOf(user: UserRecord): readonly Grant[] {
+    return allGrants(user, this.content.roles);
   }
 
   /** Tokens cannot be guessed and cost little to check, so wrong ones are not counted. */

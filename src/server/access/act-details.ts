@@ -1,4 +1,4 @@
-/** What an act grants or sets, for the audit log: parsed, so that no password or token is in it. Main thread only. */
+/** The grants and settings of an act, for the audit log: parsed, so that no password or token is in it. Main thread only. */
 import type { AuditDetails } from "../../core/audit-format.ts";
 import { isAccessName, type Grant } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";

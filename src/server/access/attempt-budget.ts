@@ -2,12 +2,13 @@
  * Limits failed attempts for each key: some at once, then one per interval. A key is stored with the time at which its budget is
  * full again, so it expires by itself. The table is bounded: the key with the oldest failure is removed first. Main thread only.
  */
+import { RecentMap } from "./recent-map.ts";
 const KEYS_MAX = 4_096;
 
 export class AttemptBudget {
   readonly #atOnce: number;
   readonly #refillMs: number;
-  readonly #fullAtMs = new Map<string, number>();
+  readonly #fullAtMs = new RecentMap<number>(KEYS_MAX);
 
   /** `atOnce` failures, and another one every `refillMs`. */
   constructor(atOnce: number, refillMs: number) {
@@ -23,10 +24,6 @@ export class AttemptBudget {
 
   spend(key: string, nowMs: number): void {
     const fullAtMs = Math.max(nowMs, this.#fullAtMs.get(key) ?? nowMs) + this.#refillMs;
-    // Delete it first, so that the table is ordered by the last failures.
-    this.#fullAtMs.delete(key);
-    const [oldest] = this.#fullAtMs.keys();
-    if (this.#fullAtMs.size >= KEYS_MAX && oldest !== undefined) this.#fullAtMs.delete(oldest);
     this.#fullAtMs.set(key, fullAtMs);
   }
 

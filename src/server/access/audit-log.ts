@@ -3,7 +3,7 @@
  * are written in batches, never by this thread. The head of the chain moves only when a batch is durable.
  *
  * An act is recorded before it is executed, and is not executed if that fails. Refusals are recorded while there is room, at most
- * a hundred lines per second and fifty per minute for connections, so that nobody can push out earlier lines by being refused.
+ * a hundred lines per second and fifty per minute for connections, so that a flood of refusals cannot push out earlier lines.
  * The next line contains the number of omitted ones. Main thread only.
  */
 import {

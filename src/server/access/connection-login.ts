@@ -139,7 +139,7 @@ export class ConnectionLogin {
     return limits.length === 0 ? null : limits;
   }
 
-  /** The owner of sessions that are opened here: the user with the limits of the token; empty: everybody. */
+  /** The owner of sessions that are opened here: the user with the limits of the token; empty without a login. */
   get sessionOwner(): string {
     if (this.#identity === null) return "";
     const { userId, token } = this.#identity;

@@ -10,7 +10,7 @@
  * one IPv6 network (/64) count as one, because one machine can use them all. Main thread only.
  */
 import { AttemptBudget } from "./attempt-budget.ts";
-import { RecentKeys } from "./recent-keys.ts";
+import { RecentMap } from "./recent-map.ts";
 
 const KNOWN_MAX = 4_096;
 const UNLOCKED_MS = 900_000;
@@ -22,16 +22,16 @@ export class LoginThrottle {
   readonly #names = new AttemptBudget(20, 30_000);
   readonly #networks = new AttemptBudget(30, 5_000);
   /** Names at addresses from which they have logged in. */
-  readonly #known = new RecentKeys(KNOWN_MAX);
+  readonly #known = new RecentMap<true>(KNOWN_MAX);
   /** By name, until when. */
-  readonly #unlocked = new Map<string, number>();
+  readonly #unlocked = new RecentMap<number>(KNOWN_MAX);
 
   /** Milliseconds that a login has to wait; 0: its password may be checked. */
   waitMs(name: string, host: string, nowMs: number): number {
     const network = networkOf(host);
     const pair = pairOf(name, network);
     const pairMs = this.#pairs.waitMs(pair, nowMs);
-    if (this.#known.has(pair)) return pairMs;
+    if (this.#known.touch(pair)) return pairMs;
     const isUnlocked = nowMs < (this.#unlocked.get(name) ?? nowMs);
     const networkMs = isUnlocked ? 0 : this.#networks.waitMs(network, nowMs);
     return Math.max(pairMs, networkMs, this.#names.waitMs(name, nowMs));
@@ -42,22 +42,19 @@ export class LoginThrottle {
     const network = networkOf(host);
     const pair = pairOf(name, network);
     this.#pairs.spend(pair, nowMs);
-    if (this.#known.has(pair)) return;
+    if (this.#known.touch(pair)) return;
     if (isNewGuess) this.#names.spend(name, nowMs);
     this.#networks.spend(network, nowMs);
   }
 
   succeeded(name: string, host: string): void {
-    this.#known.add(pairOf(name, networkOf(host)));
+    this.#known.set(pairOf(name, networkOf(host)), true);
   }
 
   /** Forgets the failures of a name. For a while, failures of others at its address do not count for it either. */
   unlock(name: string, nowMs: number): void {
     this.#pairs.forget((pair) => pair.startsWith(pairOf(name, "")));
     this.#names.forget((key) => key === name);
-    this.#unlocked.delete(name);
-    const [oldest] = this.#unlocked.keys();
-    if (this.#unlocked.size >= KNOWN_MAX && oldest !== undefined) this.#unlocked.delete(oldest);
     this.#unlocked.set(name, nowMs + UNLOCKED_MS);
   }
 }

@@ -12,7 +12,7 @@ import type { Logger } from "../../env/environment.ts";
 import type { Passwords } from "../../env/passwords.ts";
 import type { UserRecord } from "../../record/access-format.ts";
 import { PasswordQueue } from "./password-queue.ts";
-import { RecentKeys } from "./recent-keys.ts";
+import { RecentMap } from "./recent-map.ts";
 
 export type PasswordVerdict =
   | "right"
@@ -51,7 +51,7 @@ export class PasswordChecks {
   readonly #log: Logger;
   readonly #queue: PasswordQueue;
   readonly #key = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
-  readonly #wrong = new RecentKeys(WRONG_MAX);
+  readonly #wrong = new RecentMap<true>(WRONG_MAX);
   /** The callers that wait for each check. */
   readonly #waiting = new Map<string, Tell[]>();
   /**
@@ -71,7 +71,7 @@ export class PasswordChecks {
     const { user, password, host } = question;
     const guess = this.#macOf(question);
     const place = `${host} ${guess}`;
-    if (this.#wrong.has(place)) return done("wrongAgain");
+    if (this.#wrong.touch(place)) return done("wrongAgain");
     const waiting = this.#waiting.get(place);
     if (waiting !== undefined) {
       waiting.push(done);
@@ -82,8 +82,8 @@ export class PasswordChecks {
       if (!question.mayBeChecked()) return this.#tell(place, "refused");
       const isRight = await this.#isRight(user, password);
       if (isRight !== false) return this.#tell(place, isRight === null ? "busy" : "right");
-      const isNew = !this.#wrong.has(guess);
-      for (const key of [guess, place]) this.#wrong.add(key);
+      const isNew = !this.#wrong.touch(guess);
+      for (const key of [guess, place]) this.#wrong.set(key, true);
       this.#tell(place, isNew ? "wrong" : "wrongElsewhere");
     });
     if (!isQueued) this.#tell(place, "busy");

@@ -1,6 +1,6 @@
 /** The built-in roles, and the names of rights. */
 import type { AccessContent } from "../../cluster/access-catalog.ts";
-import { ALL_RIGHTS, type Grant, Right, type UserRecord } from "../../record/access-format.ts";
+import { ALL_RIGHTS, type Grant, Right, type RoleRecord, type UserRecord } from "../../record/access-format.ts";
 
 const EVERY_KEY = { bucket: "*", prefix: new Uint8Array(0) };
 
@@ -44,4 +44,9 @@ export function parseRights(text: string): number | null {
 export function rightsText(rights: number): string {
   const words = Object.entries(Right).filter(([, bit]) => (rights & bit) !== 0);
   return words.map(([word]) => word).join(",");
+}
+
+/** The user's own grants and those of the user's roles. */
+export function allGrants(user: UserRecord, roles: ReadonlyMap<string, RoleRecord>): readonly Grant[] {
+  return [...user.grants, ...user.roles.flatMap((role) => BUILT_IN_ROLES.get(role) ?? roles.get(role)?.grants ?? [])];
 }

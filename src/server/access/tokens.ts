@@ -7,7 +7,7 @@
  *
  * A token never has more rights than its user: an operation must be permitted by the token's limits and by the user's present
  * grants. The keys are secrets of the catalog, because every node has to issue and verify tokens. Signatures with a key pair
- * would protect only against somebody who can read one key and not the other, so the simpler solution is used. A replaced key
+ * would protect only against an attacker who can read one key and not the other, so the simpler solution is used. A replaced key
  * verifies tokens until the last one that it may have signed has expired. Main thread only.
  */
 import { errors, jwtVerify, SignJWT } from "jose";

@@ -1,6 +1,6 @@
 /**
- * Changes of users and roles as commands ask for them: looked at, hashed, committed. Each ends in one call of `done`: null, or
- * an error reply. Nobody can be left without anyone in charge, as far as this node sees. Main thread only.
+ * Changes of users and roles: validated, hashed and committed. Each calls `done` once, with null or an error reply. A change is
+ * refused if, by this node's catalog, no user could manage users afterwards. Main thread only.
  */
 import type { AccessContent } from "../../cluster/access-catalog.ts";
 import { Feature } from "../../cluster/features.ts";
@@ -12,12 +12,12 @@ import { rateLimited } from "../texts.ts";
 import { ANYBODY } from "./principal.ts";
 import { BUILT_IN_ROLES, givenRoles, isDefaultLeftOpen, LEAVES_DEFAULT_OPEN } from "./roles.ts";
 import { revokeTokensOf, userRevocationProblem } from "./token-revocations.ts";
-import { isSomebodyInCharge, NOBODY_IN_CHARGE, unknownRole, type UserOptions } from "./user-options.ts";
+import { hasUserManager, NOBODY_IN_CHARGE, unknownRole, type UserOptions } from "./user-options.ts";
 
 type Done = (error: string | null) => void;
 
 const INVALID_NAME = "ERR a name has 1 to 64 letters, digits, '.', '_', '@' or '-', and begins with a letter or digit";
-/** Stands for whoever shows a token. */
+/** The name for a login with a token. */
 const RESERVED = "token";
 const NOT_AGREED = "ERR nodes of an older version would accept neither password: upgrade all nodes first";
 const NO_BUCKETS_YET = "ERR nodes of an older version know no bucket of a user: upgrade all nodes first";
@@ -53,7 +53,7 @@ export function changeUser(
   });
 }
 
-/** Why the options cannot be; null: they can. */
+/** The error reply for invalid options, or null. */
 function userProblem({ admin, content }: Access, name: string, known: UserRecord | null, options: UserOptions) {
   if (!isAccessName(name) || name.toLowerCase() === RESERVED) return INVALID_NAME;
   const stranger = unknownRole(options.roles ?? [], content.roles);
@@ -92,12 +92,12 @@ function rolesAfter(name: string, before: UserRecord, options: UserOptions): rea
   return leavesOpen && name !== ANYBODY.name ? [...roles, LEAVES_DEFAULT_OPEN] : roles;
 }
 
-/** Whether somebody may still manage users. */
+/** Whether users can still be managed. */
 function isManageable(access: Access, users: AccessContent["users"]): boolean {
-  return access.isOpenWith(users) || isSomebodyInCharge(users, access.content.roles);
+  return access.isOpenWith(users) || hasUserManager(users, access.content.roles);
 }
 
-/** Of the password that opens beside the current one; empty: none. */
+/** The hash of the second valid password; empty: none. */
 function formerHashOf({ hash, formerHash = "" }: UserRecord, { formerPassword }: UserOptions, isNew: boolean): string {
   if (isNew) return formerPassword === "keep" ? hash : "";
   return formerPassword === "drop" ? "" : formerHash;
@@ -120,7 +120,7 @@ export function changeOwnPassword(
   });
 }
 
-/** Enters the user as they are: a change of a user ends what was counted against the name, on every node. */
+/** Commits the user unchanged: any change of a user clears the failed logins of the name, on every node. */
 export function unlockUser(access: Access, name: string, known: UserRecord, done: Done): void {
   commit(access, "users", name, known.revision, known, done);
 }
@@ -136,7 +136,7 @@ export function removeUser(access: Access, name: string, known: UserRecord, done
   }
   if (!isManageable(access, rest)) return done(NOBODY_IN_CHARGE);
   if (isDefaultLeftOpen(access.content)) return remove();
-  // What closed `default` may have been this user, and it stays closed.
+  // This user may be the one that closed `default`, which must stay closed.
   keepDefaultClosed(access, [...rest], (error) => (error === null ? remove() : done(error)));
 }
 
@@ -172,7 +172,7 @@ export function changeRole(
   }
   const after = { grants, revision: known?.revision ?? 0 };
   const isOpen = access.isOpenWith(users);
-  if (users.size > 0 && !isOpen && !isSomebodyInCharge(users, new Map(roles).set(name, after)))
+  if (users.size > 0 && !isOpen && !hasUserManager(users, new Map(roles).set(name, after)))
     return done(NOBODY_IN_CHARGE);
   commit(access, "roles", name, after.revision, after, done);
 }
@@ -182,7 +182,7 @@ export function removeRole(access: Access, name: string, known: RoleRecord, isFo
   const { users, roles } = access.content;
   const rest = new Map(roles);
   rest.delete(name);
-  if (users.size > 0 && !access.isOpenWith(users) && !isSomebodyInCharge(users, rest)) return done(NOBODY_IN_CHARGE);
+  if (users.size > 0 && !access.isOpenWith(users) && !hasUserManager(users, rest)) return done(NOBODY_IN_CHARGE);
   const holders = holdersOf(access, name);
   if (holders.length > 0 && !isForced) {
     return done(`ERR the role is in use by ${listed(holders)}: ROLE DEL ${name} FORCE takes it from them`);

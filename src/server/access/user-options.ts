@@ -1,37 +1,37 @@
 /**
- * The options of a user, a role or a token in a command, and the rule that somebody stays in charge.
+ * The options of a user, a role or a token in a command, and the rule that one user must be able to manage users.
  *
  *   PASSWORD <password>                8 to 1024 bytes
- *   KEEPOLD | DROPOLD                  the password before opens as well from now on, or no longer
+ *   KEEPOLD | DROPOLD                  the previous password stays valid, or is dropped
  *   REVOKETOKENS                       all tokens of the user end
  *   ROLES <role>[,<role>…] | none
  *   GRANT <bucket> <prefix>* <rights>  as often as needed; the bucket is a glob, rights are read,write,admin,cluster or all
  *   ENABLED | DISABLED
- *   RATE <commands a second>           0: as of everybody without one
+ *   RATE <commands a second>           0: the default rate
  *   BUCKET <name> | NOBUCKET           where the connections of the user start (user-bucket.ts)
  *
- * What is given takes the place of what was there: one GRANT is the first of all grants from then on.
+ * An option replaces the previous value: the GRANTs of a command replace all earlier grants.
  */
 import { type Grant, isAccessName, Right, type RoleRecord, type UserRecord } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { bucketName } from "../bucket-name.ts";
 import { INVALID_BUCKET_NAME, SYNTAX } from "../texts.ts";
 import { Principal } from "./principal.ts";
-import { BUILT_IN_ROLES, parseRights, rightsText } from "./roles.ts";
+import { allGrants, BUILT_IN_ROLES, parseRights, rightsText } from "./roles.ts";
 
 export interface UserOptions {
-  /** Null, here and below: nothing was said of it. */
+  /** Null, here and below: the option was not given. */
   password: Uint8Array | null;
   roles: string[] | null;
   grants: Grant[] | null;
   enabled: boolean | null;
   /** 0: none of its own. */
   rate: number | null;
-  /** In which connections start; empty: none of their own. */
+  /** The first bucket of the user's connections; empty: the default. */
   bucket: string | null;
-  /** The password before: opens beside the new one, or is dropped. */
+  /** Whether the previous password stays valid beside the new one. */
   formerPassword: "keep" | "drop" | null;
-  /** Unless there is a new one, nobody can log in as this user. */
+  /** Without a new password the user cannot log in. */
   removesPassword: boolean;
   revokesTokens: boolean;
   /** Of a new user: `default` stays open beside it (roles.ts). */
@@ -80,7 +80,7 @@ function takeWord(word: string, options: UserOptions): boolean {
   return true;
 }
 
-/** The option at `i` and what stands behind it: how many arguments these are, or what is wrong. */
+/** Parses the option at `i` with its values. Returns the number of arguments, or an error reply. */
 function takeWithValue(request: RequestArguments, i: number, options: UserOptions): number | string {
   const word = request.word(i);
   const hasValue = i + 1 < request.count;
@@ -137,7 +137,7 @@ function parseGrant(request: RequestArguments, first: number): Grant | string {
   return { bucket, prefix: new Uint8Array(pattern.subarray(0, -1)), rights };
 }
 
-/** The roles of a list that are not there, if any. */
+/** The first role of a list that does not exist, or null. */
 export function unknownRole(roles: readonly string[], known: ReadonlyMap<string, RoleRecord>): string | null {
   return roles.find((role) => !isAccessName(role) || !(BUILT_IN_ROLES.has(role) || known.has(role))) ?? null;
 }
@@ -148,13 +148,13 @@ export function grantText({ bucket, prefix, rights }: Grant): string {
 }
 
 /** Whether some enabled user may manage the others. */
-export function isSomebodyInCharge(
+export function hasUserManager(
   users: ReadonlyMap<string, UserRecord>,
   roles: ReadonlyMap<string, RoleRecord>,
 ): boolean {
-  for (const [name, { enabled, hash, grants, roles: names }] of users) {
-    const all = [...grants, ...names.flatMap((role) => BUILT_IN_ROLES.get(role) ?? roles.get(role)?.grants ?? [])];
-    if (enabled && hash !== "" && new Principal(name, true, all, null).mayEverywhere(Right.cluster)) return true;
+  for (const [name, user] of users) {
+    const principal = new Principal(name, true, allGrants(user, roles), null);
+    if (user.enabled && user.hash !== "" && principal.mayEverywhere(Right.cluster)) return true;
   }
   return false;
 }
