@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import { standardError } from "../env/log-output.ts";
 import { isNodeFile } from "../env/private-files.ts";
-import { PrivateDisk } from "../env/private-disk.ts";
+import { RealDisk } from "../env/real-disk.ts";
 import { authorityFile, certificateFlags, writeCertificates } from "./certs.ts";
 import { formatChildLine, streamLines } from "./child-log.ts";
 import { layOutCluster, type NodePlace, nodeFlags, requireFreePorts } from "./cluster-layout.ts";
@@ -246,7 +246,7 @@ async function certificatesFor(places: readonly NodePlace[], data: string): Prom
 
 /** Locks each directory for a moment, so that data of a running node is never deleted. Throws DIRECTORY_IN_USE. */
 function prepareDirectories(places: readonly NodePlace[], clear: boolean): void {
-  const disk = new PrivateDisk();
+  const disk = new RealDisk();
   for (const { data } of places) {
     const existed = disk.exists(data);
     disk.makeDirectory(data);

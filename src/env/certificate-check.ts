@@ -50,7 +50,7 @@ export function isForBothSides({ keyUsage }: X509Certificate): boolean {
   return keyUsage === undefined || [SERVER_USAGE, CLIENT_USAGE].every((usage) => keyUsage.includes(usage));
 }
 
-export function hostsOf({ subjectAltName }: X509Certificate): readonly string[] {
+export function hostsOf({ subjectAltName }: Pick<X509Certificate, "subjectAltName">): readonly string[] {
   const names = (subjectAltName ?? "").split(", ").filter((name) => name.startsWith("DNS:"));
   return names.map((name) => name.slice("DNS:".length));
 }

@@ -6,6 +6,7 @@
 import { closeSync, constants, openSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { alignedMemory, DIRECT_ALIGNMENT_BYTES } from "./aligned-memory.ts";
+import { nullOn, reasonOf } from "./system-error.ts";
 
 /** Bytes of one read; a longer range takes several. */
 const BUFFER_BYTES = 512 * 1024;
@@ -29,9 +30,10 @@ export class DirectReader {
         closeSync(fd);
       }
     } catch (cause) {
-      return `cannot read with O_DIRECT: ${(cause as NodeJS.ErrnoException).code ?? String(cause)}`;
+      return `cannot read with O_DIRECT: ${reasonOf(cause)}`;
     } finally {
-      removeProbe(path);
+      // The file does not exist if the directory cannot be written.
+      nullOn(["ENOENT"], () => unlinkSync(path));
     }
   }
 
@@ -53,14 +55,5 @@ export class DirectReader {
       done += taken;
     }
     return done;
-  }
-}
-
-/** The probe file does not exist if the directory cannot be written. */
-function removeProbe(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw cause;
   }
 }

@@ -7,6 +7,7 @@ import { closeSync, constants, openSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import { alignedMemory, DIRECT_ALIGNMENT_BYTES } from "./aligned-memory.ts";
+import { reasonOf } from "./system-error.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
 const FLAGS = constants.O_RDWR | constants.O_DIRECT | constants.O_DSYNC;
@@ -22,14 +23,14 @@ export class DirectWriter {
     try {
       fd = openSync(path, FLAGS | constants.O_CREAT, 0o600);
     } catch (cause) {
-      return `cannot open files with O_DIRECT: ${errno(cause)}`;
+      return `cannot open files with O_DIRECT: ${reasonOf(cause)}`;
     }
     try {
       const writer = new DirectWriter();
       writeSync(fd, writer.#buffer, 0, DIRECT_ALIGNMENT_BYTES, 0);
       return writer;
     } catch (cause) {
-      return `cannot write with O_DIRECT: ${errno(cause)}`;
+      return `cannot write with O_DIRECT: ${reasonOf(cause)}`;
     } finally {
       closeSync(fd);
       unlinkSync(path);
@@ -55,8 +56,4 @@ export class DirectWriter {
       done += count;
     }
   }
-}
-
-function errno(cause: unknown): string {
-  return (cause as NodeJS.ErrnoException).code ?? String(cause);
 }

@@ -13,14 +13,13 @@
  *
  * An owner that was frozen for too long (a stopped process, a suspended machine, a disk that hung) has to prove its ownership
  * like a contender: it writes one heartbeat, and SETTLE_MS later the file must still have its id. `isHeld` does this before any
- * operation of this process takes effect. The kernel can still carry out an old write after a freeze, but nobody acknowledges it.
+ * operation of this process takes effect. The kernel can still carry out an old write after a freeze, but it is never acknowledged.
  */
 import {
   closeSync,
   fdatasync,
   fdatasyncSync,
   openSync,
-  readFile,
   readFileSync,
   renameSync,
   unlinkSync,
@@ -29,7 +28,9 @@ import {
 } from "node:fs";
 import { hostname } from "node:os";
 import { promisify } from "node:util";
+import { readFile } from "node:fs/promises";
 import { openBootTime } from "./boot-time.ts";
+import { errnoOf, nullIfMissing, nullOn } from "./system-error.ts";
 import { isRunning, ownThread, type SystemThread } from "./system-thread.ts";
 
 const BEAT_MS = 1_000;
@@ -43,12 +44,13 @@ const LOOK_MS = 100;
 const TRY_MS_MAX = 10_000;
 
 const BEAT_DIGITS = 16;
+const OWNER_LINE = 2;
 const ID_BYTES = 16;
 const MODE = 0o600;
 /** In the shared word: another process owns the directory. Other values: until when this one may trust its ownership. */
 const LOST = -1n;
 
-/** What another thread of the process needs for `isHeld`. */
+/** The state that other threads of the process need for `isHeld`. */
 export interface HoldShare {
   readonly path: string;
   readonly id: string;
@@ -74,7 +76,7 @@ export type FoundOwner =
 export function findOwner(path: string): FoundOwner {
   const text = readText(path);
   if (text === null) return { kind: "nobody" };
-  const owner = ownerIn(text);
+  const owner = recordIn<Owner>(text, OWNER_LINE);
   const runs = owner === null || owner.thread === null ? null : isRunning(owner.thread);
   if (runs === false) return { kind: "gone", text };
   if (runs === true) return { kind: "held", by: describe(owner) };
@@ -83,7 +85,7 @@ export function findOwner(path: string): FoundOwner {
     pause(LOOK_MS);
     const next = readText(path);
     if (next === null) return { kind: "nobody" };
-    if (next !== text) return { kind: "held", by: describe(ownerIn(next)) };
+    if (next !== text) return { kind: "held", by: describe(recordIn<Owner>(next, OWNER_LINE)) };
   }
   return { kind: "gone", text };
 }
@@ -105,15 +107,11 @@ export function takeHold(path: string, from: Exclude<FoundOwner, { kind: "held" 
 
 /** Null if the file exists. */
 function create(path: string, text: string): number | null {
-  try {
-    const fd = openSync(path, "wx", MODE);
-    writeSync(fd, text);
-    fdatasyncSync(fd);
-    return fd;
-  } catch (cause) {
-    if (codeOf(cause) === "EEXIST") return null;
-    throw cause;
-  }
+  const fd = nullOn(["EEXIST"], () => openSync(path, "wx", MODE));
+  if (fd === null) return null;
+  writeSync(fd, text);
+  fdatasyncSync(fd);
+  return fd;
 }
 
 /** Replaces the file with this text by the own one; false if the text has changed. */
@@ -157,7 +155,7 @@ export class DirectoryHold {
         this.trustSince(begunAt);
         if (this.#isTrusted) return true;
       } catch (cause) {
-        if (codeOf(cause) === "") throw cause;
+        if (errnoOf(cause) === undefined) throw cause;
         pause(LOOK_MS);
       }
     }
@@ -219,11 +217,11 @@ export class DirectoryHold {
       }
       if (!this.#isReleased) this.trustSince(begunAt);
     } catch (cause) {
-      if (codeOf(cause) === "") throw cause;
+      if (errnoOf(cause) === undefined) throw cause;
     }
   }
 
-  /** Null if the file is gone: another process may have created a new one since. */
+  /** `text` is null if the file is gone: another process may have created a new one since. */
   #isOwn(text: string | null): boolean {
     if (text?.split("\n")[1] === this.share.id) return true;
     if (!this.#isReleased) Atomics.store(this.#state, 0, LOST);
@@ -233,30 +231,20 @@ export class DirectoryHold {
 
 const writeLater = promisify(write) as (fd: number, text: string, position: number) => Promise<unknown>;
 const syncLater = promisify(fdatasync);
-const readLater = promisify(readFile) as (path: string, encoding: "latin1") => Promise<string>;
 
-function readText(path: string): string | null {
-  try {
-    return readFileSync(path, "latin1");
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return null;
-    throw cause;
-  }
+/** The text of a lock file; null if it does not exist. */
+export function readText(path: string): string | null {
+  return nullOn(["ENOENT"], () => readFileSync(path, "latin1"));
 }
 
-async function readTextLater(path: string): Promise<string | null> {
-  try {
-    return await readLater(path, "latin1");
-  } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return null;
-    throw cause;
-  }
+function readTextLater(path: string): Promise<string | null> {
+  return readFile(path, "latin1").catch(nullIfMissing);
 }
 
-/** Null if the file was not written completely. */
-function ownerIn(text: string): Owner | null {
+/** The JSON in a line of a lock file; null if the line is missing or incomplete. */
+export function recordIn<T>(text: string, line: number): T | null {
   try {
-    return JSON.parse(text.split("\n")[2] ?? "") as Owner;
+    return JSON.parse(text.split("\n")[line] ?? "") as T;
   } catch (cause) {
     if (cause instanceof SyntaxError) return null;
     throw cause;
@@ -292,9 +280,4 @@ function uptime(): number {
 
 function pause(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-}
-
-/** Empty if this is no system error. */
-function codeOf(cause: unknown): string {
-  return (cause as NodeJS.ErrnoException).code ?? "";
 }

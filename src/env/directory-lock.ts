@@ -14,7 +14,6 @@ import {
   ftruncateSync,
   openSync,
   readdirSync,
-  readFileSync,
   rmSync,
   statSync,
   truncateSync,
@@ -23,11 +22,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
-import { findOwner, type FoundOwner, takeHold } from "./directory-hold.ts";
+import { findOwner, type FoundOwner, readText, recordIn, takeHold } from "./directory-hold.ts";
 import type { DirectoryLock } from "./disk.ts";
 import { isOpenForWriting, LOCK_EXCLUSIVE, LOCK_SHARED, lockFile } from "./file-locks.ts";
 import { modeOfNewFile } from "./private-files.ts";
-import { isRunning, ownThread, type SystemThread } from "./system-thread.ts";
+import { nullOn } from "./system-error.ts";
+import { isRunning, ownThread, probeProcess, type SystemThread } from "./system-thread.ts";
 
 const LOCK_FILE = "LOCK";
 const OWNER_FILE = "LOCK.owner";
@@ -65,19 +65,14 @@ export function lockDirectory(directory: string): DirectoryLock {
 /**
  * Keeps other processes from using the directory while this one reads it, or throws DIRECTORY_IN_USE. Several readers may hold
  * this lock at once. It writes nothing: a shared lock needs only a file open for reading. A directory without a lock file has
- * never been locked, and then this keeps nobody out either.
+ * never been locked, and then this does not lock it either.
  */
 export function lockForReading(directory: string): DirectoryLock {
   requireNoHolder(directory);
   requireNoEarlierRelease(directory);
   const path = join(directory, LOCK_FILE);
-  let fd: number;
-  try {
-    fd = openSync(path, "r");
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return { release: () => undefined };
-    throw cause;
-  }
+  const fd = nullOn(["ENOENT"], () => openSync(path, "r"));
+  if (fd === null) return { release: () => undefined };
   if (lockFile(fd, LOCK_SHARED) !== "inUse") return { release: () => closeSync(fd) };
   closeSync(fd);
   throw inUse(directory, path, processIn(path));
@@ -131,7 +126,7 @@ function requireNoHolder(directory: string): Exclude<FoundOwner, { kind: "held" 
 /** Throws if a server without heartbeats has the directory, as far as this can be detected. */
 function requireNoEarlierRelease(directory: string): void {
   const path = join(directory, PID_FILE);
-  const text = textOf(path);
+  const text = readText(path);
   if (text === null || text === PROCESS_EVERYWHERE) return;
   const pid = Number(text);
   const isWritten = isWrittenTo(directory);
@@ -158,7 +153,7 @@ function isWrittenTo(directory: string): boolean | null {
 
 /** A thread of this process may have ended without unlocking, as terminated Workers do. True if its lock has been released. */
 function closeAbandoned(path: string): boolean {
-  const taker = takerIn(textOf(path) ?? "");
+  const taker = recordIn<Taker>(readText(path) ?? "", 1);
   if (taker?.thread.process !== process.pid || isRunning(taker.thread) !== false) return false;
   if (!isOpenAs(taker.fd, path)) return false;
   // The system may reuse the descriptor's number for the next owner, so remove it from the file.
@@ -168,27 +163,12 @@ function closeAbandoned(path: string): boolean {
 }
 
 function isOpenAs(fd: number, path: string): boolean {
-  try {
-    const [open, named] = [fstatSync(fd), statSync(path)];
-    return open.ino === named.ino && open.dev === named.dev;
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === "EBADF") return false;
-    throw cause;
-  }
-}
-
-/** Null if an earlier release wrote the text, or if it is incomplete. */
-function takerIn(text: string): Taker | null {
-  try {
-    return JSON.parse(text.split("\n")[1] ?? "") as Taker;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return null;
-    throw cause;
-  }
+  const [open, named] = [nullOn(["EBADF"], () => fstatSync(fd)), statSync(path)];
+  return open?.ino === named.ino && open.dev === named.dev;
 }
 
 function processIn(path: string): string {
-  return `process ${textOf(path)?.split("\n")[0] || "unknown"}`;
+  return `process ${readText(path)?.split("\n")[0] || "unknown"}`;
 }
 
 function inUse(directory: string, path: string, owner: string, advice = ""): EnvelopeError {
@@ -196,22 +176,6 @@ function inUse(directory: string, path: string, owner: string, advice = ""): Env
   return new EnvelopeError("DIRECTORY_IN_USE", said);
 }
 
-/** Null if the file does not exist. */
-function textOf(path: string): string | null {
-  try {
-    return readFileSync(path, "latin1");
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw cause;
-  }
-}
-
 function isAlive(pid: number): boolean {
-  if (!Number.isInteger(pid) || pid <= 0) return false;
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (failure) {
-    return (failure as NodeJS.ErrnoException).code !== "ESRCH";
-  }
+  return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";
 }

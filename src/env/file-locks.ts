@@ -2,7 +2,8 @@
  * Two questions to the kernel that need the C library: a lock on a whole file (flock(2)), and whether a process of this machine
  * has a file open for writing. Any thread.
  */
-import { dlopen, FFIType, read } from "bun:ffi";
+import { FFIType, read } from "bun:ffi";
+import { cFunctions } from "./c-library.ts";
 
 type Call = (first: number, second: number, third: number) => number;
 type Errno = () => number;
@@ -19,9 +20,6 @@ export const LOCK_SHARED = 1;
 const LOCK_NONBLOCKING = 4;
 
 const IS_DARWIN = process.platform === "darwin";
-const LIBRARIES = IS_DARWIN
-  ? ["libSystem.B.dylib"]
-  : ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
 const ERRNO_SYMBOL = IS_DARWIN ? "__error" : "__errno_location";
 /** EWOULDBLOCK and EAGAIN, which have the same value. */
 const WOULD_BLOCK = IS_DARWIN ? 35 : 11;
@@ -68,20 +66,9 @@ export function isOpenForWriting(fd: number): boolean | null {
 }
 
 function openLibrary(): Library | null {
-  for (const name of LIBRARIES) {
-    try {
-      const three = { args: [FFIType.i32, FFIType.i32, FFIType.i32], returns: FFIType.i32 } as const;
-      const { symbols } = dlopen(name, {
-        flock: three,
-        fcntl: three,
-        [ERRNO_SYMBOL]: { args: [], returns: FFIType.ptr },
-      });
-      const where = symbols[ERRNO_SYMBOL] as () => Parameters<typeof read.i32>[0];
-      return { flock: symbols["flock"] as Call, fcntl: symbols["fcntl"] as Call, errno: () => read.i32(where()) };
-    } catch (failure) {
-      // The library does not exist under this name: try the next one. Any other error is a defect.
-      if (!(failure instanceof Error)) throw failure;
-    }
-  }
-  return null;
+  const three = { args: [FFIType.i32, FFIType.i32, FFIType.i32], returns: FFIType.i32 } as const;
+  const symbols = cFunctions({ flock: three, fcntl: three, [ERRNO_SYMBOL]: { args: [], returns: FFIType.ptr } });
+  if (symbols === null) return null;
+  const where = symbols[ERRNO_SYMBOL] as () => Parameters<typeof read.i32>[0];
+  return { flock: symbols["flock"] as Call, fcntl: symbols["fcntl"] as Call, errno: () => read.i32(where()) };
 }

@@ -5,102 +5,56 @@
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { DirectoryHold, type HoldShare } from "./directory-hold.ts";
-import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "./disk.ts";
-import { PrivateDisk } from "./private-disk.ts";
+import type { Disk, DiskFile, OpenMode } from "./disk.ts";
+import { RealDisk } from "./real-disk.ts";
 
 /** The disk for a thread of the process that owns the directory. `hold` is undefined if the kernel's lock guards it. */
 export function diskUnder(hold: HoldShare | undefined): Disk {
-  const disk = new PrivateDisk();
-  return hold === undefined ? disk : new HeldDisk(disk, new DirectoryHold(hold));
+  return hold === undefined ? new RealDisk() : new HeldDisk(new DirectoryHold(hold));
 }
 
-export class HeldDisk implements Disk {
-  readonly #disk: Disk;
+export class HeldDisk extends RealDisk {
   readonly #hold: DirectoryHold;
 
-  constructor(disk: Disk, hold: DirectoryHold) {
-    this.#disk = disk;
+  constructor(hold: DirectoryHold) {
+    super();
     this.#hold = hold;
   }
 
-  open(path: string, mode: OpenMode): DiskFile {
-    if (mode === "read" || mode === "readDirect") return this.#disk.open(path, mode);
+  override open(path: string, mode: OpenMode): DiskFile {
+    if (mode === "read" || mode === "readDirect") return super.open(path, mode);
     requireHeld(this.#hold);
-    return new HeldFile(this.#disk.open(path, mode), this.#hold);
+    return new HeldFile(super.open(path, mode), this.#hold);
   }
 
-  readWhole(path: string): Uint8Array {
-    return this.#disk.readWhole(path);
-  }
-
-  map(path: string, access?: MapAccess): Uint8Array<ArrayBuffer> {
-    return this.#disk.map(path, access);
-  }
-
-  willNeed(view: Uint8Array<ArrayBuffer>, start: number, end: number): void {
-    this.#disk.willNeed(view, start, end);
-  }
-
-  unmap(view: Uint8Array<ArrayBuffer>): void {
-    this.#disk.unmap(view);
-  }
-
-  exists(path: string): boolean {
-    return this.#disk.exists(path);
-  }
-
-  list(directory: string): string[] {
-    return this.#disk.list(directory);
-  }
-
-  makeDirectory(directory: string): void {
+  override makeDirectory(directory: string): void {
     requireHeld(this.#hold);
-    this.#disk.makeDirectory(directory);
+    super.makeDirectory(directory);
   }
 
-  rename(from: string, to: string): void {
+  override rename(from: string, to: string): void {
     requireHeld(this.#hold);
-    this.#disk.rename(from, to);
+    super.rename(from, to);
   }
 
-  link(from: string, to: string): void {
+  override link(from: string, to: string): void {
     requireHeld(this.#hold);
-    this.#disk.link(from, to);
+    super.link(from, to);
   }
 
-  linkCount(path: string): number {
-    return this.#disk.linkCount(path);
-  }
-
-  remove(path: string): void {
+  override remove(path: string): void {
     requireHeld(this.#hold);
-    this.#disk.remove(path);
+    super.remove(path);
   }
 
-  removeTree(directory: string): void {
+  override removeTree(directory: string): void {
     requireHeld(this.#hold);
-    this.#disk.removeTree(directory);
+    super.removeTree(directory);
   }
 
-  syncDirectory(directory: string): void {
-    this.#disk.syncDirectory(directory);
+  override syncDirectory(directory: string): void {
+    super.syncDirectory(directory);
     requireHeld(this.#hold);
-  }
-
-  freeBytes(directory: string): number {
-    return this.#disk.freeBytes(directory);
-  }
-
-  directWriteObstacle(directory: string): string | null {
-    return this.#disk.directWriteObstacle(directory);
-  }
-
-  directReadObstacle(directory: string): string | null {
-    return this.#disk.directReadObstacle(directory);
-  }
-
-  lock(directory: string): DirectoryLock {
-    return this.#disk.lock(directory);
   }
 }
 

@@ -5,6 +5,7 @@
  */
 import { writeSync } from "node:fs";
 import { isMainThread } from "node:worker_threads";
+import { errnoOf } from "./system-error.ts";
 
 const STANDARD_ERROR = 2;
 const QUEUE_BYTES_MAX = 256 * 1024;
@@ -15,8 +16,6 @@ const LAST_PAUSE_MS = 10;
 
 const WARN = 40;
 
-type WriteBytes = (bytes: Uint8Array) => number;
-
 let shared: LogOutput | undefined;
 
 /** The output of this thread. */
@@ -24,23 +23,17 @@ export function standardError(): LogOutput {
   if (shared !== undefined) return shared;
   // After the first use of `process.stderr` the runtime makes writes fail where they would block.
   if (isMainThread) process.stderr.write("");
-  const output = new LogOutput((bytes) => writeSync(STANDARD_ERROR, bytes));
+  const output = new LogOutput();
   process.on("exit", () => output.writeLast());
   shared = output;
   return output;
 }
 
 class LogOutput {
-  readonly #write: WriteBytes;
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #lostCount = 0;
   #timer: NodeJS.Timeout | null = null;
-
-  /** `write` returns how many bytes were taken, or throws the system's error. */
-  constructor(write: WriteBytes) {
-    this.#write = write;
-  }
 
   write(line: string): void {
     const bytes = Buffer.from(line);
@@ -75,9 +68,9 @@ class LogOutput {
   /** Returns the bytes taken. A line that cannot be written counts as taken and is lost. Null if the reader has no room now. */
   #attempt(bytes: Uint8Array): number | null {
     try {
-      return this.#write(bytes);
+      return writeSync(STANDARD_ERROR, bytes);
     } catch (cause) {
-      const { code } = cause as NodeJS.ErrnoException;
+      const code = errnoOf(cause);
       if (code === undefined) throw cause;
       if (code === "EAGAIN") return null;
       this.#lostCount += 1;

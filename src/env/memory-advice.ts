@@ -3,9 +3,9 @@
  * every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects speed only:
  * without the library it is skipped. Any thread.
  */
-import { dlopen, FFIType, ptr } from "bun:ffi";
+import { FFIType, ptr } from "bun:ffi";
+import { cFunctions } from "./c-library.ts";
 
-const LIBRARY = "libc.so.6";
 const MADV_RANDOM = 1;
 const MADV_WILLNEED = 3;
 /** An advised range must begin at a page. */
@@ -35,12 +35,6 @@ export class MemoryAdvice {
 }
 
 function openLibrary(): Advise | null {
-  try {
-    const { symbols } = dlopen(LIBRARY, {
-      madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 },
-    });
-    return (address, byteCount, advice) => symbols.madvise(address as never, byteCount, advice);
-  } catch {
-    return null;
-  }
+  const symbols = cFunctions({ madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } });
+  return symbols === null ? null : (address, byteCount, advice) => symbols.madvise(address as never, byteCount, advice);
 }

@@ -36,6 +36,8 @@ export interface ConnectionHandler {
   onClose(): void;
 }
 
+export type Accept = (connection: Connection) => ConnectionHandler;
+
 export interface Listener {
   readonly port: number;
   close(): void;
@@ -43,7 +45,7 @@ export interface Listener {
 
 export interface Network {
   /** Port 0: any free one. Throws CONFIG if the address is unusable. `accept` returns the handler of a new connection. */
-  listen(address: string, accept: (connection: Connection) => ConnectionHandler): Listener;
+  listen(address: string, accept: Accept): Listener;
   /** Connects; on success `opened` returns the handler, otherwise `failed` is called once. */
-  dial(address: string, opened: (connection: Connection) => ConnectionHandler, failed: (reason: string) => void): void;
+  dial(address: string, opened: Accept, failed: (reason: string) => void): void;
 }

@@ -7,11 +7,13 @@
  *
  * A closed gate passes no events to the node and no output from it. Main thread.
  */
-import type { Clock, Timer } from "./clock.ts";
+import type { Clock } from "./clock.ts";
 import type { DirectoryHold } from "./directory-hold.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "./network.ts";
+import type { Accept, Connection, ConnectionHandler, Network } from "./network.ts";
 
 const CLOSED = -1;
+/** For a connection that was accepted after the gate had closed for good. */
+const CLOSED_HANDLER: ConnectionHandler = { onData() {}, onDrain() {}, onClose() {} };
 
 export class NodeGate {
   readonly #hold: DirectoryHold | null;
@@ -53,97 +55,38 @@ export class NodeGate {
   }
 
   clock(clock: Clock): Clock {
-    return new GatedClock(clock, this);
+    return {
+      missesSuspension: clock.missesSuspension === true,
+      wallMs: () => clock.wallMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      after: (ms, run) => clock.after(ms, () => this.run(run, undefined)),
+      soon: (run) => clock.soon(() => this.run(run, undefined)),
+    };
   }
 
   network(network: Network): Network {
-    return new GatedNetwork(network, this);
-  }
-}
-
-class GatedClock implements Clock {
-  readonly missesSuspension: boolean;
-  readonly #clock: Clock;
-  readonly #gate: NodeGate;
-
-  constructor(clock: Clock, gate: NodeGate) {
-    this.missesSuspension = clock.missesSuspension === true;
-    this.#clock = clock;
-    this.#gate = gate;
+    return {
+      listen: (address, accept) => network.listen(address, this.#gated(accept)),
+      dial: (address, opened, failed) => network.dial(address, this.#gated(opened), (why) => this.run(failed, why)),
+    };
   }
 
-  wallMs(): number {
-    return this.#clock.wallMs();
-  }
-
-  monotonicMs(): number {
-    return this.#clock.monotonicMs();
-  }
-
-  after(ms: number, run: () => void): Timer {
-    return this.#clock.after(ms, () => this.#gate.run(run, undefined));
-  }
-
-  soon(run: () => void): void {
-    this.#clock.soon(() => this.#gate.run(run, undefined));
-  }
-}
-
-class GatedNetwork implements Network {
-  readonly #network: Network;
-  readonly #gate: NodeGate;
-
-  constructor(network: Network, gate: NodeGate) {
-    this.#network = network;
-    this.#gate = gate;
-  }
-
-  listen(address: string, accept: (connection: Connection) => ConnectionHandler): Listener {
-    return this.#network.listen(address, (connection) => this.#enter(connection, accept));
-  }
-
-  dial(address: string, opened: (connection: Connection) => ConnectionHandler, failed: (reason: string) => void): void {
-    this.#network.dial(
-      address,
-      (connection) => this.#enter(connection, opened),
-      (reason) => this.#gate.run(failed, reason),
-    );
-  }
-
-  #enter(connection: Connection, accept: (connection: Connection) => ConnectionHandler): ConnectionHandler {
-    const gate = this.#gate;
-    let handler: ConnectionHandler | null = null;
-    gate.run((gated) => {
-      handler = accept(gated);
-    }, new GatedConnection(connection, gate));
-    return handler === null ? new ClosedHandler(connection) : gatedHandler(handler, connection, gate);
-  }
-}
-
-/** For a connection that was accepted after the gate had closed for good. */
-class ClosedHandler implements ConnectionHandler {
-  constructor(connection: Connection) {
-    connection.terminate();
-  }
-
-  onData(): void {
-    // The connection is closed already.
-  }
-
-  onDrain(): void {
-    // The connection is closed already.
-  }
-
-  onClose(): void {
-    // No user of the connection exists.
+  #gated(accept: Accept): Accept {
+    return (connection) => {
+      let handler = CLOSED_HANDLER;
+      if (this.#isBroken) connection.terminate();
+      this.run((gated) => {
+        handler = gatedHandler(accept(gated), connection, this);
+      }, new GatedConnection(connection, this));
+      return handler;
+    };
   }
 }
 
 function gatedHandler(handler: ConnectionHandler, connection: Connection, gate: NodeGate): ConnectionHandler {
   const receive = (bytes: Uint8Array): void => handler.onData(bytes);
   const drain = (): void => handler.onDrain();
-  const half: ConnectionHandler & { onEnd?(): void } = handler;
-  const end = half.onEnd === undefined ? null : (): void => half.onEnd?.();
+  const end = handler.onEnd === undefined ? null : (): void => handler.onEnd?.();
   const close = (): void => handler.onClose();
   return {
     onData: (bytes) => {

@@ -7,10 +7,11 @@
  *
  * One caller at a time: each call waits for the one before it.
  */
-import { type FileHandle, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { constants, type FileHandle, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import type { AppendFile, FoundLines } from "./append-file.ts";
+import { nullIfMissing } from "./system-error.ts";
 
 const LINE_FEED = 0x0a;
 /** Bytes read at either end of a file: at least a line, and at the end as many lines as are written at once. */
@@ -111,10 +112,7 @@ class RealAppendFile implements AppendFile {
 
   /** Whether this name still refers to the file written last, with all its bytes. */
   async #isAsLeft(): Promise<boolean> {
-    const found = await stat(this.#path).catch((cause: unknown) => {
-      if ((cause as NodeJS.ErrnoException).code === "ENOENT") return null;
-      throw cause;
-    });
+    const found = await stat(this.#path).catch(nullIfMissing);
     return found?.ino === this.#inode && found.size === this.size;
   }
 
@@ -144,7 +142,7 @@ class RealAppendFile implements AppendFile {
 
 async function openNote(path: string): Promise<{ readonly note: FileHandle; readonly noted: Uint8Array | null }> {
   // Open without truncating and without append mode.
-  const note = await open(path, (await exists(path)) ? "r+" : "w+", MODE);
+  const note = await open(path, constants.O_RDWR | constants.O_CREAT, MODE);
   const { size } = await note.stat();
   await note.sync();
   return { note, noted: size === 0 ? null : await readPart(note, 0, Math.min(size, END_BYTES)) };
@@ -189,16 +187,6 @@ async function putAside(path: string): Promise<number[]> {
   const names = (await readdir(dirname(path))).filter((one) => one.startsWith(name));
   const numbers = names.map((one) => one.slice(name.length)).filter((number) => /^[1-9]\d{0,4}$/.test(number));
   return numbers.map(Number).sort((a, b) => a - b);
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    (cause: unknown) => {
-      if ((cause as NodeJS.ErrnoException).code === "ENOENT") return false;
-      throw cause;
-    },
-  );
 }
 
 async function syncDirectory(path: string): Promise<void> {

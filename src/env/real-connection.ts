@@ -15,6 +15,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock, Timer } from "./clock.ts";
 import type { Connection, ConnectionHandler } from "./network.ts";
+import { reasonOf } from "./system-error.ts";
 import { realQueueMicrotask, realSetImmediate } from "./unfaked-timer.ts";
 
 const LINGER_MS = 5000;
@@ -129,7 +130,7 @@ export function throwOutside(error: unknown): void {
 
 /** The error for an address on which the node cannot listen. */
 export function cannotListen(address: string, cause: unknown): EnvelopeError {
-  const reason = (cause as NodeJS.ErrnoException).code ?? String(cause);
+  const reason = reasonOf(cause);
   return new EnvelopeError(
     "CONFIG",
     `cannot listen on ${address}: ${reason}; choose another address or stop its owner`,

@@ -2,7 +2,7 @@
  * The disk of a real node: node:fs, synchronous. Every failure is translated here, once, into the closed set of
  * `disk.ts`. A file whose sync has failed is poisoned: the kernel may have thrown the dirty pages away and would report
  * the next sync as a success (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020), so no later
- * sync of that file ever succeeds. Any thread; objects are not shared between threads.
+ * sync of that file ever succeeds. New files are private (private-files.ts). Any thread; objects are not shared between threads.
  */
 import {
   closeSync,
@@ -32,6 +32,8 @@ import { DirectWriter } from "./direct-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "./disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { MemoryAdvice } from "./memory-advice.ts";
+import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
+import { reasonOf } from "./system-error.ts";
 
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
@@ -43,10 +45,10 @@ export class RealDisk implements Disk {
   open(path: string, mode: OpenMode): DiskFile {
     if (mode === "writeDirect") return this.#openDirect(path);
     if (mode === "readDirect") return this.#openDirectReads(path);
-    return new RealFile(
-      path,
-      guarded(path, "open", () => openSync(path, FLAGS[mode])),
+    const fd = guarded(path, "open", () =>
+      openSync(path, FLAGS[mode], mode === "create" ? modeOfNewFile(dirname(path)) : undefined),
     );
+    return new RealFile(path, fd);
   }
 
   readWhole(path: string): Uint8Array {
@@ -84,7 +86,7 @@ export class RealDisk implements Disk {
     if (existsSync(path)) return;
     const parent = dirname(path);
     this.makeDirectory(parent);
-    guarded(path, "create", () => mkdirSync(path, { recursive: true }));
+    guarded(path, "create", () => mkdirSync(path, { recursive: true, mode: modeOfNewDirectory(parent) }));
     this.syncDirectory(parent);
   }
 
@@ -120,9 +122,7 @@ export class RealDisk implements Disk {
   }
 
   freeBytes(directory: string): number {
-    return guarded(directory, "measure", () => {
-      return availableBytes(statfsSync(directory));
-    });
+    return guarded(directory, "measure", () => availableBytes(statfsSync(directory)));
   }
 
   directWriteObstacle(directory: string): string | null {
@@ -289,7 +289,7 @@ function guarded<T>(path: string, action: string, run: () => T): T {
 
 function translate(path: string, action: string, cause: unknown): EnvelopeError {
   if (cause instanceof EnvelopeError) return cause;
-  const errno = (cause as NodeJS.ErrnoException).code ?? String(cause);
+  const errno = reasonOf(cause);
   const said = `cannot ${action} ${path}: ${errno}`;
   if (errno === "ENOSPC" || errno === "EDQUOT") return new EnvelopeError("DISKFULL", said);
   if (errno === "ENOENT") return new EnvelopeError("MISSING_FILE", said);

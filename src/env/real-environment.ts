@@ -1,11 +1,11 @@
 /** The environment of a real node. Its caller makes the logger (`pino-log.ts`). */
 import type { Environment, Logger } from "./environment.ts";
 import { RealClock } from "./real-clock.ts";
-import { PrivateDisk } from "./private-disk.ts";
+import { RealDisk } from "./real-disk.ts";
 import { RealNetwork } from "./real-network.ts";
 
 export function realEnvironment(log: Logger): Environment {
   const clock = new RealClock();
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
-  return { disk: new PrivateDisk(), network: new RealNetwork(clock), clock, log, seed };
+  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed };
 }

@@ -5,12 +5,10 @@
  * Main thread only.
  */
 import type { Clock } from "./clock.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "./network.ts";
+import type { Accept, Listener, Network } from "./network.ts";
 import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
 
 const DIAL_TIMEOUT_MS = 3000;
-
-type Accept = (connection: Connection) => ConnectionHandler;
 
 export class RealNetwork implements Network {
   readonly #clock: Clock;
@@ -42,10 +40,10 @@ export class RealNetwork implements Network {
 
   dial(address: string, opened: Accept, failed: (reason: string) => void): void {
     const { hostname, port } = splitAddress(address);
-    let settled = false;
+    let isOver = false;
     const fail = (reason: string): void => {
-      if (settled) return;
-      settled = true;
+      if (isOver) return;
+      isOver = true;
       timer.cancel();
       failed(reason);
     };
@@ -57,11 +55,11 @@ export class RealNetwork implements Network {
       socket: {
         ...CALLBACKS,
         open: (socket) => {
-          if (settled) {
+          if (isOver) {
             socket.terminate();
             return;
           }
-          settled = true;
+          isOver = true;
           timer.cancel();
           socket.data = new RealConnection(socket, this.#clock);
           socket.data.attach(opened(socket.data));
@@ -69,9 +67,8 @@ export class RealNetwork implements Network {
         connectError: (_socket, error) => fail(`cannot reach ${address}: ${error.message}`),
       },
     });
-    connecting.then(
-      () => undefined,
-      (error: unknown) => fail(`cannot reach ${address}: ${error instanceof Error ? error.message : String(error)}`),
+    connecting.catch((error: unknown) =>
+      fail(`cannot reach ${address}: ${error instanceof Error ? error.message : String(error)}`),
     );
   }
 }

@@ -5,6 +5,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { errnoOf, nullOn } from "./system-error.ts";
 
 export interface SystemThread {
   /** The machine since its last start, and its process namespace. */
@@ -35,38 +36,31 @@ export function ownThread(): SystemThread | null {
 export function isRunning(thread: SystemThread): boolean | null {
   if (thread.place !== ownPlace()) return null;
   if (startOf(thread.process, thread.thread) === thread.startedAt) return true;
-  return isHidden(thread.process) ? null : false;
+  return probeProcess(thread.process) === "foreign" ? null : false;
 }
 
 /** Null if /proc is missing, or shows the processes of another namespace. */
 function ownPlace(): string | null {
-  try {
+  return nullOn("any", () => {
     if (Number(readlinkSync("/proc/self")) !== process.pid) return null;
     return `${hostname()} ${readFileSync(BOOT_ID, "latin1").trim()} ${readlinkSync("/proc/self/ns/pid")}`;
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== undefined) return null;
-    throw cause;
-  }
+  });
 }
 
-/** Whether the process exists but belongs to another user, so that /proc may hide it (its option `hidepid`). */
-function isHidden(pid: number): boolean {
+/** `foreign`: the process exists but belongs to another user, so that /proc may hide it (its option `hidepid`). */
+export function probeProcess(pid: number): "own" | "foreign" | "gone" {
   try {
     process.kill(pid, 0);
-    return false;
+    return "own";
   } catch (cause) {
-    return (cause as NodeJS.ErrnoException).code !== "ESRCH";
+    return errnoOf(cause) === "ESRCH" ? "gone" : "foreign";
   }
 }
 
 /** The start time; null if the thread does not exist any more. */
 function startOf(pid: number, thread: number): number | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
-  } catch (cause) {
-    if (["ENOENT", "ESRCH"].includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
-    throw cause;
-  }
+  const stat = nullOn(["ENOENT", "ESRCH"], () => readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1"));
+  if (stat === null) return null;
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
 }

@@ -13,10 +13,12 @@
 import { constants } from "node:crypto";
 import { checkServerIdentity, Server } from "node:tls";
 import type { SocketListener, TLSOptions } from "bun";
+import { hostsOf } from "./certificate-check.ts";
 import type { Clock, Timer } from "./clock.ts";
 import type { CertificateNames, Credentials, TlsMaterial } from "./credentials.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "./network.ts";
+import type { Accept, Listener, Network } from "./network.ts";
 import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
+import { errnoOf } from "./system-error.ts";
 
 const HANDSHAKE_MS_MAX = 5000;
 /** The number of TLS 1.3 in the protocol; node:tls calls it TLSv1.3. */
@@ -39,8 +41,6 @@ export interface TlsNetworkOptions {
   readonly handshakesMax: number;
   readonly refused: (remoteAddress: string, why: string) => void;
 }
-
-type Accept = (connection: Connection) => ConnectionHandler;
 
 export class TlsNetwork implements Network {
   readonly #clock: Clock;
@@ -88,10 +88,10 @@ export class TlsNetwork implements Network {
 
   dial(address: string, opened: Accept, failed: (reason: string) => void): void {
     const { hostname, port } = splitAddress(address);
-    let settled = false;
+    let isOver = false;
     const fail = (reason: string): void => {
-      if (settled) return;
-      settled = true;
+      if (isOver) return;
+      isOver = true;
       timer.cancel();
       failed(`cannot reach ${address}: ${reason}`);
     };
@@ -106,14 +106,14 @@ export class TlsNetwork implements Network {
         ...CALLBACKS,
         error: (socket, error) => this.#failed(socket, error),
         handshake: (socket, isDone, problem) => {
-          const why = settled ? "given up" : this.#fault(socket, isDone, problem, hostname);
+          const why = isOver ? "given up" : this.#serverFault(socket, isDone, problem, hostname);
           if (why !== null) {
-            if (isDone && !settled) this.#options.refused(address, why);
+            if (isDone && !isOver) this.#options.refused(address, why);
             fail(why);
             socket.terminate();
             return;
           }
-          settled = true;
+          isOver = true;
           timer.cancel();
           outside(() => this.#begin(socket, namesOf(socket), opened));
         },
@@ -124,10 +124,7 @@ export class TlsNetwork implements Network {
         connectError: (_socket, error) => fail(error.message),
       },
     });
-    connecting.then(
-      () => undefined,
-      (error: unknown) => fail(error instanceof Error ? error.message : String(error)),
-    );
+    connecting.catch((error: unknown) => fail(error instanceof Error ? error.message : String(error)));
   }
 
   #arrived(socket: RealSocket, handshakes: Map<RealSocket, Timer>): void {
@@ -138,16 +135,16 @@ export class TlsNetwork implements Network {
       socket.terminate();
       return;
     }
-    const impatience = this.#clock.after(HANDSHAKE_MS_MAX, () => {
+    const timeout = this.#clock.after(HANDSHAKE_MS_MAX, () => {
       refused(from, `no TLS handshake within ${HANDSHAKE_MS_MAX} ms`);
       socket.terminate();
     });
-    handshakes.set(socket, impatience);
+    handshakes.set(socket, timeout);
   }
 
   #admit(socket: RealSocket, isDone: boolean, problem: Error | null, accept: Accept): void {
     const names = isDone && this.#options.callers !== "unasked" ? namesOf(socket) : null;
-    const why = isDone ? this.#strangeness(names, problem) : handshakeFault(problem);
+    const why = isDone ? this.#clientFault(names, problem) : handshakeFault(problem);
     if (why === null) {
       this.#begin(socket, names, accept);
       return;
@@ -171,7 +168,7 @@ export class TlsNetwork implements Network {
   }
 
   /** Why a client is rejected after its handshake; null if it is accepted. */
-  #strangeness(names: CertificateNames | null, problem: Error | null): string | null {
+  #clientFault(names: CertificateNames | null, problem: Error | null): string | null {
     const { callers, objection } = this.#options;
     if (callers === "unasked") return null;
     if (names === null) return callers === "optional" ? null : NO_CERTIFICATE;
@@ -179,8 +176,8 @@ export class TlsNetwork implements Network {
   }
 
   /** Why a dialed server is rejected; null if it is accepted. */
-  #fault(socket: RealSocket, isDone: boolean, problem: Error | null, hostname: string): string | null {
-    const code = codeOf(problem);
+  #serverFault(socket: RealSocket, isDone: boolean, problem: Error | null, hostname: string): string | null {
+    const code = errnoOf(problem);
     // The host name is checked below, once everything else is valid.
     if (problem !== null && code !== "ERR_TLS_CERT_ALTNAME_INVALID") {
       if (isDone) return certificateFault(problem);
@@ -279,8 +276,7 @@ function namesOf(socket: RealSocket): CertificateNames | null {
   if (certificate?.subject === undefined) return null;
   const { subject, subjectaltname } = certificate;
   const commonName = Array.isArray(subject.CN) ? subject.CN[0] : subject.CN;
-  const hosts = (subjectaltname ?? "").split(", ").filter((name) => name.startsWith("DNS:"));
-  return { commonName: commonName ?? "", hosts: hosts.map((name) => name.slice("DNS:".length)) };
+  return { commonName: commonName ?? "", hosts: hostsOf({ subjectAltName: subjectaltname }) };
 }
 
 /** The reason if the other side disconnected: this is no rejection. */
@@ -288,7 +284,7 @@ const GONE = "it went away";
 
 function handshakeFault(problem: Error | null): string {
   const message = problem?.message ?? "";
-  if (codeOf(problem) === "ECONNRESET") return GONE;
+  if (errnoOf(problem) === "ECONNRESET") return GONE;
   if (/HTTP_REQUEST|HTTPS_PROXY_REQUEST|WRONG_VERSION_NUMBER/.test(message)) return NO_TLS;
   if (message.includes("UNSUPPORTED_PROTOCOL")) return "it speaks no TLS 1.3, and nothing older is spoken here";
   if (/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|UNSUPPORTED_CERTIFICATE)/.test(message)) {
@@ -299,7 +295,7 @@ function handshakeFault(problem: Error | null): string {
 }
 
 function certificateFault(problem: Error | null): string {
-  const code = codeOf(problem);
+  const code = errnoOf(problem);
   if (code === "CERT_HAS_EXPIRED") return "its certificate has expired";
   if (code === "INVALID_PURPOSE") return "its certificate is for another purpose";
   return `its certificate is not of the authority that is trusted here: ${plain(problem?.message ?? "not verified")}`;
@@ -308,8 +304,4 @@ function certificateFault(problem: Error | null): string {
 /** `error:100000f7:SSL routines:OPENSSL_internal:WRONG_VERSION_NUMBER` → `WRONG_VERSION_NUMBER`. */
 function plain(message: string): string {
   return message.slice(message.lastIndexOf(":") + 1);
-}
-
-function codeOf(problem: Error | null): string {
-  return (problem as NodeJS.ErrnoException | null)?.code ?? "";
 }

@@ -35,7 +35,7 @@ export function compactorThreads(
       ports.push(port2);
     }
     assert(code !== null, "compactors have code to run");
-    return new CompactorThread(code, { ports, state, hold }, log);
+    return compactorThread(code, { ports, state, hold }, log);
   });
   return {
     ends,
@@ -48,33 +48,23 @@ export function compactorThreads(
   };
 }
 
-class CompactorThread {
-  readonly #code: URL;
-  readonly #data: CompactorData;
-  readonly #log: Logger;
-  #worker: Worker | null = null;
-  #isStopping = false;
-
-  constructor(code: URL, data: CompactorData, log: Logger) {
-    this.#code = code;
-    this.#data = data;
-    this.#log = log;
-  }
-
-  start(): void {
-    const worker = new Worker(this.#code, { workerData: this.#data, transferList: [...this.#data.ports] });
-    worker.on("error", (error: unknown) => this.#log.error("a compactor died", { error: String(error) }));
-    worker.on("exit", () => {
-      Atomics.store(new Int32Array(this.#data.state), 0, CompactorState.dead);
-      if (!this.#isStopping) this.#log.warn("a compactor has ended; other threads do its work", {});
-    });
-    // A compactor must not keep the process alive.
-    worker.unref();
-    this.#worker = worker;
-  }
-
-  stop(): void {
-    this.#isStopping = true;
-    this.#worker?.postMessage("stop");
-  }
+function compactorThread(code: URL, data: CompactorData, log: Logger): Pick<CompactorThreads, "start" | "stop"> {
+  let worker: Worker | null = null;
+  let isStopping = false;
+  return {
+    start: () => {
+      worker = new Worker(code, { workerData: data, transferList: [...data.ports] });
+      worker.on("error", (error: unknown) => log.error("a compactor died", { error: String(error) }));
+      worker.on("exit", () => {
+        Atomics.store(new Int32Array(data.state), 0, CompactorState.dead);
+        if (!isStopping) log.warn("a compactor has ended; other threads do its work", {});
+      });
+      // A compactor must not keep the process alive.
+      worker.unref();
+    },
+    stop: () => {
+      isStopping = true;
+      worker?.postMessage("stop");
+    },
+  };
 }

@@ -386,13 +386,6 @@ function resolved(find: (key: SettingName) => Found | null, cores: number): Node
   return complete(values as Parsed, origins, cores);
 }
 
-/** Splits the text host:port; an IPv6 host is in brackets. Throws CONFIG. */
-export function splitAddress(text: string): { host: string; port: number } {
-  if (!isAddress(text)) throw new EnvelopeError("CONFIG", `${JSON.stringify(text)} is not host:port`);
-  const colon = text.lastIndexOf(":");
-  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ""), port: Number(text.slice(colon + 1)) };
-}
-
 /** Checks the rules between settings and fills in computed defaults. */
 function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, machineCores: number): NodeSettings {
   const wish = resourceWish(written, origins, machineCores);
@@ -418,7 +411,7 @@ function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, ma
   }
   const fault = tlsFault(parsed);
   if (fault !== null) throw refused(fault.setting, origin(fault.setting), undefined, fault.why);
-  const arenaBytes = memtableBytesLeast(parsed);
+  const arenaBytes = leastArenaBytes(parsed.keyBytesMax, parsed.valueBytesMax);
   if (parsed.memtableBytes < arenaBytes) {
     const least = `must hold the largest entry: at least ${arenaBytes} bytes (16/15 of keyBytesMax + valueBytesMax + 8 KiB)`;
     throw refused("memtableBytes", origin("memtableBytes"), parsed.memtableBytes, least);
@@ -435,7 +428,10 @@ function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, ma
  */
 export function settingsForShards(settings: NodeSettings, shards: number): NodeSettings {
   const planned = { ...settings, ...planResources(settings.wish, shards) };
-  return { ...planned, memtableBytes: Math.max(planned.memtableBytes, memtableBytesLeast(settings)) };
+  return {
+    ...planned,
+    memtableBytes: Math.max(planned.memtableBytes, leastArenaBytes(settings.keyBytesMax, settings.valueBytesMax)),
+  };
 }
 
 function resourceWish(
@@ -454,10 +450,6 @@ function resourceWish(
           follows: PLANNED.filter((key) => !origins.has(key)),
         };
   return { cores: cores ?? machineCores, workers, compactors, memory };
-}
-
-function memtableBytesLeast({ keyBytesMax, valueBytesMax }: Pick<Parsed, "keyBytesMax" | "valueBytesMax">): number {
-  return leastArenaBytes(keyBytesMax, valueBytesMax);
 }
 
 function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<string, unknown>>): Found | null {

@@ -4,7 +4,8 @@
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { type NodeSettings, splitAddress } from "./config.ts";
+import { splitAddress } from "../env/real-connection.ts";
+import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { type AppendFile, type FoundLines, NOTHING_FOUND } from "../env/append-file.ts";
@@ -87,7 +88,7 @@ export class NodeAccess {
       filesKept: settings.auditFilesKept,
     });
     audit.start(settings.id);
-    const isForOthers = !addresses.every((address) => isLoopback(splitAddress(address).host));
+    const isForOthers = !addresses.every((address) => isLoopback(splitAddress(address).hostname));
     if (settings.insecureOpen && isForOthers) {
       environment.log.warn("INSECURE: until there is a user, every client that reaches the ports has all rights", {
         because: "insecureOpen is set",
@@ -126,7 +127,7 @@ export class NodeAccess {
       this.#node.access.refresh((result) => {
         const isUnanswered = result.kind === "error" && this.#emptyLooks === 0;
         if (isUnanswered || this.#node.access.catalog.version > 0) this.#lookLater();
-        else this.#lookedInVain();
+        else this.#foundNoUsers();
       });
     }
   };
@@ -145,7 +146,7 @@ export class NodeAccess {
   }
 
   /** Shard 0 has no users. Or it had none, and does not answer any more, because other nodes have ended for that reason. */
-  #lookedInVain(): void {
+  #foundNoUsers(): void {
     this.#emptyLooks += 1;
     if (this.#firstUser !== null) return this.#enterFirstUser(this.#firstUser);
     if (!this.#mayBeOpen && this.#emptyLooks >= LOOKS_UNTIL_REFUSAL && this.refusal !== null) {

@@ -7,7 +7,8 @@ import { Identity } from "../cluster/identity.ts";
 import type { Membership } from "../cluster/join-format.ts";
 import { Joiner } from "../cluster/joiner.ts";
 import type { OpenShard } from "../cluster/shard-port.ts";
-import { type NodeSettings, settingsForShards, splitAddress } from "./config.ts";
+import { splitAddress } from "../env/real-connection.ts";
+import { type NodeSettings, settingsForShards } from "./config.ts";
 import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
@@ -16,7 +17,7 @@ import type { DirectoryLock } from "../env/disk.ts";
 import type { Environment } from "../env/environment.ts";
 import { HeldDisk } from "../env/held-disk.ts";
 import type { Network } from "../env/network.ts";
-import { PrivateDisk } from "../env/private-disk.ts";
+import { RealDisk } from "../env/real-disk.ts";
 import { closeToOthers } from "../env/private-files.ts";
 import { NodeGate } from "../env/node-gate.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
@@ -48,7 +49,7 @@ export interface Claim {
 export async function claimDirectory(given: NodeSettings, environment: Environment): Promise<Claim> {
   const lock = lockedDirectory(given, environment);
   try {
-    const identity = await memberOf(given, standingOn(lock, environment));
+    const identity = await memberOf(given, underLock(lock, environment));
     return { settings: settingsForShards(given, identity.shardCount), identity, lock, isEmbedded: false };
   } catch (cause) {
     lock.release();
@@ -60,7 +61,7 @@ export async function claimDirectory(given: NodeSettings, environment: Environme
 export function adoptDirectory(given: NodeSettings, environment: Environment): Claim {
   const lock = lockedDirectory(given, environment);
   try {
-    const identity = claimedBy(given, standingOn(lock, environment), true);
+    const identity = claimedBy(given, underLock(lock, environment), true);
     const { nodeName: id, shardCount: shards, members } = identity;
     // The address and rack set by its servers are kept.
     const { peerAddress = "", rack = given.rack } = members.members[0] ?? {};
@@ -76,18 +77,18 @@ export function adoptDirectory(given: NodeSettings, environment: Environment): C
 function lockedDirectory({ data }: NodeSettings, { disk, log }: Environment): DirectoryLock {
   disk.makeDirectory(data);
   const lock = disk.lock(data);
-  if (disk instanceof PrivateDisk) closeToOthers(data, log);
+  if (disk instanceof RealDisk) closeToOthers(data, log);
   return lock;
 }
 
 /** If the kernel does not guard the directory: an environment whose disk checks that it is still held. */
-function standingOn({ hold }: DirectoryLock, environment: Environment): Environment {
-  return hold === undefined ? environment : { ...environment, disk: new HeldDisk(environment.disk, hold) };
+export function underLock({ hold }: DirectoryLock, environment: Environment): Environment {
+  return hold === undefined ? environment : { ...environment, disk: new HeldDisk(hold) };
 }
 
 /** Resolves when all shards have recovered. Otherwise releases the directory and throws the reason. */
 export async function openCore(claim: Claim, environment: Environment): Promise<NodeCore> {
-  const core = NodeCore.open(claim, environment, await threadCodeFor(claim));
+  const core = await newCore(claim, environment);
   try {
     await core.until(() => core.node.opened);
     return core;
@@ -97,11 +98,12 @@ export async function openCore(claim: Claim, environment: Environment): Promise<
   }
 }
 
-async function threadCodeFor({ settings, lock }: Claim): Promise<ThreadCode> {
+/** Starts to open the shards. Releases the directory if that fails on this thread. */
+async function newCore(claim: Claim, environment: Environment): Promise<NodeCore> {
   try {
-    return await threadCode(settings);
+    return new NodeCore(claim, environment, await threadCode(claim.settings));
   } catch (cause) {
-    lock.release();
+    claim.lock.release();
     throw cause;
   }
 }
@@ -121,7 +123,7 @@ export class NodeCore {
   /** True if a worker was lost: its shards will not report that they have stopped. */
   #hasLostWorker = false;
 
-  private constructor(claim: Claim, environment: Environment, code: ThreadCode) {
+  constructor(claim: Claim, environment: Environment, code: ThreadCode) {
     const { settings, identity, lock } = claim;
     const { hold } = lock;
     this.settings = settings;
@@ -132,7 +134,7 @@ export class NodeCore {
     this.gate = gate;
     if (hold !== undefined) hold.onLost = () => this.fail("DIRECTORY_IN_USE", hold.lossMessage);
     const clock = gate?.clock(environment.clock) ?? environment.clock;
-    this.environment = { ...standingOn(lock, environment), clock };
+    this.environment = { ...underLock(lock, environment), clock };
     const died = (reason: string): void => {
       this.#hasLostWorker = true;
       this.fail("IO", reason);
@@ -156,16 +158,6 @@ export class NodeCore {
     this.node.onFailure((shard, code, message) => this.fail(code, `shard ${shard}: ${message}`));
     this.node.onForgotten(() => this.fail("NO_MEMBER", "this node has been removed from the cluster"));
     shards.start();
-  }
-
-  /** Starts to open the shards. Releases the directory if one on this thread fails. */
-  static open(claim: Claim, environment: Environment, code: ThreadCode): NodeCore {
-    try {
-      return new NodeCore(claim, environment, code);
-    } catch (cause) {
-      claim.lock.release();
-      throw cause;
-    }
   }
 
   /** Wraps the network so that a closed gate blocks it. */

@@ -4,7 +4,8 @@
  */
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { isSetting, parseSetting, splitAddress, type NodeSettings } from "./config.ts";
+import { splitAddress } from "../env/real-connection.ts";
+import { isSetting, parseSetting, type NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
 import { descriptorsMax } from "../env/descriptors.ts";
@@ -105,8 +106,8 @@ export async function openPorts(
 }
 
 function listenForHttp(address: string, networks: NodeNetworks, door: NodeAccess, status: () => NodeStatus): HttpPort {
-  const { host, port } = splitAddress(address);
-  return startHttpPort(host, port, door.access, status, networks.http);
+  const { hostname, port } = splitAddress(address);
+  return startHttpPort(hostname, port, door.access, status, networks.http);
 }
 
 function statusOf(
@@ -211,6 +212,6 @@ export function withPort(address: string, port: number): string {
 
 /** The address to tell other nodes; empty if it stands for all interfaces of this machine. */
 function usableByOthers(address: string): string {
-  const { host } = splitAddress(address);
-  return host === "0.0.0.0" || host === "::" || host === "[::]" ? "" : address;
+  const { hostname } = splitAddress(address);
+  return hostname === "0.0.0.0" || hostname === "::" ? "" : address;
 }

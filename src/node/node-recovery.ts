@@ -19,7 +19,7 @@ import { logIndex, term } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Disk, DirectoryLock } from "../env/disk.ts";
 import type { Environment } from "../env/environment.ts";
-import { type Claim, openCore } from "./node-core.ts";
+import { type Claim, openCore, underLock } from "./node-core.ts";
 import { shardsOnThisThread } from "./node-shards.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
@@ -99,10 +99,10 @@ export async function recoverDirectory(
  * Assigns a copied directory to another cluster. All copies with the same label belong together, separate from the original.
  * Returns the node's name. Throws DIRECTORY_IN_USE, MISSING_FILE, CORRUPTION.
  */
-export function forkDirectory(directory: string, label: string, { disk }: Environment): string {
-  const lock = lockedDirectory(directory, disk);
+export function forkDirectory(directory: string, label: string, environment: Environment): string {
+  const lock = lockedDirectory(directory, environment.disk);
   try {
-    const identity = Identity.open(disk, directory);
+    const identity = Identity.open(underLock(lock, environment).disk, directory);
     identity.branchOff(label);
     return identity.nodeName;
   } finally {
@@ -116,10 +116,10 @@ function lockedDirectory(directory: string, disk: Disk): DirectoryLock {
   return disk.lock(directory);
 }
 
-function takeDirectory(given: NodeSettings, nodeName: string, { disk }: Environment): Claim {
-  const lock = lockedDirectory(given.data, disk);
+function takeDirectory(given: NodeSettings, nodeName: string, environment: Environment): Claim {
+  const lock = lockedDirectory(given.data, environment.disk);
   try {
-    const identity = Identity.open(disk, given.data);
+    const identity = Identity.open(underLock(lock, environment).disk, given.data);
     if (identity.nodeName !== nodeName) {
       throw new EnvelopeError("INVALID_ARGUMENT", `${given.data} belongs to ${identity.nodeName}, not to ${nodeName}`);
     }
@@ -138,12 +138,12 @@ function takeDirectory(given: NodeSettings, nodeName: string, { disk }: Environm
 
 /** Opens all shards, runs `work`, and closes them. */
 async function withShards<T>(
-  { settings, identity }: Claim,
+  { settings, identity, lock }: Claim,
   environment: Environment,
   work: (shards: readonly OpenedShard[]) => Promise<T>,
 ): Promise<T> {
   const host = shardsOnThisThread({
-    environment,
+    environment: underLock(lock, environment),
     settings,
     identity,
     hasPeers: true,

@@ -1,5 +1,6 @@
 /** The code of the threads that a node starts. A part of the composition root. */
 import { threadFile } from "../env/thread-file.ts";
+import type { ThreadPlan } from "./resource-plan.ts";
 
 /** Null if the node has no such threads. */
 export interface ThreadCode {
@@ -7,13 +8,7 @@ export interface ThreadCode {
   readonly compactor: URL | null;
 }
 
-export async function threadCode({
-  workers,
-  compactors,
-}: {
-  workers: number;
-  compactors: number;
-}): Promise<ThreadCode> {
+export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
   const here = import.meta.url;
   const shard = () => import("../../dist/threads/shard.thread.js", { with: { type: "file" } });
   const compactor = () => import("../../dist/threads/compactor.thread.js", { with: { type: "file" } });

@@ -32,7 +32,7 @@ const SHARD_FILE =
   /^(\d{8,}\.(((values\.)?evp|sst)(\.quarantine)?|kept\.evp|hint|manifest)|(sessions|keys-\d+)\.quarantine|(hard-state\.[01]|generation|snapshot)\.meta)$/;
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
-const NODE_FILE = /^(node\.meta|LOCK|LOCK\.pid|audit\.(head|log(\.\d+)?))$/;
+const NODE_FILE = /^(node\.meta|default-open|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
@@ -59,16 +59,10 @@ export function verifyDirectory(
   const directories = isShardDirectory(disk, directory)
     ? [verifyShard(disk, directory, null, isShallow, visit)]
     : verifyNode(disk, directory, isShallow, visit);
-  let fileCount = 0;
-  let byteCount = 0;
-  for (const one of directories) {
-    fileCount += one.fileCount;
-    byteCount += one.byteCount;
-  }
   return {
     shardCount: directories.filter(({ isShard }) => isShard).length,
-    fileCount,
-    byteCount,
+    fileCount: directories.reduce((sum, one) => sum + one.fileCount, 0),
+    byteCount: directories.reduce((sum, one) => sum + one.byteCount, 0),
     damageCount,
     noteCount,
   };

@@ -106,3 +106,10 @@ test("`certs` makes private files", async () => {
   expect((await runMain(["certs", "--out", out, "--nodes", "n1"])).code).toBe(0);
   for (const [path, mode] of modesUnder(out)) expect([path, mode]).toEqual([path, path === "/certs" ? "700" : "600"]);
 });
+
+test("`verify` knows every file that a node creates", async () => {
+  await fill();
+  const verified = await runMain(["verify", data]);
+  expect(verified.code).toBe(0);
+  expect(JSON.stringify(verified)).not.toContain("not a file of EnvelopeDB");
+});
