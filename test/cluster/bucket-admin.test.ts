@@ -164,18 +164,18 @@ function slowCatalog(shardCount: number, isHeard: boolean) {
         done({ kind: "page", keys, matchCount: keys.length, byteCount: 0, next: null });
       }),
   });
-  const settle = (): void => {
+  const answerAll = (): void => {
     for (let answer = answers.shift(); answer !== undefined; answer = answers.shift()) answer();
   };
-  return { admin, counts, pending, settle };
+  return { admin, counts, pending, answerAll };
 }
 
 test("a thousand clients that empty their buckets at once cause one fence a bucket and shard", () => {
   for (const isHeard of [true, false]) {
-    const { admin, counts, pending, settle } = slowCatalog(3, isHeard);
+    const { admin, counts, pending, answerAll } = slowCatalog(3, isHeard);
     const said: string[] = [];
     for (let i = 0; i < 1000; i++) admin.renew(`bucket${i}`, ({ kind }) => said.push(kind));
-    settle();
+    answerAll();
     expect(said).toEqual(new Array(1000).fill("ok"));
     expect(counts.fence).toBe(3000);
     expect(counts.pagedKeys).toBeLessThanOrEqual(1000);
@@ -184,10 +184,20 @@ test("a thousand clients that empty their buckets at once cause one fence a buck
 });
 
 test("a thousand clients that empty one bucket at once empty it twice: those that come meanwhile share the second time", () => {
-  const { admin, counts, settle } = slowCatalog(3, true);
+  const { admin, counts, answerAll } = slowCatalog(3, true);
   const said: string[] = [];
   for (let i = 0; i < 1000; i++) admin.renew("news", ({ kind }) => said.push(kind));
-  settle();
+  answerAll();
   expect(said).toEqual(new Array(1000).fill("ok"));
   expect(counts).toEqual({ fence: 6, renewBucket: 2, dropBucket: 0, pagedKeys: 0 });
+});
+
+test("dropping 10,000 buckets at once takes one fence a bucket and shard", () => {
+  const { admin, counts, pending, answerAll } = slowCatalog(2, true);
+  const said: string[] = [];
+  for (let i = 0; i < 10_000; i++) admin.drop(`bucket${i}`, ({ kind }) => said.push(kind));
+  answerAll();
+  expect(said).toEqual(new Array(10_000).fill("ok"));
+  expect(counts).toEqual({ fence: 20_000, renewBucket: 0, dropBucket: 10_000, pagedKeys: 0 });
+  expect(pending.size).toBe(0);
 });

@@ -59,3 +59,9 @@ describe("the bloom filter", () => {
     expect(ours / probeCount).toBeLessThan(0.015);
   });
 });
+
+test("the hash of a key and its bits are part of the table format: these never change", () => {
+  const bytes = new Uint8Array(3 * BLOOM_LINE_BYTES);
+  for (let length = 0; length < 40; length++) bloomAdd(bytes, 0, 3, 7, hashOf("k".repeat(length)));
+  expect(Bun.hash.crc32(bytes)).toBe(836488275);
+});
