@@ -19,6 +19,8 @@ const STEP_MS = 100;
 const EQUAL_MS = 20;
 /** A report can be late but not early. So time is set back only after this many consistent reports. */
 const LOWER_REPORTS = 3;
+/** A first report that seems later than this shows a wrong clock, which is corrected at once. */
+const FIRST_DELAY_MS_MAX = 5_000;
 /**
  * The wall clock is read between two readings of the monotonic clock. If these are further apart, the process was stopped meanwhile,
  * and the reading is not used.
@@ -89,11 +91,21 @@ export class ClusterTime implements Clock {
     this.own.soon(run);
   }
 
-  /** The time in a report of the leader of shard 0. */
-  heard(timeMs: number): void {
+  /** Whether a wall clock that showed this time when a report was sent is certainly ahead of this node's. */
+  isAhead(wallMs: number): boolean {
+    return wallMs > this.own.wallMs() + EQUAL_MS;
+  }
+
+  /**
+   * The time in a report of the leader of shard 0. A late report looks like a clock that is behind. `mayBeLate`: the leader has seen
+   * no such difference in the reports of this node, so the delay must not shift the times of a node whose clock is right.
+   */
+  heard(timeMs: number, mayBeLate = false): void {
     this.#isLeading = false;
     const heardMs = timeMs - this.wallMs() + this.aheadMs;
     const isFirst = !this.#hasHeard;
+    const isLate = mayBeLate && heardMs < -EQUAL_MS && (!isFirst || heardMs > -FIRST_DELAY_MS_MAX);
+    if (isLate && this.aheadMs === 0) return;
     this.#hasHeard = true;
     if (heardMs >= this.aheadMs - EQUAL_MS) {
       this.#lowerCount = 0;

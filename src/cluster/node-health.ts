@@ -30,6 +30,7 @@ export class NodeHealth {
   readonly #transport: PeerTransport;
   readonly #lanes: readonly Lane[];
   readonly #gossip: Gossip;
+  readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
   readonly #contact: PeerContact;
   /** Whether this node had room on its disk by its last report. */
@@ -219,6 +220,7 @@ export class NodeHealth {
       timeMs: this.#time.wallMs(),
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
+      nodesAhead: [...this.#nodesAhead],
     };
   }
 
@@ -228,11 +230,14 @@ export class NodeHealth {
     this.#gossip.heard(from, body);
     const report = this.#gossip.reportOf(from);
     if (report === null || report === known) return;
-    const { timeMs = 0, stampMs = 0 } = report;
+    const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
+    if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
+    else this.#nodesAhead.delete(from);
     if (this.#hasTime) this.#time.stamped(stampMs);
     else if (this.leadOf(0)?.node === from) {
+      const mayBeLate = aheadMs >= 0 && !nodesAhead.includes(this.#self);
       // Leaders of earlier releases do not report their time; their keys expire by the wall clock.
-      this.#time.heard(timeMs > 0 ? timeMs : this.#time.own.wallMs());
+      this.#time.heard(timeMs > 0 ? timeMs : this.#time.own.wallMs(), mayBeLate);
     }
   }
 

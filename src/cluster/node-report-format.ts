@@ -37,6 +37,8 @@ export interface NodeReport {
   readonly aheadMs?: number;
   /** The time in the newest stamp of the shards that it leads. Reports of older builds lack all three. */
   readonly stampMs?: number;
+  /** Nodes whose wall clock is certainly ahead of this node's: their last report arrived before the time in it. */
+  readonly nodesAhead?: readonly number[];
 }
 
 /** More members than any configuration may have. */
@@ -60,6 +62,7 @@ function isReport(value: unknown): value is NodeReport {
   const fields = value as Partial<NodeReport> | null;
   const { node, session, version, membersVersion, leads, pending, debtBytes, quarantined } = fields ?? {};
   if (!Array.isArray(leads) || !leads.every(isLedShard)) return false;
+  if (!areIds(fields?.nodesAhead ?? [])) return false;
   const areCounts = [node, session, version, membersVersion, pending, debtBytes, quarantined].every(isCount);
   const areAddresses = isAddress(fields?.clientAddress ?? "");
   const areTimes =

@@ -129,6 +129,17 @@ describe("what the leader of shard 0 says", () => {
     expect(time.aheadMs).toBe(3960);
   });
 
+  test("is no difference while a delay explains it", () => {
+    const { clock, time } = setUp();
+    for (const lateMs of [80, 80, 80, 0, 9000, 8000, 7000]) {
+      time.heard(clock.wallMs() - lateMs, true);
+      expect(time.aheadMs).toBe(0);
+    }
+    const started = setUp().time;
+    started.heard(clock.wallMs() - HOUR_MS, true);
+    expect(started.aheadMs).toBe(-HOUR_MS);
+  });
+
   test("is no difference when it is a few milliseconds", () => {
     const { clock, time } = setUp();
     for (const ms of [15, -15, 3, -20, 20]) time.heard(clock.wallMs() + ms);

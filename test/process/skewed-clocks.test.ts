@@ -101,6 +101,34 @@ test("when a clock that was an hour ahead is put right, keys live as long as was
   follower.close();
 });
 
+test("reports that arrive late are not taken for a wrong clock", async () => {
+  const running = await startLedBy(AHEAD, 0);
+  const [leader, follower] = [await running.client([AHEAD]), await running.client([BEHIND])];
+  const endMs = Date.now() + TEN_MINUTES_MS;
+  await leader.command("SET", "k", "1", "PXAT", String(endMs));
+  // More than three reports wait in the follower's socket.
+  running.signal(BEHIND, "SIGSTOP");
+  await Bun.sleep(4500);
+  running.signal(BEHIND, "SIGCONT");
+  expect(integer(await follower.command("PEXPIRETIME", "k"))).toBe(endMs);
+  leader.close();
+  follower.close();
+  expect((await running.end(BEHIND, "SIGKILL")).errors).not.toContain("wall clock");
+});
+
+test("a follower notices that its clock is half a second ahead of the leader's, and shows it", async () => {
+  const clockSkewMs = new Map([[2, 500]]);
+  const running = await TestCluster.start({ nodes: 3, founders: 2, shards: 1, workers: 0, clockSkewMs });
+  cluster = running;
+  await running.restart(2);
+  const follower = await running.client([2]);
+  const behindMs = async () =>
+    Number(/clock_behind_ms:(-?\d+)/.exec(replyText(await follower.command("INFO", "all")) ?? "")?.[1]);
+  while ((await behindMs()) === 0) await Bun.sleep(50);
+  expect(await behindMs()).toBeLessThan(-450);
+  follower.close();
+});
+
 /** Three nodes, of which one has a clock that is ahead, and leads. */
 async function startLedBy(node: number, aheadMs: number): Promise<TestCluster> {
   const clockSkewMs = new Map([[node, aheadMs]]);

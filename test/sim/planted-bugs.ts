@@ -272,7 +272,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/node-health.ts",
-        text: "this.#time.heard(timeMs > 0 ? timeMs : this.#time.own.wallMs());",
+        text: "this.#time.heard(timeMs > 0 ? timeMs : this.#time.own.wallMs(), mayBeLate);",
         replacement: "this.#time.heard(this.#time.own.wallMs());",
       },
     ],
