@@ -1,6 +1,6 @@
 /**
- * Users on real nodes: what one node is told holds on all of them and after a crash; a node that others can reach is never open by
- * oversight; guessing starves nobody; no secret lies anywhere in the clear.
+ * Users on real nodes: a change through one node holds on all of them and after a crash; a node that others can reach is never open by
+ * oversight; guessing does not block other logins; no secret is stored in plain text.
  */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

@@ -94,7 +94,7 @@ test("copies of all directories start at other addresses, beside the cluster tha
   const places: string[] = [];
   const copy = await TestCluster.start({ ...shape, dataElsewhere, flagsOf: (node) => (node === 2 ? places : []) });
   clusters.unshift(copy);
-  // Who has joined is told by its settings where the others are now.
+  // A node that has joined gets the new addresses from its settings.
   places.push(
     "--peers",
     peersAt((node) => copy.peerAddressOf(node)),

@@ -1,5 +1,5 @@
 /**
- * What clients may do to a node, out of malice or by mistake: the memory it takes stays within bounds, whoever asks in an
+ * Hostile or faulty clients: the node's memory stays within bounds, a client that asks in an
  * orderly manner is answered, and the node lives on.
  */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -125,7 +125,7 @@ test.skipIf(!isLinux)("a million of the shortest commands are all answered, in b
   while (client.receivedLines === count && !client.isClosed) await Bun.sleep(10);
   expect(client.receivedLines).toBe(count + 1);
   client.drop();
-  // Sixty megabytes of replies; the rest is what the collector has not come to yet.
+  // Sixty megabytes of replies; the rest is garbage that is not collected yet.
   expect(residentBytes() - before).toBeLessThan(512 * MIB);
 });
 
@@ -169,7 +169,7 @@ test.skipIf(!isLinux)("without descriptors left, new connections are refused and
   }
 });
 
-/** Somebody in an orderly manner writes, reads and is answered. */
+/** A well-behaved client can write and read. */
 async function expectOrder(): Promise<void> {
   expect(replyText(await orderly.command("PING"))).toBe("PONG");
   expect(replyText(await orderly.command("SET", "order", "kept"))).toBe("OK");
@@ -193,7 +193,7 @@ function descriptorsMax(): number {
   return Number(/Max open files\s+(\d+)/.exec(readFileSync("/proc/self/limits", "utf8"))?.[1]);
 }
 
-/** A socket that sends what it is told and counts what comes back. */
+/** A socket that sends the given bytes and counts those it receives. */
 class RawClient {
   readonly closed: Promise<void>;
   received = 0;

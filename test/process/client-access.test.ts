@@ -80,7 +80,7 @@ async function issue(...words: string[]): Promise<string> {
   return texts.find((text) => text.startsWith("ey")) ?? "";
 }
 
-/** What a promise is rejected with. */
+/** The error of a rejected promise. */
 async function problem(promise: Promise<unknown>): Promise<unknown> {
   return promise.then(
     () => null,

@@ -1,6 +1,6 @@
 /**
  * Clients that others have written go through the loss of a leader by themselves: ioredis with several nodes to choose
- * from, redis and Bun.RedisClient connected to a node that stays. What was acknowledged is there afterwards.
+ * from, redis and Bun.RedisClient connected to a node that stays. Every acknowledged write is there afterwards.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";

@@ -1,4 +1,4 @@
-/** Three nodes whose disks have all been filled, by writes alone: they go on answering reads, whoever leads. */
+/** Three nodes whose disks have all been filled, by writes alone: they keep answering reads, whichever node leads. */
 import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";

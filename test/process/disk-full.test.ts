@@ -1,5 +1,5 @@
 /**
- * A full disk: writes are refused with a word of their own, reads go on, nothing acknowledged is lost, and writes go on
+ * A full disk: writes are refused with DISKFULL, reads continue, nothing acknowledged is lost, and writes resume
  * by themselves when there is room. The disk is a small tmpfs, which takes root to mount.
  */
 import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";

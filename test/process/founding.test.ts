@@ -1,6 +1,6 @@
 /**
  * A cluster begins once, with all of its first members. Directories that are new later on never pass for an empty database, and
- * what a survivor holds stays reachable.
+ * a survivor's data stays reachable.
  */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { rmSync } from "node:fs";
@@ -69,7 +69,7 @@ test("what the survivor of a lost majority holds is served again after a recover
     joining.set(node, ["--join", cluster.peerAddressOf(0)]);
     await cluster.restart(node);
   }
-  // With replicas of their own they go on without the survivor.
+  // With replicas of their own they continue without the survivor.
   const voterCounts = async () => (await cluster!.status(0))?.shards.map(({ voters }) => voters.length).join();
   while ((await voterCounts()) !== "3,3") await Bun.sleep(50);
   await cluster.kill(0);

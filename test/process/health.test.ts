@@ -1,4 +1,4 @@
-/** What operators are told about a node that is cut off, and about others that are gone. */
+/** Health, status and log of a node that is cut off, or whose peers are gone. */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { replyText } from "../../src/client/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
@@ -19,7 +19,7 @@ interface Service {
   readonly members: readonly { readonly unreachableSince: string | null }[];
 }
 
-/** What /health comes from (test/cli/http-port.test.ts). */
+/** The source of /health (test/cli/http-port.test.ts). */
 async function serviceOf(running: TestCluster, node: number): Promise<Service | null> {
   return (await running.status(node)) as unknown as Service | null;
 }

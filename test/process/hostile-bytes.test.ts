@@ -1,6 +1,6 @@
 /**
  * A live cluster under the inputs of the fuzzer, over sockets: at the client port, at the peer port by a stranger, and by one
- * who has stolen the identity of a member. Nodes live on, and whoever speaks properly is answered all the while.
+ * who has stolen the identity of a member. Nodes keep running, and well-behaved clients are answered all the while.
  */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -116,7 +116,7 @@ const BELIEVED: ReadonlySet<number> = new Set([
   FrameType.handOver,
 ]);
 
-/** What a member might say and nobody has to believe. */
+/** Well-formed frames of a member with implausible content. */
 function memberFrames(random: Random): Uint8Array[] {
   const bodies = PEER_BODIES.filter(({ type }) => !BELIEVED.has(type));
   return Array.from({ length: random.between(1, 4) }, () => {
@@ -129,7 +129,7 @@ function memberFrames(random: Random): Uint8Array[] {
   });
 }
 
-/** Of a leader in a term that no election will ever reach, which has committed more than anybody has. */
+/** Of a leader in a term that no election will ever reach, which has committed more than any node has. */
 function absurdHeartbeat(): Uint8Array {
   const body = new ByteWriter();
   body.u16(0);

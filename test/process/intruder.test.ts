@@ -1,5 +1,5 @@
 /**
- * The intruder's tour: a cluster with TLS on all ports and users, and everything that somebody tries who does not belong there. Each
+ * The intruder's tour: a cluster with TLS on all ports and users, and the attempts of an unauthorized client. Each
  * time he is refused, and each time a line in the audit log of the node tells of it; the chain of lines holds afterwards.
  */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
@@ -198,7 +198,7 @@ test("a reader that writes, a bucket by guess, a path in a bucket's name", async
   }
 });
 
-/** A client of the binary protocol over TLS that sends what it is told to, sessions and sequences among it. */
+/** A client of the binary protocol over TLS that sends any request, with any session and sequence. */
 class BareClient {
   readonly #socket: Socket;
   readonly #frames = new BinaryFrameReader(crc32Range);

@@ -75,7 +75,7 @@ test("a name belongs to one data directory: who comes with another one is told s
 
 test("of two that join at once under one name, one is taken in and the other is told so", async () => {
   cluster = await TestCluster.start({ nodes: 3, founders: 1, shards: 1, workers: 0 });
-  // Their standard input is closed, so whoever starts to serve stops again.
+  // Their standard input is closed, so a node that starts to serve stops again.
   const flags = ["--id", "twin", "--exit-with-parent"];
   const ends = await Promise.all([cluster.startInVain(1, flags), cluster.startInVain(2, flags)]);
   expect(ends.map(({ code }) => code).sort()).toEqual([0, 1]);

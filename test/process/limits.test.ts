@@ -59,7 +59,7 @@ test(
     expect(await said(first, "BUCKET", "CREATE", "small", "QUOTA", `${QUOTA_VALUES}KiB`)).toBe("OK");
     for (const client of clients) expect(await said(client, "USE", "small")).toBe("OK");
     await fill(second, "a");
-    // Until somebody has counted, more is taken than there is room for; from then on it is not.
+    // The quota can be exceeded until the first count, but not after it.
     while ((await said(third, "SET", "more", VALUE)) === "OK") await Bun.sleep(20);
     expect(await said(first, "GET", "a0")).toBe(VALUE);
     expect(await told(first, "small", "quota-bytes")).toBe(QUOTA_VALUES * 1024);
@@ -115,7 +115,7 @@ test(
   TEST_MS_MAX,
 );
 
-/** What is awaited; meanwhile another client has been answered many times. */
+/** Awaits the work, and checks that another client is answered many times meanwhile. */
 async function answeredDuring<T>(awaited: Promise<T>, other: RespClient): Promise<T> {
   let isOver = false;
   const ended = awaited.finally(() => {

@@ -1,6 +1,6 @@
 /**
  * A cluster that grows from one node to five and shrinks to one again while clients work, and loses a node for good on the
- * way. Nothing that was acknowledged is lost, nothing is answered wrongly, and nobody comes back who should not.
+ * way. Nothing that was acknowledged is lost, nothing is answered wrongly, and no removed node returns.
  */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
@@ -79,7 +79,7 @@ test("from one to five and back, with a node lost for good in between", async ()
   await settled([0, 1, 2, 3, 4]);
   await clients.written(WRITES);
 
-  // n3 dies, and its disk with it; under its name nobody is taken in, under a new one an empty node takes its place.
+  // n3 dies, and its disk with it; no node may join under its name, under a new one an empty node takes its place.
   await cluster.kill(2);
   const lost = `${cluster.dataOf(2)}-lost`;
   cpSync(cluster.dataOf(2), lost, { recursive: true });
@@ -91,7 +91,7 @@ test("from one to five and back, with a node lost for good in between", async ()
   await settled([0, 1, 3, 4, 5]);
   await clients.written(WRITES);
 
-  // The disk was not lost after all. Whoever has been removed learns so from the first it reaches.
+  // The disk was not lost after all. A removed node learns of its removal from the first peer it reaches.
   rmSync(cluster.dataOf(2), { recursive: true });
   cpSync(lost, cluster.dataOf(2), { recursive: true });
   const late = await cluster.startInVain(2);

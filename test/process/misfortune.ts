@@ -1,5 +1,5 @@
 /**
- * What can befall real nodes: each misfortune begins and is taken back again. `victim` is a node chosen by the caller, who
+ * Faults of real nodes: each one begins and is undone later. `victim` is a node chosen by the caller, who
  * lets each node suffer one misfortune at a time.
  */
 import type { PeerLink } from "./peer-links.ts";
@@ -29,7 +29,7 @@ export const MISFORTUNES = {
   deaf: ofLinks(to, (link) => link.cut()),
   /** It and the next node do not see each other. */
   bridge: ofLinks(toNext, (link) => link.cut()),
-  /** What is said to it and by it comes late, all at once. */
+  /** Its messages in both directions are delayed and then arrive together. */
   hold: ofLinks(around, (link) => link.hold()),
   /** Its connections die without a word. */
   swallow: ofLinks(around, (link) => link.swallow()),

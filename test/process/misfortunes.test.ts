@@ -1,6 +1,6 @@
 /**
  * Three real nodes under load, and one misfortune after the other. After each of them clients write again without any
- * help, all nodes come to the same index, every node shows what was acknowledged, and all that the clients were told is
+ * help, all nodes reach the same index, every node has all acknowledged writes, and the history of the clients is
  * linearizable.
  */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
@@ -82,7 +82,7 @@ test("the leader stands still for longer than an election takes, and goes on as 
   underLoad(async (clients) => {
     const leader = await cluster.leader();
     cluster.signal(leader, "SIGSTOP");
-    // What it is asked meanwhile it finds when it goes on.
+    // Requests wait in its sockets until it continues.
     const late = [ask(leader, "GET", "standstill"), ask(leader, "SET", "late", "1"), ask(leader, "GET", "standstill")];
     const next = await cluster.leader(0, othersThan(leader));
     expect(replyText(await ask(next, "SET", "standstill", "over"))).toBe("OK");

@@ -1,6 +1,6 @@
 /**
  * A network between nodes that can be treated badly: a TCP proxy on a free port of 127.0.0.1 for every ordered pair of
- * nodes, in the test's own process. Node `from` is told the proxy's address as that of node `to`; since a peer connection
+ * nodes, in the test's own process. Node `from` gets the proxy's address as that of node `to`; since a peer connection
  * carries frames from the node that dialed alone, the link (from, to) is all that `from` can tell `to`, and one way of
  * a partition is one link.
  *
@@ -39,7 +39,7 @@ export class PeerLinks {
     for (const [node, port] of peerPorts.entries()) for (const link of this.to(node)) link.targetPort = port;
   }
 
-  /** What `from` says to `to`. */
+  /** The link from `from` to `to`. */
   link(from: number, to: number): PeerLink {
     const link = this.#links.get(`${from}>${to}`);
     if (link === undefined) throw new Error(`there is no link from n${from + 1} to n${to + 1}`);
@@ -51,12 +51,12 @@ export class PeerLinks {
     return [this.link(a, b), this.link(b, a)];
   }
 
-  /** What a node says to all others. */
+  /** The links from a node to all others. */
   from(node: number): readonly PeerLink[] {
     return this.#others(node).map((other) => this.link(node, other));
   }
 
-  /** What all others say to a node. */
+  /** The links from all others to a node. */
   to(node: number): readonly PeerLink[] {
     return this.#others(node).map((other) => this.link(other, node));
   }

@@ -1,6 +1,6 @@
 /**
  * Loaded into a node before its own code (`bun --preload`): at SIGUSR2 an assertion fails in it, where EDB_TEST_DEFECT says:
- * in a `timer`, or in a `promise` that nobody waits for.
+ * in a `timer`, or in a `promise` that is not awaited.
  */
 import { assert } from "../../src/core/assert.ts";
 

@@ -1,4 +1,4 @@
-/** What lies in a data directory is for the user of the process alone, except for a group that was chosen on purpose. */
+/** Only the user of the process can access a data directory, except for a group that was chosen on purpose. */
 import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
 /**
- * Clients that write down what they ask and what they are told, for the linearizability checker of the simulator: each
+ * Clients that record their requests and replies, for the linearizability checker of the simulator: each
  * sets and gets registers, and counts up and gets counters, through whichever node it likes, one request at a time. It
  * reads in every mode there is.
  *
@@ -7,7 +7,7 @@
  * effect (sim/key-model.ts). All clients run in this thread, so the order in which calls and returns are noted is the
  * order in which they happened.
  *
- * What an error means is what the manual says (docs/errors.md): UNKNOWN, IOERR and a connection that ends
+ * Errors are interpreted as in the manual (docs/errors.md): UNKNOWN, IOERR and a connection that ends
  * leave a write's fate open; every other word is a promise that nothing happened.
  */
 import { Random } from "../../src/core/random.ts";
@@ -24,7 +24,7 @@ const INCREMENTS_MAX = 60;
 const BUCKET = "0";
 const OPEN_WORDS: ReadonlySet<string> = new Set(["UNKNOWN", "IOERR"]);
 const PAUSE_MS_AFTER_ERROR = 20;
-/** What may stand before a GET, and how old what it shows may be then. */
+/** Read modes of a GET, and how stale its value may be. */
 const READ_MODES: readonly { readonly words: readonly string[]; readonly staleMs: number }[] = [
   { words: [], staleMs: 0 },
   { words: ["READ", "AT", "lease"], staleMs: 0 },

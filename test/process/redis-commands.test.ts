@@ -1,4 +1,4 @@
-/** What the tests and COMMAND take for Redis 7.0 is what a real server of that version says, wherever one is installed. */
+/** Compares our tables of Redis 7.0's commands with a real server of that version, if one is installed. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { detailsOf } from "../../src/server/commands/kit/command-details.ts";

@@ -1,6 +1,6 @@
 /**
  * Bytes of a stopped member's tables are changed. When it is started again it finds that out, and gets what it has lost from
- * the others: nothing is quarantined any more, and it leads as well as anybody.
+ * the others: nothing is quarantined any more, and it leads like any other node.
  */
 import { afterEach, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * Three nodes are restarted one by one as a supervisor does it, by SIGTERM, and nobody moves their leaderships before. Clients
+ * Three nodes are restarted one by one as a supervisor does it, by SIGTERM, without a transfer of leadership before. Clients
  * of the other nodes, whose calls the leaders carry out, notice nothing.
  */
 import { afterEach, expect, test } from "bun:test";
@@ -26,7 +26,7 @@ test(
     const running = await TestCluster.start({ nodes: 3, shards: 2, workers: 1 });
     cluster = running;
     const load = new Load(running);
-    // The first to go leads, and so does whoever has taken over from it.
+    // The first to go leads, and so does its successor.
     for (let restarts = 0; restarts < running.nodes.length; restarts++) {
       await load.pass(CALLS);
       const node = await running.leader();
@@ -72,7 +72,7 @@ class Load {
     while (this.#callCount < until && this.#failures.length === 0) await Bun.sleep(5);
   }
 
-  /** What was acknowledged is there, once. */
+  /** Every acknowledged write is there, once. */
   async finish(): Promise<void> {
     for (const node of this.#cluster.nodes) await this.leave(node);
     expect(this.#failures).toEqual([]);

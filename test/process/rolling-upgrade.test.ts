@@ -38,12 +38,12 @@ test.skipIf(!hasRelease)(
     const load = await UpgradeLoad.start(running);
     await load.pass(CALLS);
     for (const node of running.nodes) {
-      await handOver(running, (node + 1) % running.nodes.length);
+      await running.handOver((node + 1) % running.nodes.length);
       await load.pass(CALLS);
       await load.drain(node);
       await running.replace(node, MAIN);
       load.restored(node);
-      await handOver(running, node);
+      await running.handOver(node);
       await load.pass(CALLS);
     }
     await agreed(running);
@@ -52,15 +52,6 @@ test.skipIf(!hasRelease)(
   },
   TEST_MS_MAX,
 );
-
-async function handOver(running: TestCluster, to: number): Promise<void> {
-  const client = await running.client([to]);
-  while ((await running.leader()) !== to) {
-    await client.command("MEMBER", "TRANSFER", "0", `n${to + 1}`);
-    await Bun.sleep(50);
-  }
-  client.close();
-}
 
 /** Waits until every node says that all features are agreed. */
 async function agreed(running: TestCluster): Promise<void> {

@@ -40,7 +40,7 @@ async function untilOk(write) {
 test(
   "ioredis",
   async () => {
-    // It learns the other nodes from the one that it is told.
+    // It learns the other nodes from the configured one.
     const sentinels = [{ host: "127.0.0.1", port: cluster.clientPorts[0] }];
     const client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: null });
     client.on("error", () => undefined);

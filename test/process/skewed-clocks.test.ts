@@ -54,10 +54,9 @@ test("an hour ahead and an hour behind: newer writes win whoever leads, and all 
     replyTimeoutMs: 2_000,
     onWritten: () => undefined,
   });
-  // Until the one whose clock is ahead has led and another has followed.
-  for (let leader = -1; leader !== AHEAD; ) {
+  for (const leader of [AHEAD, BEHIND]) {
+    await running.handOver(leader);
     await clients.written(WRITES);
-    leader = await running.leader();
     await running.kill(leader);
     await running.leader();
     await clients.written(WRITES);
@@ -134,12 +133,7 @@ async function startLedBy(node: number, aheadMs: number): Promise<TestCluster> {
   const clockSkewMs = new Map([[node, aheadMs]]);
   const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, clockSkewMs });
   cluster = running;
-  const client = await running.client([node]);
-  while ((await running.leader()) !== node) {
-    await client.command("MEMBER", "TRANSFER", "0", `n${node + 1}`);
-    await Bun.sleep(50);
-  }
-  client.close();
+  await running.handOver(node);
   return running;
 }
 

@@ -57,13 +57,13 @@ for (const workers of [0, 1]) {
     expect(readdirSync(join(running.dataOf(away), "shard-0000"))).toContain("generation-00000001");
     await write(client, 2300, 50);
     client.close();
-    // Whoever is left has to be a majority with the one that was away.
+    // The remaining node needs the one that was away for a majority.
     await running.kill(leader);
     const others = await running.client([away]);
     await write(others, 2350, 50);
     await expectAll(others, 2400);
     others.close();
-    // What it has installed is there after a restart.
+    // The installed snapshot survives a restart.
     await running.restart(leader);
     await running.kill(away);
     await running.restart(away);

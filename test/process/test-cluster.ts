@@ -19,7 +19,7 @@ export const ELECTION_MS = 1_500;
 const READY_MS_MAX = 60_000;
 const REFUSED_MS_MAX = 15_000;
 const REPLY_MS_MAX = 30_000;
-/** A node that stands still does not keep those waiting who look around. */
+/** A paused node must not block a poll of all nodes. */
 const STATUS_MS_MAX = 1_000;
 
 interface StatusDocument {
@@ -48,7 +48,7 @@ interface RunningProcess {
 
 export interface ClusterShape {
   readonly nodes: number;
-  /** So many of them are there from the start; the others join when they are started. Default: all. */
+  /** Number of founding nodes; the others join when they are started. Default: all. */
   readonly founders?: number;
   readonly shards: number;
   readonly workers: number;
@@ -58,7 +58,7 @@ export interface ClusterShape {
   readonly flagsOf?: (node: number) => readonly string[];
   /** How clients speak to nodes with TLS. */
   readonly tls?: TargetTls;
-  /** The file of the authority that the nodes' HTTP ports are believed by; they are without TLS otherwise. */
+  /** The file of the authority that signed the certificates of the HTTP ports; they are without TLS otherwise. */
   readonly httpAuthority?: string;
   /** An existing directory for the data, instead of the system's temporary one. */
   readonly under?: string;
@@ -169,7 +169,7 @@ export class TestCluster {
     process.kill(this.pid(node), signal);
   }
 
-  /** Has a node's wall clock be so far off, in a moment; only of those that `clockSkewMs` names. */
+  /** Sets the error of a node's wall clock, after a short delay; only for nodes that `clockSkewMs` names. */
   setClock(node: number, skewMs: number): void {
     const file = this.#clockFileOf(node);
     // The node never reads a part of it.
@@ -219,6 +219,16 @@ export class TestCluster {
       }
       await Bun.sleep(20);
     }
+  }
+
+  /** Transfers the leadership of shard 0 to a node. */
+  async handOver(to: number): Promise<void> {
+    const client = await this.client([to]);
+    while ((await this.leader()) !== to) {
+      await client.command("MEMBER", "TRANSFER", "0", `n${to + 1}`);
+      await Bun.sleep(50);
+    }
+    client.close();
   }
 
   async status(node: number): Promise<StatusDocument | null> {
@@ -331,7 +341,7 @@ async function firstLine(stream: ReadableStream<Uint8Array>, msMax: number): Pro
   return text;
 }
 
-/** Ports that nobody listened on a moment ago. */
+/** Ports that were free a moment ago. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from(

@@ -157,7 +157,7 @@ export class UpgradeLoad {
 
 /**
  * Changes of the catalog belong to no session: one whose connection is lost is rejected with UNKNOWN_OUTCOME, and the caller
- * repeats it. `done`: what the repetition is told when the first attempt was carried out.
+ * repeats it. `done`: the reply to the repetition if the first attempt was carried out.
  */
 async function again(change: () => Promise<unknown>, done: new (message: string) => Error): Promise<void> {
   try {

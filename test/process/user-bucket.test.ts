@@ -19,7 +19,7 @@ afterEach(async () => {
   build = undefined;
 });
 
-/** What the last of the lines gets from a node, on a connection of its own. */
+/** The reply to the last of the lines, on a connection of its own. */
 async function said(node, login, ...lines) {
   const client = await cluster.client([node]);
   let reply;

@@ -14,7 +14,7 @@ beforeAll(async () => {
 }, TEST_MS_MAX);
 afterAll(() => cluster.stop());
 
-/** What another client sends between WATCH and EXEC, and whether EXEC is carried out then. `k` is watched and absent. */
+/** Commands of another client between WATCH and EXEC, and whether EXEC is carried out then. `k` is watched and absent. */
 const CASES: readonly (readonly [carriedOut: boolean, ...commands: string[]])[] = [
   [true],
   [true, "DEL k", "EXPIRE k 10", "SET k 1 XX", "GETDEL k", "SETRANGE k 0 ''", "SET other 1"],

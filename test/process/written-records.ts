@@ -25,7 +25,7 @@ export class WrittenRecords {
     return this.#acknowledged.length;
   }
 
-  /** Writes until the node has refused for want of room, and goes on refusing. */
+  /** Writes until the node keeps refusing because its disk is full. */
   async fill(): Promise<void> {
     const before = this.refusedCount;
     while (this.refusedCount - before < REFUSALS) await this.writeOrBeRefused();
@@ -49,7 +49,7 @@ export class WrittenRecords {
     }
   }
 
-  /** Writes go on by themselves. */
+  /** Writes resume without a restart. */
   async writeUntilTaken(): Promise<void> {
     while ((await this.#write()).kind === "error") await Bun.sleep(50);
   }

@@ -57,7 +57,7 @@ export function showDifference({ steps, redis, ours }: Difference): string {
   return [...lines, `  ours:  ${shown(ours)}`].join("\n");
 }
 
-/** What tells two findings apart: the command, and the form of both answers. */
+/** The identity of a finding: the command, and the form of both answers. */
 function signature({ steps, redis, ours }: Difference): string {
   const last = steps.at(-1);
   const name =

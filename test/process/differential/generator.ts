@@ -6,7 +6,7 @@ import { isFleeting, isOmitted } from "./intended-differences.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 import { bytesOf, type Word, Words } from "./words.ts";
 
-/** Tried even when the server does not know it: for the answer to what nobody knows. */
+/** Tried even when the server does not know it: to compare the replies to unknown commands. */
 const UNKNOWN = "nosuchcommand";
 const INLINE_SHARE = 0.1;
 const WRONG_SHARE = 0.06;
@@ -39,7 +39,7 @@ const BROKEN = [
 const HARMLESS = ["*0\r\n", "*-10\r\n", "\r\n", "*-1\r\n", "   \r\n", "*1\r\n$0\r\n\r\n", "''\r\n"];
 
 /**
- * What is not about keys of one shard is refused between MULTI and EXEC, on purpose; and what every server answers in its
+ * A command that is not about keys of one shard is refused between MULTI and EXEC, on purpose; and what every server answers in its
  * own way is hard to tell apart among the replies of an EXEC.
  */
 const NOT_IN_TRANSACTIONS = new Set([
@@ -93,7 +93,7 @@ export class Generator {
     });
     const isMute = made.some((step) => nameOf(step) === "client" && ["skip", "off"].includes(wordAt(step, 2)));
     const steps = isMute ? made.filter(({ form }) => form !== "raw") : made;
-    // What ends a connection comes last: a server may forget what it has said to somebody who goes on talking. And a
+    // A command that ends the connection comes last: a server may drop its replies if the client keeps sending. And a
     // Redis that may not reply keeps such a connection, and says nothing ever after.
     if (!isMute && this.#random.chance(BROKEN_SHARE)) {
       steps.push({ protocol, form: "raw", args: [utf8(this.#words.pick(BROKEN))] });
@@ -157,7 +157,7 @@ function isInTransaction(before: boolean, step: Step): boolean {
   return before && !["exec", "discard", "reset"].includes(nameOf(step));
 }
 
-/** What would end a server, stop it for a while or change it for the rest of the campaign, or has its answer in no order. */
+/** Commands that would end, pause or permanently change a server, or whose replies are unordered. */
 function isHarmful(step: Step): boolean {
   const [name, action, value] = [nameOf(step), wordAt(step, 1), wordAt(step, 2)];
   if (name === "command")

@@ -35,7 +35,7 @@ export class WireClient {
   }
 
   /**
-   * What the server says to `bytes`, up to the reply that is `marker` (and without it); all it said when it closes first,
+   * The server's replies to `bytes`, up to the reply that is `marker` (and without it); all it said when it closes first,
    * or when neither happens.
    */
   async exchange(bytes: Uint8Array, marker: string): Promise<Uint8Array> {
