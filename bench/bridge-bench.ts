@@ -2,11 +2,11 @@
  * Speed of the memtable and the ring alone: `bun bench/bridge-bench.ts`. Each figure is the best of three short runs.
  */
 import { MemtableReader } from "../src/bridge/memtable-reader.ts";
+import { NewVersion } from "../src/bridge/new-version.ts";
 import { MemtableWriter } from "../src/bridge/memtable.ts";
 import { createRing, RingConsumer, RingProducer } from "../src/bridge/ring.ts";
 import { murmur3 } from "../src/core/murmur3.ts";
 import { Random } from "../src/core/random.ts";
-import { VersionKind } from "../src/record/version.ts";
 
 const KEY_COUNT = 100_000;
 const KEY_BYTES = 16;
@@ -28,7 +28,9 @@ function insert(i: number): boolean {
   const end = start + KEY_BYTES;
   const hash = murmur3(keys, start, end, BUCKET);
   stamp += 1;
-  return writer.insert(BUCKET, keys, start, end, hash, 1, stamp, 1, VersionKind.value, 0, VALUE, 0, VALUE.length);
+  return writer.insert(
+    new NewVersion().setKey(BUCKET, keys, start, end, hash).setStamp(1, stamp, 1).setValue(VALUE, 0, VALUE.length, 0),
+  );
 }
 
 function find(i: number): boolean {

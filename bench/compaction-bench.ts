@@ -13,10 +13,10 @@ import { Random } from "../src/core/random.ts";
 import type { Disk, DiskFile, OpenMode } from "../src/env/disk.ts";
 import { RealDisk } from "../src/env/real-disk.ts";
 import { createShardMemory } from "../src/bridge/shard-memory.ts";
+import { NewVersion } from "../src/bridge/new-version.ts";
 import { MemtableReader } from "../src/bridge/memtable-reader.ts";
 import { MemtableWriter } from "../src/bridge/memtable.ts";
 import { murmur3 } from "../src/core/murmur3.ts";
-import { VersionKind } from "../src/record/version.ts";
 import type { Job } from "../src/storage/job.ts";
 import { Tree } from "../src/storage/tree.ts";
 import { KEEP_ALL } from "../test/storage/support/versions.ts";
@@ -49,7 +49,9 @@ function flush(tree: Tree, index: number, numbers: Iterable<number>): number {
     const key = utf8(`key:${String(number).padStart(12, "0")}`);
     stamp += 1;
     const hash = murmur3(key, 0, key.length, 1);
-    writer.insert(1, key, 0, key.length, hash, 1, stamp, 1, VersionKind.value, 0, VALUE, 0, VALUE.length);
+    writer.insert(
+      new NewVersion().setKey(1, key, 0, key.length, hash).setStamp(1, stamp, 1).setValue(VALUE, 0, VALUE.length, 0),
+    );
   }
   writer.link();
   const position = {

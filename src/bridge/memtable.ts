@@ -11,11 +11,9 @@
  * identical arena.
  */
 import { assert } from "../core/assert.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 import { KEY_BYTES_LIMIT } from "../record/command-format.ts";
-import type { VersionKind } from "../record/version.ts";
 import type { KeysAhead } from "./keys-ahead.ts";
 import {
   type ArenaShape,
@@ -38,6 +36,7 @@ import {
   VERSION_VALUE,
   VERSION_VALUE_BYTES,
 } from "./memtable-format.ts";
+import type { NewVersion } from "./new-version.ts";
 import { NodeList } from "./node-list.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
@@ -46,23 +45,16 @@ const TWO_32 = 0x1_0000_0000;
 /** Offset into a node that is on its key's cache line. A node with its first version is longer. */
 const WARM_WORDS = 10;
 
-/** A value that is not in one piece. */
-export interface ValuePages {
-  readonly byteCount: number;
-  /** `target` has room for all bytes from `offset` on. */
-  copyTo(target: Uint8Array, offset: number): void;
-}
-
 /** The only writer of an arena. The arena must be all zeros, or `reset` be called first. */
 export class MemtableWriter {
   /** Versions inserted since the reset. */
   entryCount = 0;
   /** Distinct keys among them. */
   keyCount = 0;
+  readonly keyCountMax: number;
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
   readonly #shape: ArenaShape;
-  readonly #keyCountMax: number;
   /** The next free word. */
   #end: number;
   #random = HEIGHT_SEED;
@@ -76,8 +68,6 @@ export class MemtableWriter {
   #keepLow = 0;
   /** Null if overwritten versions stay in place. */
   readonly #blocks: VersionBlocks | null;
-  /** Not null: the value being inserted is in these pages. */
-  #pages: ValuePages | null = null;
 
   /** `overwritten`: whether older versions of a key stay readable, or their memory is reused. */
   constructor(arena: SharedArrayBuffer, overwritten: "keep" | "reuse") {
@@ -86,7 +76,7 @@ export class MemtableWriter {
     this.#bytes = new Uint8Array(arena);
     this.#list = new NodeList(this.#words, this.#bytes);
     this.#shape = arenaShape(arena.byteLength);
-    this.#keyCountMax = this.#shape.slotMask - (this.#shape.slotMask >>> 3);
+    this.keyCountMax = this.#shape.slotMask - (this.#shape.slotMask >>> 3);
     this.#end = this.#shape.firstWord;
   }
 
@@ -133,30 +123,17 @@ export class MemtableWriter {
   }
 
   /**
-   * Inserts one version and publishes it. `keyHash` is the token of (bucket, key), the same for every call and reader. A repeated
-   * stamp and origin changes nothing. False if the arena has no room; then nothing has changed.
+   * Inserts one version and publishes it. A repeated stamp and origin changes nothing. False if the arena has no room; then
+   * nothing has changed.
    */
-  insert(
-    bucket: number,
-    key: Uint8Array,
-    keyStart: number,
-    keyEnd: number,
-    keyHash: number,
-    stampHigh: number,
-    stampLow: number,
-    origin: number,
-    kind: VersionKind,
-    expiryMs: number,
-    value: Uint8Array,
-    valueStart: number,
-    valueEnd: number,
-  ): boolean {
+  insert(added: NewVersion): boolean {
+    const { bucket, keyBytes: key, keyStart, keyEnd, keyHash, valueStart, valueEnd } = added;
     const words = this.#words;
     const versionSize = versionWords(valueEnd - valueStart);
     const slot = this.#probe(bucket, key, keyStart, keyEnd, keyHash);
     const known = (words[slot]! & this.#shape.nodeMask) << 1;
     if (known !== 0) {
-      const link = this.#placeInChain(known, stampHigh, stampLow, origin);
+      const link = this.#placeInChain(known, added);
       if (link < 0) return true;
       const version = this.#allocate(versionSize);
       if (version === 0) return false;
@@ -166,7 +143,7 @@ export class MemtableWriter {
       // Versions older than the overwritten one exist only for snapshots.
       const keepsRest = isOverwrite && (this.#keepHigh | this.#keepLow) !== 0;
       const older = !isOverwrite ? replaced : keepsRest ? words[replaced + VERSION_OLDER]! : 0;
-      this.#write(version, older, stampHigh, stampLow, origin, kind, expiryMs, value, valueStart, valueEnd);
+      this.#write(version, older, added);
       Atomics.store(words, link, version);
       // Only readers that have already found the overwritten version can still see it.
       if (keepsRest) this.#blocks?.retire(replaced, versionWords(words[replaced + VERSION_VALUE_BYTES]!));
@@ -177,33 +154,13 @@ export class MemtableWriter {
     const node = this.#newNode(bucket, key, keyStart, keyEnd, valueEnd - valueStart);
     const version = node === 0 ? 0 : this.#allocate(versionSize);
     if (version === 0) return false;
-    this.#write(version, 0, stampHigh, stampLow, origin, kind, expiryMs, value, valueStart, valueEnd);
+    this.#write(version, 0, added);
     words[node + NODE_VERSIONS] = version;
     words[node + NODE_ALONE] = versionSize;
     Atomics.store(words, slot, (keyHash & ~this.#shape.nodeMask) | (node >>> 1));
     this.keyCount += 1;
     this.#list.add(node);
     return true;
-  }
-
-  /** As `insert`, of a value that is copied page by page to its place. */
-  insertPages(
-    bucket: number,
-    key: Uint8Array,
-    keyHash: number,
-    stampHigh: number,
-    stampLow: number,
-    origin: number,
-    kind: VersionKind,
-    expiryMs: number,
-    pages: ValuePages,
-  ): boolean {
-    this.#pages = pages;
-    const value = [EMPTY_BYTES, 0, pages.byteCount] as const;
-    const version = [stampHigh, stampLow, origin, kind, expiryMs, ...value] as const;
-    const isInserted = this.insert(bucket, key, 0, key.length, keyHash, ...version);
-    this.#pages = null;
-    return isInserted;
   }
 
   /** Inserts waiting nodes into the list. Call this before iterating. */
@@ -251,7 +208,7 @@ export class MemtableWriter {
   }
 
   /** The word that must point to a version of this age, usually the first of the chain; −1 if the chain already has it. */
-  #placeInChain(node: number, stampHigh: number, stampLow: number, origin: number): number {
+  #placeInChain(node: number, { stampHigh, stampLow, origin }: NewVersion): number {
     const words = this.#words;
     let link = node + NODE_VERSIONS;
     // Stamps rise along a shard's log, so the old version's memory need not be read.
@@ -274,7 +231,7 @@ export class MemtableWriter {
     const height = this.#drawHeight();
     const keyWord = node + NODE_TOWER + height;
     const end = keyWord + ((keyBytes + 3) >>> 2);
-    if (end + versionWords(valueBytes) > this.#shape.wordCount || this.keyCount >= this.#keyCountMax) return 0;
+    if (end + versionWords(valueBytes) > this.#shape.wordCount || this.keyCount >= this.keyCountMax) return 0;
     words[node + NODE_BUCKET] = bucket;
     words[node + NODE_PREFIX] = prefixWord(key, keyStart, keyEnd);
     words[node + NODE_PREFIX + 1] = prefixWord(key, keyStart + 4, keyEnd);
@@ -307,18 +264,8 @@ export class MemtableWriter {
   }
 
   /** Writes a version before it is published. */
-  #write(
-    version: number,
-    older: number,
-    stampHigh: number,
-    stampLow: number,
-    origin: number,
-    kind: VersionKind,
-    expiryMs: number,
-    value: Uint8Array,
-    valueStart: number,
-    valueEnd: number,
-  ): void {
+  #write(version: number, older: number, added: NewVersion): void {
+    const { stampHigh, stampLow, origin, kind, expiryMs, valueStart, valueEnd } = added;
     const words = this.#words;
     words[version + VERSION_OLDER] = older;
     words[version + VERSION_STAMP] = stampHigh;
@@ -327,9 +274,7 @@ export class MemtableWriter {
     words[version + VERSION_EXPIRY] = expiryMs === 0 ? 0 : expiryMs % TWO_32;
     words[version + VERSION_EXPIRY + 1] = expiryMs === 0 ? 0 : expiryMs / TWO_32;
     words[version + VERSION_VALUE_BYTES] = valueEnd - valueStart;
-    const offset = (version + VERSION_VALUE) << 2;
-    if (this.#pages === null) copyBytes(value, valueStart, valueEnd, this.#bytes, offset);
-    else this.#pages.copyTo(this.#bytes, offset);
+    added.copyValueTo(this.#bytes, (version + VERSION_VALUE) << 2);
     this.entryCount += 1;
     if (stampHigh < this.#newestHigh || (stampHigh === this.#newestHigh && stampLow < this.#newestLow)) return;
     this.#newestHigh = stampHigh;

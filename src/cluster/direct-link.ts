@@ -15,7 +15,7 @@ import type { ShardLink, ShardRequest } from "../bridge/shard-protocol.ts";
 export interface DirectShard {
   handle(request: ShardRequest): void;
   takeAndWrite(): void;
-  settle(): void;
+  applyCommitted(): void;
   backgroundStep(): boolean;
   readonly idleMs: number;
 }
@@ -46,7 +46,7 @@ export class DirectLink implements ShardLink {
   }
 
   settle(): void {
-    if (!this.#isIdle) this.#shard.settle();
+    if (!this.#isIdle) this.#shard.applyCommitted();
   }
 
   /** One bounded background step, called between turns. True if there is more to do. */

@@ -1,9 +1,9 @@
 /**
- * Users, roles, keys of tokens and revocations: a part of the catalog (record/access-format.ts), in the system bucket of
- * shard 0. A change names the revision that it replaces and is refused where there is another, so of two at once one is
- * told to look again. The last user is never removed: with nobody in the list the doors would stand open again.
+ * Users, roles, keys of tokens and revocations: a part of the catalog (record/access-format.ts), in the system bucket of shard
+ * 0. A change names the revision that it replaces, so one of two concurrent changes is refused. The last user is never removed,
+ * because a cluster without users requires no login.
  *
- * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
+ * Every command checks the room for all its writes first, because it must not stop half-way. Shard thread.
  */
 import { text, utf8, viewOf } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -46,7 +46,7 @@ export function applyChangeAccess(context: CommandContext): Result | null {
   return whereCatalogIs(context, (key, kind) => change(context, key, kind, censusOf(context) ?? EMPTY_CENSUS));
 }
 
-/** Enters the first user, if nobody has been entered before. */
+/** Adds the first user, unless there is one. */
 export function applyFoundAccess(context: CommandContext): Result | null {
   return whereCatalogIs(context, (key, kind) => {
     if (kind !== "users") return NO_USER;
@@ -92,7 +92,7 @@ function change(context: CommandContext, key: Uint8Array, kind: AccessKind, cens
   return integerResult(version);
 }
 
-/** What cannot be read is refused by every replica alike. */
+/** Every replica refuses an undecodable value in the same way. */
 function whereCatalogIs(
   context: CommandContext,
   decide: (key: Uint8Array, kind: AccessKind) => Result | null,
@@ -115,7 +115,7 @@ function setCensus(context: CommandContext, census: AccessCensus): void {
   context.setSystem(CENSUS, encodeAccessCensus(census));
 }
 
-/** Null: nobody has been entered. */
+/** Null if there is no user yet. */
 function censusOf(context: CommandContext): AccessCensus | null {
   const value = context.systemValue(CENSUS);
   return value === null ? null : decodeAccessCensus(value);

@@ -23,7 +23,7 @@ export function applyBitFields(context: KeyContext): Result | null {
   const part = partOf(context, isPresent, start, Math.max(...operations.map(reachOf)));
   const results = runBitFields(part, start * 8, operations);
   if (written.length > 0) {
-    const isWritten = context.store.overwrite(context.command, isPresent, start, part, 0, end - start);
+    const isWritten = context.overwrite(isPresent, start, part, 0, end - start);
     if (!isWritten) return null;
   }
   return { kind: "results", results: results.map((value) => (value === null ? NIL : integerResult(value))) };

@@ -8,7 +8,7 @@
  *   pending/<id>     name                           dropped or renewed, and not yet fenced in every shard
  *
  * The seed decides in which shard a key is (core/token-table.ts). A bucket that is renewed keeps it: a command of a session
- * that comes again afterwards must come to the shard that remembers it.
+ * that is retried afterwards must reach the shard that has its result.
  *
  * The numbered databases "0" to "15" are buckets 1 to 16 from the start, without an entry until they are renewed.
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.

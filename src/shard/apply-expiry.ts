@@ -22,7 +22,7 @@ export function applyExpire(context: KeyContext): Result | null {
 
 export function applyPersist(context: KeyContext): Result | null {
   if (!context.isPresent() || context.store.expiryMs === 0) return integerResult(0);
-  return context.store.rewrite(context.command, 0) ? integerResult(1) : null;
+  return context.rewrite(0) ? integerResult(1) : null;
 }
 
 export function applyGetExpire(context: KeyContext): Result | null {
@@ -31,13 +31,12 @@ export function applyGetExpire(context: KeyContext): Result | null {
   const bytes = context.presentValue();
   let isDone = true;
   if ((flags & FLAG_EXPIRY) !== 0) isDone = setExpiry(context, expiryMs);
-  else if ((modifiers & MODIFIER_PERSIST) !== 0 && context.store.expiryMs !== 0)
-    isDone = context.store.rewrite(context.command, 0);
+  else if ((modifiers & MODIFIER_PERSIST) !== 0 && context.store.expiryMs !== 0) isDone = context.rewrite(0);
   return isDone ? { kind: "bytes", bytes } : null;
 }
 
 function setExpiry(context: KeyContext, expiryMs: number): boolean {
-  return expiryMs <= context.nowMs ? context.remove() : context.store.rewrite(context.command, expiryMs);
+  return expiryMs <= context.nowMs ? context.remove() : context.rewrite(expiryMs);
 }
 
 function isAllowed(modifiers: number, oldMs: number, newMs: number): boolean {

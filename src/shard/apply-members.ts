@@ -1,11 +1,11 @@
 /**
- * Who belongs to the cluster: a part of the catalog, in the system bucket of shard 0.
+ * The members of the cluster: a part of the catalog, in the system bucket of shard 0.
  *
  *   member/<name>    MemberRecord        one for each member
  *   members          Census              changes so far, the first id never given out, how many are to stay, replicas of a shard
  *
  * Every change counts the version up by one, so two lists of the same version are the same. An id is given once. A name
- * may be given anew after its member is forgotten; that is why whoever retires or forgets one says its id.
+ * may be reused after its member is forgotten, so commands that retire or forget a member contain its id.
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
 import { text, utf8, viewOf } from "../core/bytes.ts";
@@ -37,7 +37,7 @@ const RECORD_BYTES_MAX = 1024;
 const WRITES_MAX = 2;
 const NOT_FOUNDED = errorResult("UNAVAILABLE", "the first members are not entered yet; it is safe to retry");
 
-/** Enters the members that the cluster was born with, all at once: whoever comes later finds their ids taken. */
+/** Adds all founding members at once, so that later members cannot take their ids. */
 export function applyFoundCluster(context: CommandContext): Result | null {
   return whereCatalogIs(context, () => {
     const { members, ...counts } = decodeMemberList(context.command.value());
@@ -124,7 +124,7 @@ export function applySetReplication(context: CommandContext): Result | null {
   });
 }
 
-/** What cannot be read is refused by every replica alike. */
+/** Every replica refuses an undecodable value in the same way. */
 function whereCatalogIs(context: CommandContext, decide: () => Result | null): Result | null {
   if (!context.hasCatalog) return noCatalog();
   try {

@@ -22,7 +22,7 @@ export function applySetRange(context: KeyContext): Result | null {
   if (first === valueEnd) return integerResult(oldBytes);
   const end = offset + valueEnd - first;
   if (end > context.valueBytesMax) return TOO_LARGE;
-  const isWritten = context.store.overwrite(context.command, isPresent, offset, bytes, first, valueEnd);
+  const isWritten = context.overwrite(isPresent, offset, bytes, first, valueEnd);
   return isWritten ? integerResult(Math.max(oldBytes, end)) : null;
 }
 
@@ -36,7 +36,7 @@ export function applySetBit(context: KeyContext): Result | null {
   const oldByte = isPresent && place < presentBytes(context) ? context.store.byteAt(place) : 0;
   const mask = 0x80 >>> (offset % 8);
   changedByte[0] = bitValue(view, valueStart) === 1 ? oldByte | mask : oldByte & ~mask;
-  const isWritten = context.store.overwrite(context.command, isPresent, place, changedByte, 0, 1);
+  const isWritten = context.overwrite(isPresent, place, changedByte, 0, 1);
   return isWritten ? integerResult((oldByte & mask) === 0 ? 0 : 1) : null;
 }
 

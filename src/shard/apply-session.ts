@@ -1,12 +1,11 @@
 /**
- * Commands of client sessions, each carried out once however often it comes. A session is opened in every shard before it
- * is used, and ends when it has not been used for its time, by the stamps of the log. Every command of it has a sequence,
- * and its result is kept until the client uses the sequence SESSION_WINDOW above, which says that it has got it; so a
- * client has at most so many commands under way, and sends none again later than the session's time after it was sent
- * first. What a retry is told is what the first one came to. Results that say "nothing was carried out" (FENCED, damage)
- * are not kept.
+ * Commands of client sessions, each executed once however often it is sent. A session is opened in every shard before its use,
+ * and expires after its time to live without use, by the stamps of the log. Each command has a sequence number. Its result is
+ * kept until the client uses the number SESSION_WINDOW higher, which confirms the receipt. So a client has at most that many
+ * commands in flight, and retries none later than the time to live after its first attempt. A retry gets the first result.
+ * Results of commands that were not executed (FENCED, damage) are not kept.
  *
- * All of it is ordinary state of the shard: in the log, in tables, and what is decided depends on nothing else. Shard thread.
+ * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */
 import { SESSION_BUCKET } from "../core/ids.ts";
 import { compareBytes } from "../core/bytes.ts";
@@ -28,14 +27,14 @@ import type { CommandContext } from "./command-context.ts";
 
 /** Open sessions of one shard. */
 const SESSIONS_MAX = 4096;
-/** A result that takes more is not kept: whoever asks again hears that, and that the command was carried out. */
+/** A longer result is not kept. A retry then learns only that the command was executed. */
 const RESULT_BYTES_MAX = 4096;
 /** The command's own version, the result, and the session itself when its time is extended. */
 const WRITES_MAX = 3;
-/** What is kept of a command takes so many bytes at most, in so many versions. */
+/** Most bytes and versions of a stored outcome. */
 export const OUTCOME_BYTES_MAX = SESSION_ROOM_BYTES + RESULT_BYTES_MAX;
 export const OUTCOME_VERSIONS_MAX = WRITES_MAX - 1;
-/** Room for a value that is not longer than a number, and for what lies around keys and values. */
+/** Room for a number, and for the framing of keys and values. */
 const SHORT_VALUE_BYTES = 64;
 
 const NO_SUCH_SESSION = errorResult(
@@ -60,7 +59,7 @@ export function applyOpenSession(context: CommandContext): Result | null {
   return OK;
 }
 
-/** Its results go when their time is over. */
+/** Its results expire later. */
 export function applyCloseSession(context: CommandContext): Result | null {
   if (!context.hasRoom(SESSION_ROOM_BYTES, 1)) return null;
   if (timeOf(context) !== null) context.sessions.closed();
@@ -85,17 +84,14 @@ export function knownOutcome(context: CommandContext): Result | null {
   return { kind: "written", stampHigh, stampLow, result: kept.result };
 }
 
-/**
- * Whether the command and what is kept of it both find room, whatever it comes to. A transaction asks again when it knows
- * what that is.
- */
+/** Whether there is room for any write of the command and its outcome. A transaction checks again when it knows its size. */
 export function hasRoomForOnce(context: CommandContext): boolean {
   const { command } = context;
   const byteCount = command.keyEnd - command.keyStart + longestValue(context) + OUTCOME_BYTES_MAX;
   return context.hasRoom(byteCount, WRITES_MAX);
 }
 
-/** Keeps what the command came to, and the session open. There is room. */
+/** Stores the result and extends the session. The caller has checked the room. */
 export function keepOutcome(context: CommandContext, result: Result): void {
   const { sessionId, sequence } = context.command;
   const time = timeOf(context);
@@ -121,7 +117,7 @@ function longestValue(context: CommandContext): number {
     case CommandType.expire:
     case CommandType.persist:
     case CommandType.getExpire:
-      // What is there is written again, and may be longer than a limit that was lowered.
+      // The present value is written again, and may exceed a limit that was lowered.
       return Math.max(valueBytesMax, context.isPresent() ? context.store.valueEnd - context.store.valueStart : 0);
     case CommandType.incrementFloat:
       return Math.min(valueBytesMax, FLOAT_TEXT_BYTES_MAX);

@@ -29,7 +29,7 @@ export function applyAppend(context: KeyContext): Result | null {
   const oldBytes = isPresent ? store.valueEnd - store.valueStart : 0;
   const byteCount = oldBytes + valueEnd - valueStart;
   if (isPresent && byteCount > context.valueBytesMax) return TOO_LARGE;
-  const isWritten = store.overwrite(command, isPresent, oldBytes, bytes, valueStart, valueEnd);
+  const isWritten = context.overwrite(isPresent, oldBytes, bytes, valueStart, valueEnd);
   return isWritten ? integerResult(byteCount) : null;
 }
 

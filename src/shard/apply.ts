@@ -1,6 +1,6 @@
 /**
  * Applies entries, command by command. It may stop in the middle of an entry when the arena is full and no other is
- * free, and goes on later with the very command that found no room: a command writes everything or nothing.
+ * free, and continues later with the command that found no room: a command writes everything or nothing.
  *
  * Because stamps increase strictly along the log, "up to this stamp" names a place inside an entry. That is how a
  * memtable frozen half-way through an entry is flushed: the flushed position holds the last whole entry and the last
@@ -14,11 +14,17 @@ import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { KEYS_AHEAD_MAX, KeysAhead } from "../bridge/keys-ahead.ts";
 import type { CommandResult } from "../bridge/shard-protocol.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../record/command-format.ts";
-import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryIndex, entryTerm } from "../record/entry-format.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryKind,
+  entryCommandCount,
+  entryKind,
+  entryIndex,
+  entryTerm,
+} from "../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../record/logged-configuration.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import { encodedKeys } from "../record/transaction-format.ts";
-import { VersionKind } from "../record/version.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
 import {
@@ -41,14 +47,10 @@ import {
 import { applyCloseSession, applyOpenSession, hasRoomForOnce, keepOutcome, knownOutcome } from "./apply-session.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import type { CommandContext } from "./command-context.ts";
-import type { VersionStore } from "./version-store.ts";
 
 const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
 const YES = (): boolean => true;
-
-/** A field of the header (entry-format.ts) that is read here without decoding it again. */
-const ENTRY_COUNT_OFFSET = 24;
 
 export class Applier {
   readonly #context: CommandContext;
@@ -59,7 +61,7 @@ export class Applier {
   /** The largest stamp applied. */
   stampHigh = 0;
   stampLow = 0;
-  /** The configuration in force behind what is applied. */
+  /** The last applied configuration. */
   configuration: LoggedConfiguration = NO_CONFIGURATION;
   #flushedStamp: Stamp = ZERO_STAMP;
   /** The entry in whose middle the flushed memtable was frozen, if it was; 0 later on. */
@@ -72,11 +74,11 @@ export class Applier {
   #entryBytes = 0;
   #index = 0 as LogIndex;
   #wantResults = false;
-  /** Asked when a command could not be decided: true, if the table that it had to read is durably quarantined. */
+  /** Called when a command meets damage. True if the file is durably quarantined. */
   onDamage: (cause: EnvelopeError) => boolean = () => false;
-  /** A command of a session is refused, and no outcome of it kept: whether that is on disk. */
+  /** Called when a command of a session is refused without a stored outcome. True if that is recorded durably. */
   onSessionLost: () => boolean = () => false;
-  /** A transaction on these keys of a bucket is refused: whether that is on disk. */
+  /** Called when a transaction on these keys is refused. True if that is recorded durably. */
   onUndecided: (bucket: number, keys: readonly Uint8Array[]) => boolean = () => false;
   readonly #ahead = new CommandReader();
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
@@ -86,7 +88,7 @@ export class Applier {
     this.#context = context;
   }
 
-  /** What the tables hold: all entries up to an index, and of the next one the commands up to a stamp. */
+  /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
   continueBehind({ index, stampHigh, stampLow, configuration }: FlushedPosition): void {
     this.#flushedInside = index + 1;
     this.#flushedStamp = { high: stampHigh, low: stampLow };
@@ -107,11 +109,11 @@ export class Applier {
     this.#wantResults = wantResults;
     this.#context.store.places?.beginEntry(this.#index);
     const kind = entryKind(command.view);
-    this.#commandCount = kind === EntryKind.commands ? command.view.getUint32(ENTRY_COUNT_OFFSET, true) : 0;
+    this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
     if (kind === EntryKind.configuration) this.configuration = loggedConfiguration(entry) ?? this.configuration;
   }
 
-  /** Applies the rest of the entry; false when a command found no room, which is where the next call goes on. */
+  /** Applies the rest of the entry. False if a command found no room; the next call begins with it. */
   run(): boolean {
     const context = this.#context;
     const command = context.command;
@@ -121,11 +123,11 @@ export class Applier {
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
-        // The plain put goes straight to the memtable; everything else may look and answers something.
+        // A plain put reads nothing and has no result.
         const isPut =
           command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
         const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
-        const isDone = isPut ? fences.has(command.bucket) || applyPut(store, command, hash) : this.#applyOne();
+        const isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
         if (!isDone) return false;
         if (isPut) store.places?.note(command, this.#offset, next - this.#offset);
         this.stampHigh = command.stampHigh;
@@ -173,10 +175,10 @@ export class Applier {
     return true;
   }
 
-  /** As `#decide`, for a command that may have come before: then what it came to is what it comes to. */
+  /** Like `#decide`, for a command of a session: a repeated one gets its first result. */
   #decideOnce(bucket: number): Result | null {
     const context = this.#context;
-    // What is remembered of sessions has to be known: without it the fate of any key would be in doubt.
+    // Damage to sessions ends the shard, because any key could be affected.
     const known = knownOutcome(context);
     if (known !== null) return known;
     if (context.fences.has(bucket)) return FENCED;
@@ -191,9 +193,8 @@ export class Applier {
   }
 
   /**
-   * What a command comes to; null: it found no room. One that would have to read a quarantined table changes nothing and
-   * answers the damage: `quarantine.ts` says why that is safe. The catalog is not, and what is remembered of sessions is
-   * not: there every replica must decide.
+   * The result of a command, or null if it found no room. A command that needs a quarantined table changes nothing and returns
+   * the damage; quarantine.ts explains why that is safe. Damage to the catalog or to sessions ends the shard.
    */
   #decide(bucket: number): Result | null {
     const context = this.#context;
@@ -201,7 +202,7 @@ export class Applier {
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
 
-  /** `mayForget`: whether what else follows from the refusal is on disk. */
+  /** `mayForget` records further consequences of a refusal, and returns whether they are durable. */
   #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
     try {
       return decide();
@@ -214,25 +215,6 @@ export class Applier {
       return errorResult(cause.code, cause.message);
     }
   }
-}
-
-function applyPut(store: VersionStore, command: CommandReader, keyHash: number): boolean {
-  const { bucket, bytes, keyStart, keyEnd } = command;
-  return store.insert(
-    bucket,
-    bytes,
-    keyStart,
-    keyEnd,
-    keyHash,
-    command.stampHigh,
-    command.stampLow,
-    command.origin,
-    VersionKind.value,
-    command.expiryMs,
-    bytes,
-    command.valueStart,
-    command.valueEnd,
-  );
 }
 
 function applyCommand(context: CommandContext): Result | null {

@@ -1,10 +1,10 @@
 /**
- * A value that several commands change before it is written once. What a change costs depends on the bytes it writes, not on
+ * A value that several commands change before it is written once. The cost of a change depends on the bytes it writes, not on
  * the length of the value: a long value is kept in pages, and a page is copied when it is first written to. A copy of the
  * whole value shares all pages. So a transaction of many small changes, copies and renames of a long value costs little more
  * than writing that value. Shard thread.
  */
-import type { ValuePages } from "../bridge/memtable.ts";
+import type { ValuePages } from "../bridge/new-version.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 
 export const PAGE_BYTES = 8 * 1024;
@@ -23,7 +23,7 @@ export class ChangingValue implements ValuePages {
     this.#isOwn = isOwn;
   }
 
-  /** Of bytes that nobody changes as long as this value is used. */
+  /** The bytes must not change while this value is used. */
   static of(bytes: Uint8Array, start: number, end: number): ChangingValue {
     const pages: Uint8Array[] = [];
     for (let at = start; at < end; at += PAGE_BYTES) pages.push(bytes.subarray(at, Math.min(end, at + PAGE_BYTES)));
@@ -38,7 +38,7 @@ export class ChangingValue implements ValuePages {
     return this.#pages[Math.floor(offset / PAGE_BYTES)]![offset % PAGE_BYTES]!;
   }
 
-  /** The same value once more; from now on each changes without the other. */
+  /** A copy that shares all pages until one of the two changes. */
   share(): ChangingValue {
     this.#isOwn.fill(false);
     return new ChangingValue(this.#byteCount, [...this.#pages], [...this.#isOwn]);
@@ -58,7 +58,7 @@ export class ChangingValue implements ValuePages {
     }
   }
 
-  /** As `toBytes`: what a look-up finds has this property. Ask for the length first. */
+  /** A copy, for use as the result of a look-up. Check the length first. */
   get valueBytes(): Uint8Array {
     return this.toBytes();
   }

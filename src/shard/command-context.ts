@@ -1,21 +1,23 @@
 /**
- * What a command sees while it is applied: itself, the newest version of its key that had not expired at the command's
- * own stamp, and the memtable it writes to. Nothing else can reach it, which is what makes applying deterministic: the
- * stamp is the clock, and there is no other input.
+ * The inputs and outputs of a command while it is applied. Its stamp is the clock, and the store is the only other input, so
+ * applying is deterministic.
  *
- * Writes answer false when the arena is full; then nothing has been written, and the command is run again from its
- * start after a rotation. A command that writes more than once asks `hasRoom` first. Shard thread.
+ * Writes return false if the arena is full. Then nothing was written, and the command runs again after a rotation. A command
+ * that writes more than once checks `hasRoom` first. Shard thread.
  */
 import { assert } from "../core/assert.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
+import { copyBytes } from "../core/copy-bytes.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
+import { NewVersion } from "../bridge/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
-import { isVisible, VersionKind } from "../record/version.ts";
+import { isVisible } from "../record/version.ts";
+import { ChangingValue } from "./changing-value.ts";
 import type { Fences } from "./fences.ts";
 import type { KeyContext } from "./key-context.ts";
+import type { ShardVersion } from "./open-versions.ts";
 import { SessionCount } from "./session-count.ts";
 import type { VersionStore } from "./version-store.ts";
 
@@ -31,13 +33,18 @@ export class CommandContext implements KeyContext {
   valueBytesMax: number;
   /** Whether this shard keeps the catalog. */
   readonly hasCatalog: boolean;
+  readonly #version: ShardVersion = new NewVersion();
 
-  /** `valueBytesMax`: where the log says nothing. */
+  /** `valueBytesMax` holds until the log sets another limit. */
   constructor(store: VersionStore, fences: Fences, valueBytesMax: number, hasCatalog: boolean) {
     this.store = store;
     this.fences = fences;
     this.valueBytesMax = valueBytesMax;
     this.hasCatalog = hasCatalog;
+    store.observe(SYSTEM_BUCKET, {
+      needsPrevious: false,
+      written: (version) => this.system.push({ key: version.key().slice(), value: version.copyValue() }),
+    });
   }
 
   /** Milliseconds of the command's stamp: the only time there is. */
@@ -45,62 +52,60 @@ export class CommandContext implements KeyContext {
     return stampMilliseconds(this.command.stampHigh, this.command.stampLow);
   }
 
-  /** Looks the command's key up: true when it is there, and then the `value…` and `expiryMs` of `store` describe it. */
   isPresent(): boolean {
-    const command = this.command;
-    const hash = murmur3(command.bytes, command.keyStart, command.keyEnd, command.bucket);
-    const store = this.store;
-    return (
-      store.find(command.bucket, command.bytes, command.keyStart, command.keyEnd, hash) &&
-      isVisible(store.kind, store.expiryMs, this.nowMs)
-    );
+    const { bucket, bytes, keyStart, keyEnd } = this.command;
+    return this.#find(bucket, bytes, keyStart, keyEnd);
   }
 
-  /** The same for any key of the command's bucket. */
+  /** Like `isPresent`, for any key of the command's bucket. */
   isPresentAt(key: Uint8Array): boolean {
-    const { store, nowMs } = this;
-    const { bucket } = this.command;
-    const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-    return isFound && isVisible(store.kind, store.expiryMs, nowMs);
+    return this.#find(this.command.bucket, key, 0, key.length);
   }
 
-  /** The value that `isPresent` found, as a copy. */
   presentValue(): Uint8Array {
     return this.store.valueBytes.slice(this.store.valueStart, this.store.valueEnd);
   }
 
-  /** Writes a version of the command's key. */
-  put(bytes: Uint8Array, start: number, end: number, expiryMs: number): boolean {
-    const command = this.command;
-    const isWritten = this.#write(
-      command.bytes,
-      command.keyStart,
-      command.keyEnd,
-      VersionKind.value,
-      expiryMs,
-      bytes,
-      start,
-      end,
-    );
-    if (isWritten && command.bucket === SYSTEM_BUCKET) this.#report(command.key(), bytes.subarray(start, end));
-    return isWritten;
+  /** Writes the command's own key and value. */
+  putCommand(keyHash: number): boolean {
+    const { bucket, bytes, keyStart, keyEnd, valueStart, valueEnd, expiryMs } = this.command;
+    const version = this.#versionOf(bucket, bytes, keyStart, keyEnd, keyHash);
+    return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryMs));
   }
 
-  /** Writes a tombstone for the command's key. */
+  put(bytes: Uint8Array, start: number, end: number, expiryMs: number): boolean {
+    return this.store.write(this.#versionOfKey().setValue(bytes, start, end, expiryMs));
+  }
+
   remove(): boolean {
-    const command = this.command;
-    const isWritten = this.#write(
-      command.bytes,
-      command.keyStart,
-      command.keyEnd,
-      VersionKind.tombstone,
-      0,
-      EMPTY_BYTES,
-      0,
-      0,
-    );
-    if (isWritten && command.bucket === SYSTEM_BUCKET) this.#report(command.key(), null);
-    return isWritten;
+    return this.store.write(this.#versionOfKey().setTombstone());
+  }
+
+  overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const { store, command } = this;
+    const oldBytes = isPresent ? store.valueEnd - store.valueStart : 0;
+    const expiryMs = isPresent ? store.expiryMs : 0;
+    const byteCount = Math.max(oldBytes, offset + end - start);
+    if (byteCount < store.longBytes) {
+      const whole = new Uint8Array(byteCount);
+      if (isPresent) copyBytes(store.valueBytes, store.valueStart, store.valueEnd, whole, 0);
+      copyBytes(bytes, start, end, whole, offset);
+      return this.put(whole, 0, byteCount, expiryMs);
+    }
+    if (!store.hasRoomInstead(isPresent, command.keyEnd - command.keyStart + byteCount)) return false;
+    const value = isPresent ? store.changingValue() : ChangingValue.of(bytes, 0, 0);
+    value.write(offset, bytes, start, end);
+    this.set(command.bucket, command.key(), value, expiryMs);
+    return true;
+  }
+
+  rewrite(expiryMs: number): boolean {
+    const { store, command } = this;
+    const byteCount = store.valueEnd - store.valueStart;
+    if (byteCount < store.longBytes) return this.put(store.valueBytes, store.valueStart, store.valueEnd, expiryMs);
+    if (!store.hasRoomInstead(true, command.keyEnd - command.keyStart + byteCount)) return false;
+    this.set(command.bucket, command.key(), store.changingValue(), expiryMs);
+    return true;
   }
 
   /** Whether versions of this many bytes of keys and values fit into the arena. */
@@ -115,56 +120,37 @@ export class CommandContext implements KeyContext {
 
   /** A copy of a value that the shard keeps for itself, as of the command's stamp, or null; `store.expiryMs` is its expiry. */
   valueAt(bucket: BucketId, key: Uint8Array): Uint8Array | null {
-    const store = this.store;
-    const isFound = store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-    if (!isFound || !isVisible(store.kind, store.expiryMs, this.nowMs)) return null;
-    return store.valueBytes.slice(store.valueStart, store.valueEnd);
+    return this.#find(bucket, key, 0, key.length) ? this.presentValue() : null;
   }
 
   /** Sets a key of the system bucket; null removes it. The caller has asked `hasRoom`. */
   setSystem(key: Uint8Array, value: Uint8Array | null): void {
     this.set(SYSTEM_BUCKET, key, value, 0);
-    this.#report(key, value);
   }
 
-  /** Sets a key of any bucket but the system's; null removes it. The caller has asked `hasRoom`. */
-  set(bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): void {
-    const bytes = value ?? EMPTY_BYTES;
-    const kind = value === null ? VersionKind.tombstone : VersionKind.value;
-    const isWritten = this.#write(key, 0, key.length, kind, expiryMs, bytes, 0, bytes.length, bucket);
-    assert(isWritten, "there was room for what was asked for");
+  /** Sets a key of any bucket; null removes it. The caller has asked `hasRoom`. */
+  set(bucket: number, key: Uint8Array, value: Uint8Array | ChangingValue | null, expiryMs: number): void {
+    const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+    if (value === null) version.setTombstone();
+    else if (value instanceof ChangingValue) version.setPages(value, expiryMs);
+    else version.setValue(value, 0, value.length, expiryMs);
+    assert(this.store.write(version), "the caller has checked that there is room");
   }
 
-  #report(key: Uint8Array, value: Uint8Array | null): void {
-    this.system.push({ key: key.slice(), value: value === null ? null : value.slice() });
+  #find(bucket: number, key: Uint8Array, start: number, end: number): boolean {
+    const { store } = this;
+    const isFound = store.find(bucket, key, start, end, murmur3(key, start, end, bucket));
+    return isFound && isVisible(store.kind, store.expiryMs, this.nowMs);
   }
 
-  #write(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyEnd: number,
-    kind: VersionKind,
-    expiryMs: number,
-    valueBytes: Uint8Array,
-    valueStart: number,
-    valueEnd: number,
-    bucket: number = this.command.bucket,
-  ): boolean {
-    const command = this.command;
-    return this.store.insert(
-      bucket,
-      keyBytes,
-      keyStart,
-      keyEnd,
-      murmur3(keyBytes, keyStart, keyEnd, bucket),
-      command.stampHigh,
-      command.stampLow,
-      command.origin,
-      kind,
-      expiryMs,
-      valueBytes,
-      valueStart,
-      valueEnd,
-    );
+  #versionOfKey(): ShardVersion {
+    const { bucket, bytes, keyStart, keyEnd } = this.command;
+    return this.#versionOf(bucket, bytes, keyStart, keyEnd, murmur3(bytes, keyStart, keyEnd, bucket));
+  }
+
+  /** The reused version, with this key and the command's stamp. */
+  #versionOf(bucket: number, key: Uint8Array, start: number, end: number, keyHash: number): ShardVersion {
+    const { stampHigh, stampLow, origin } = this.command;
+    return this.#version.setKey(bucket, key, start, end, keyHash).setStamp(stampHigh, stampLow, origin);
   }
 }

@@ -1,7 +1,6 @@
 /**
- * What a command on one key sees and does while it is applied: itself, the version of its key that is there at its stamp,
- * and a new version of that key. There are two of these: the shard's own state (command-context.ts), and what a
- * transaction has come to so far (transaction-context.ts). Shard thread.
+ * The state that a command on one key reads and writes: that of the shard (command-context.ts), or that of a transaction in
+ * progress (transaction-context.ts). Writes return false if there is no room; then nothing was written. Shard thread.
  */
 import type { CommandReader } from "../record/command-format.ts";
 
@@ -12,27 +11,8 @@ export interface FoundValue {
   readonly valueEnd: number;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
-}
-
-/** What a look-up has found, and how it is changed without being read as a whole. */
-export interface ChangeableValue extends FoundValue {
   /** One byte of the value. */
   byteAt(offset: number): number;
-  /**
-   * Writes the version that was found for the command's key anew, or an empty one where none was (`isPresent`), with
-   * `bytes[start, end)` at the offset. A value that is too short grows, with zeros where nothing is written. False: there is no
-   * room, and nothing was written.
-   */
-  overwrite(
-    command: CommandReader,
-    isPresent: boolean,
-    offset: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ): boolean;
-  /** Writes the version that was found for the command's key anew, with another expiry. False: as above. */
-  rewrite(command: CommandReader, expiryMs: number): boolean;
 }
 
 export interface KeyContext {
@@ -40,14 +20,18 @@ export interface KeyContext {
   readonly valueBytesMax: number;
   /** Milliseconds of the command's stamp: the only time there is. */
   readonly nowMs: number;
-  /** What `isPresent` found last: always the same object. */
-  readonly store: ChangeableValue;
+  /** The last result of `isPresent`: always the same object. */
+  readonly store: FoundValue;
   /** Looks the command's key up: true when it is there, and then `store` describes it. */
   isPresent(): boolean;
   /** The value that `isPresent` found, as a copy. */
   presentValue(): Uint8Array;
-  /** Writes a version of the command's key; false: there is no room, and nothing was written. So does the next. */
+  /** Writes a value for the command's key. */
   put(bytes: Uint8Array, start: number, end: number, expiryMs: number): boolean;
+  /** Writes the found value, or an empty one, with `bytes[start, end)` at the offset. A short value is padded with zeros. */
+  overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean;
+  /** Writes the found value with another expiry. */
+  rewrite(expiryMs: number): boolean;
   /** Writes a tombstone for the command's key. */
   remove(): boolean;
 }

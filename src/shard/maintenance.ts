@@ -1,16 +1,15 @@
 /**
- * The work behind the scenes of a shard: frozen memtables become tables, tables are compacted. All of it is cut into
- * bounded steps between batches, whose size follows what is written (pace.ts). Flushing goes first, because writers wait
- * for its arenas; while there is a flush, compaction does as much as its debt asks for, and otherwise a step at least.
+ * Schedules the flushes and compactions of a shard, in bounded steps between turns whose size follows the writes (pace.ts).
+ * Flushes come first, because writers wait for their arenas. During a flush, compaction does only the work that its debt
+ * requires.
  *
- * What may be dropped is decided by the flushed position, its stamp and the fences before it, not by the last applied entry:
- * after a crash the log is replayed from there, and a command of that replay must still find what it found the first time.
+ * Jobs drop versions by the stamp and fences of the flushed position, not of the last applied entry. After a crash the log is
+ * replayed from there, and each command must find the same state as the first time.
  *
- * A full disk stops a job and nothing else: it is begun anew after a while. A damaged table stops the compaction that reads
- * it, and later ones leave it alone. Any other failure is the shard's.
- * Shard thread.
+ * A full disk aborts a job, which is tried again later. A damaged table aborts the compaction that reads it, and later ones skip
+ * it. Any other failure ends the shard. Shard thread.
  *
- * Length: which work comes next, and with what, is decided in one place; the work itself is in files of its own.
+ * Length: the order of all jobs is decided in one place; the jobs have their own files.
  */
 import { assert } from "../core/assert.ts";
 import { isDiskFull } from "../core/errors.ts";
@@ -53,7 +52,7 @@ export type MaintenanceLimits = Pick<
 
 interface FrozenArena {
   readonly arena: number;
-  /** Of its versions, about. */
+  /** Approximate bytes of its versions. */
   readonly byteCount: number;
   readonly position: FlushedPosition;
   /** So many fences had been applied. */
@@ -132,7 +131,7 @@ export class Maintenance {
     return this.#retryAtMs > this.#clock.monotonicMs();
   }
 
-  /** Whether a memtable waits for room to be flushed: what is written meanwhile may find none to be applied to. */
+  /** Whether a flush waits for disk space. New writes may then find no free arena. */
   get isFlushStuck(): boolean {
     return this.#isFlushStuck;
   }
@@ -177,7 +176,7 @@ export class Maintenance {
     return this.#flush?.isElsewhere === true;
   }
 
-  /** What was requested and not carried out; it is somebody else's from now on. */
+  /** Removes and returns the unfinished requests. */
   takeRequests(): readonly { readonly what: "flush" | "compact"; readonly done: (result: Result) => void }[] {
     return this.#requests
       .splice(0)
@@ -212,7 +211,7 @@ export class Maintenance {
     });
   }
 
-  /** Puts everything of the active memtable into tables at once and empties it. Only while nobody else reads it. */
+  /** Flushes and clears the active memtable at once. No other thread may read it. */
   flushInPlace(): void {
     const store = this.#store;
     store.active.link();
@@ -245,21 +244,18 @@ export class Maintenance {
     return isMore || isClearing;
   }
 
-  /**
-   * Gives up what is running and may be reading a file that has been quarantined, or, a flush that leaves values in the
-   * log, pointing into it. It comes due again by itself.
-   */
+  /** Aborts jobs that may read a quarantined file or point into it. They become due again. */
   abandonReaders(): void {
     this.#compactions.abort();
     if (this.#store.places !== null) this.#abandonFlush();
   }
 
-  /** What a job may drop that begins now. */
+  /** The rule for a job that begins now. */
   dropRule(): DropRule {
     return dropRule(this.#ruleOfTables());
   }
 
-  /** Gives up what is running. Nothing of it is visible. */
+  /** Aborts all jobs. Their results are not visible yet. */
   abort(): void {
     this.#abandonFlush();
     this.#compactions.abort();
@@ -291,7 +287,7 @@ export class Maintenance {
     this.#state.setCatchingUp(this.#isBehind);
   }
 
-  /** Whether a long version had better wait: work is due for those before it, or it could find no room. */
+  /** Whether long writes should wait, because background work is overdue or the arenas are nearly full. */
   get #isBehind(): boolean {
     if (this.#flushWork.isBehind(this.#flushRatio) || this.#compactionWork.isBehind(this.#compactionRatio)) return true;
     const { active, arenas } = this.#store;
@@ -351,7 +347,7 @@ export class Maintenance {
     }
   }
 
-  /** A flush that leaves values in the log stays here: what it needs to know of them is no other thread's. */
+  /** A flush that leaves values in the log runs on this thread, because only it knows their places. */
   #beginFlush({ arena, byteCount, position, fenceCount }: FrozenArena): RunningJob {
     const { places, memtables, arenas } = this.#store;
     const rule = this.#frozenRule(position, fenceCount);
@@ -399,7 +395,7 @@ export class Maintenance {
     return progress !== false;
   }
 
-  /** Not everything can be compacted while a table is quarantined. True: somebody was told so. */
+  /** Refuses a request to compact everything while a table is quarantined. True if there was one. */
   #refuseCompactions(): boolean {
     if (!this.#tree.hasDamage) return false;
     const request = this.#requests.findIndex((waiting) => waiting.isCompaction);
@@ -414,7 +410,7 @@ export class Maintenance {
     return this.#frozenRule(this.#tree.flushed, this.#fences.inTables);
   }
 
-  /** Frozen with the job: what was fenced and had expired at the flushed position, and who read the past. */
+  /** A job's fixed rule: fences and expiry as of the flushed position, and the present snapshots. */
   #frozenRule(at: FlushedPosition, fenceCount: number): FrozenRule {
     const { snapshots } = this.#store;
     return {

@@ -12,16 +12,14 @@ import { logIndex } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
-import type { FileClearing } from "./file-clearing.ts";
+import type { Generation, GenerationHost } from "./generation.ts";
 import { Installer, type PreparedGeneration } from "./installer.ts";
-import type { Maintenance } from "./maintenance.ts";
 import { RangeRepair } from "./range-repair.ts";
 import { RangeSources } from "./range-source.ts";
-import { damageCount, lookAtTables, type Recovered } from "./recovery.ts";
+import { damageCount, lookAtTables } from "./recovery.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
 import { ShardSnapshots } from "./shard-snapshots.ts";
-import type { StateMachine } from "./state-machine.ts";
 
 type Of<Type extends ShardRequest["type"]> = Extract<ShardRequest, { type: Type }>;
 type ExchangeRequest = Of<
@@ -42,21 +40,6 @@ type ExchangeRequest = Of<
   | "rangeClose"
 >;
 
-/** The present data of the shard, and its users. */
-export interface PresentData {
-  readonly parts: Recovered;
-  readonly maintenance: Maintenance;
-  readonly machine: StateMachine;
-}
-
-export interface ExchangeEvents {
-  reply(reply: ShardReply): void;
-  /** The position that tables may record now. */
-  position(): FlushedPosition;
-  /** A damage has been repaired. */
-  repaired(): void;
-}
-
 export class MemberExchange {
   readonly #env: ShardEnvironment;
   readonly #options: ShardOptions;
@@ -65,29 +48,26 @@ export class MemberExchange {
   readonly #installer: Installer;
   readonly #repair: RangeRepair;
   readonly #sources: RangeSources;
-  #present: PresentData;
+  #present: Generation;
   #prepared: PreparedGeneration | null = null;
 
-  /** Unneeded files are passed to `clearing`. */
-  constructor(
-    env: ShardEnvironment,
-    options: ShardOptions,
-    present: PresentData,
-    clearing: FileClearing,
-    events: ExchangeEvents,
-  ) {
+  constructor(present: Generation, { env, options, clearing, reply }: GenerationHost) {
     const { disk, clock, log } = env;
     const { directory, log: identity, stepBytes } = options;
     const { generation, appliedIndex } = present.parts;
     this.#env = env;
     this.#options = options;
     this.#present = present;
-    this.#reply = events.reply;
-    this.#snapshots = new ShardSnapshots(disk, directory, stepBytes, clearing, events.reply, (cause) =>
+    this.#reply = reply;
+    this.#snapshots = new ShardSnapshots(disk, directory, stepBytes, clearing, reply, (cause) =>
       this.#present.parts.quarantine.note(cause),
     );
     this.#installer = new Installer(disk, directory, identity, stepBytes, clearing, generation, appliedIndex);
-    this.#repair = new RangeRepair(stepBytes, log, events);
+    this.#repair = new RangeRepair(stepBytes, log, {
+      reply,
+      position: () => this.#present.securePosition(),
+      repaired: () => this.#present.noteRepaired(),
+    });
     this.#sources = new RangeSources(clock);
   }
 
@@ -162,7 +142,7 @@ export class MemberExchange {
   }
 
   /** The prepared data are now the present ones. */
-  continueOn(present: PresentData, prepared: PreparedGeneration): void {
+  continueOn(present: Generation, prepared: PreparedGeneration): void {
     this.#present = present;
     this.#installer.installed(prepared);
     this.#prepared = null;

@@ -61,7 +61,7 @@ function isLoss(cause: unknown, loss: LogLoss): cause is EnvelopeError {
   return cause.code === "CORRUPTION" || (cause.code === "MISSING_FILE" && loss.isPending);
 }
 
-/** What only this member has acknowledged exists nowhere else. */
+/** Entries that only this member has acknowledged exist nowhere else. */
 function isOnlyVoter({ configuration }: FlushedPosition): boolean {
   if (configuration.index === 0) return false;
   const members = decodeConfiguration(configuration.body, "the manifest");

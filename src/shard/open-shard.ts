@@ -9,14 +9,14 @@ import type { ShardEnvironment } from "./shard-environment.ts";
 import { Shard } from "./shard.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
-/** A shard, as used by the worker's loop and the direct link. */
-export interface OpenShard {
+/** A shard, as used by the worker's loop. */
+export interface HostedShard {
   readonly stopped: boolean;
   /** Milliseconds until it has work without a request. */
   readonly idleMs: number;
   handle(request: ShardRequest): void;
   takeAndWrite(): void;
-  settle(): void;
+  applyCommitted(): void;
   backgroundStep(): boolean;
 }
 
@@ -25,7 +25,7 @@ export function openShard(
   options: ShardOptions,
   memory: ShardMemory,
   reply: (reply: ShardReply) => void,
-): OpenShard {
+): HostedShard {
   try {
     return Shard.open(env, options, memory, reply);
   } catch (cause) {
@@ -36,11 +36,11 @@ export function openShard(
   }
 }
 
-const UNOPENED: OpenShard = {
+const UNOPENED: HostedShard = {
   stopped: true,
   idleMs: Number.POSITIVE_INFINITY,
   handle: () => undefined,
   takeAndWrite: () => undefined,
-  settle: () => undefined,
+  applyCommitted: () => undefined,
   backgroundStep: () => false,
 };

@@ -1,7 +1,7 @@
 /**
  * How fast flushes and compactions go, so that writers never have to wait for them, and how much writers are slowed when they
  * fall behind all the same. Work is paced by what is written: while a part of the remaining room is filled, the same part of the
- * remaining work is done. So both end together. What is due after a large write is done in instalments, and requests are
+ * remaining work is done. So both end together. The work due after a large write is done in instalments, and requests are
  * served between them. Bytes are approximate, and count keys and values.
  */
 
@@ -11,7 +11,7 @@ const ARENA_RESERVE = 0.25;
 const PASSES = 2;
 /** The most that is done at once, in steps. */
 const STEPS_MAX = 32;
-/** What is due is done at once up to so many steps. */
+/** Work of up to this many steps is done at once. */
 const INSTALMENT_STEPS = 4;
 /** If writers do not wait for it, more is done in about so many instalments, so that they do not get ahead. */
 const INSTALMENTS = 8;

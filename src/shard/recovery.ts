@@ -1,10 +1,8 @@
 /**
- * How a shard comes back: hard state, log and tables are opened and verified by their own code; here they are held
- * against each other, and the entries behind the flushed position are applied again, up to the last index that a
- * group of the log proves committed. What lies behind it waits until Raft commits it.
+ * Opens a shard. Hard state, log and tables verify themselves; this file checks them against each other. It replays the entries
+ * after the flushed position, up to the last index that the log proves committed. Later entries wait for Raft.
  *
- * Main reads nothing before it has `opened`, so a memtable that fills up during the replay is flushed where it lies.
- * Shard thread.
+ * Main reads nothing before `opened`, so a memtable that fills during the replay is flushed in place. Shard thread.
  */
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert } from "../core/assert.ts";
@@ -92,8 +90,8 @@ export function lookAtTables(
 type FoundGeneration = Pick<PreparedGeneration, "generation" | "directory" | "tables">;
 
 /**
- * Opens the rest of a generation and makes a shard of it, whose first memtable has this number. Damaged tables have been
- * found before the log begins a new segment, and a log that does not fit is before tables are removed.
+ * Opens the log of a generation and replays it. Tables are verified before the log begins a new segment, and the log is checked
+ * before tables are removed.
  */
 export function continueWith(
   env: ShardEnvironment,
@@ -118,7 +116,7 @@ export function continueWith(
   const applier = new Applier(context);
   applier.onDamage = (cause) => quarantine.note(cause) && quarantine.isDurable;
   applier.onSessionLost = () => quarantine.noteSessions();
-  // Who is alone differs from nobody: there the transaction is refused, and that is all.
+  // A single member cannot diverge from others, so it only refuses the transaction.
   const isAlone = (): boolean => !options.hasPeers && applier.configuration.index === 0;
   applier.onUndecided = (bucket, keys) => isAlone() || quarantine.noteUndecided(bucket, keys);
   const { flushed } = tree;
@@ -174,7 +172,7 @@ function withPossibleReads({ disk, log }: ShardEnvironment, { shard, directory, 
   return { ...tree, tableIo: "mmap" };
 }
 
-/** Tells the operator what was found: routinely in one line, and loudly what was dropped or could not be used. */
+/** Logs the recovery, with a warning for everything that was dropped or unusable. */
 function report(to: Logger, options: ShardOptions, log: Log, tree: Tree): void {
   const { shard } = options;
   const { dropped, hintsRefused, ...figures } = log.recovery;
@@ -193,7 +191,7 @@ function report(to: Logger, options: ShardOptions, log: Log, tree: Tree): void {
   }
 }
 
-/** What main is told of a shard that has just been recovered. */
+/** The content of the reply `opened`. */
 export function bootOf(parts: Recovered): ShardBoot {
   const { hardState, log, applier, store, commitIndex, appliedIndex } = parts;
   const { stamp, configurations } = logContent(parts);
@@ -228,7 +226,7 @@ function lostEndOf({ end }: LogLoss): LostEnd {
 }
 
 function checkArenas(valueBytesMax: number, memory: ShardMemory): void {
-  // How long keys may be is not known here: the settings see to it.
+  // The settings check the limit of keys, which is not known here.
   const leastBytes = leastArenaBytes(0, valueBytesMax);
   for (const arena of memory.arenas) {
     if (arena.byteLength >= leastBytes) continue;
@@ -323,8 +321,8 @@ function logContent(parts: Recovered): { readonly stamp: Stamp; readonly configu
 }
 
 /**
- * What `read` gives. A damaged table that it comes upon is quarantined, so that the next attempt reads of it no more than
- * it needs; damage to that is the start's.
+ * Repeats `read` while it finds new damage. Of a quarantined table only the necessary blocks are read; damage to these fails the
+ * start.
  */
 function pastDamage<T>(quarantine: Quarantine, read: () => T): T {
   for (;;) {

@@ -3,8 +3,8 @@ import type { Job } from "../storage/job.ts";
 
 /**
  * working  there is more to do here            waiting  it is being worked on elsewhere
- * done     it has been published               lost     whoever worked on it is gone: abort it and begin anew
- * outgrown it is too large for what was given with it: abort it and begin anew on the shard's thread
+ * done     it has been published               lost     its compactor has died: abort it and begin anew
+ * outgrown it needs more file numbers than were reserved: abort it and begin anew on the shard's thread
  */
 export type Progress = "working" | "waiting" | "done" | "lost" | "outgrown";
 

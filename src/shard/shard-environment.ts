@@ -1,4 +1,4 @@
-/** What a shard may touch outside its own memory. */
+/** A shard's access to the world outside its own memory. */
 import type { Clock } from "../env/clock.ts";
 import type { Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";

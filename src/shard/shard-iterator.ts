@@ -75,7 +75,7 @@ export class ShardIterator implements Disposable {
     this.#refresh();
     this.#isForward = true;
     this.#cursor.seek(this.#range.bucket, this.#range.low);
-    this.#settleForward();
+    this.#findVisibleForward();
   }
 
   /** Moves to the last key of the range. */
@@ -85,7 +85,7 @@ export class ShardIterator implements Disposable {
     const { bucket, high } = this.#range;
     if (high === null) this.#cursor.seekBefore(bucket + 1, EMPTY_BYTES);
     else this.#cursor.seekBefore(bucket, high);
-    this.#settleBack();
+    this.#findVisibleBack();
   }
 
   /** Moves to the first key of the range at or after the given one. */
@@ -93,7 +93,7 @@ export class ShardIterator implements Disposable {
     this.#refresh();
     this.#isForward = true;
     this.#cursor.seek(this.#range.bucket, compareBytes(key, this.#range.low) > 0 ? key : this.#range.low);
-    this.#settleForward();
+    this.#findVisibleForward();
   }
 
   /** Moves to the next key, and after the last one to no key. */
@@ -102,7 +102,7 @@ export class ShardIterator implements Disposable {
     if (this.#refresh() || !this.#isForward) this.#cursor.seek(this.#range.bucket, this.#key);
     this.#isForward = true;
     this.#passKey();
-    this.#settleForward();
+    this.#findVisibleForward();
   }
 
   /** Moves to the preceding key, and before the first one to no key. */
@@ -110,7 +110,7 @@ export class ShardIterator implements Disposable {
     assert(this.valid, "an iterator moves on from a key");
     if (this.#refresh() || this.#isForward) this.#cursor.seekBefore(this.#range.bucket, this.#key);
     this.#isForward = false;
-    this.#settleBack();
+    this.#findVisibleBack();
   }
 
   /** Continues a paused move. */
@@ -119,10 +119,10 @@ export class ShardIterator implements Disposable {
     const isNew = this.#refresh();
     if (this.#isForward) {
       if (isNew) this.#cursor.seek(this.#range.bucket, successorOf(this.#key));
-      this.#settleForward();
+      this.#findVisibleForward();
     } else {
       if (isNew) this.#cursor.seekBefore(this.#range.bucket, this.#key);
-      this.#settleBack();
+      this.#findVisibleBack();
     }
   }
 
@@ -147,7 +147,7 @@ export class ShardIterator implements Disposable {
   }
 
   /** Moves from the first version of a key that has not been examined to the first visible key. */
-  #settleForward(): void {
+  #findVisibleForward(): void {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, high } = this.#range;
@@ -193,7 +193,7 @@ export class ShardIterator implements Disposable {
   }
 
   /** Moves from the oldest version of a key that has not been examined back to the last visible key. */
-  #settleBack(): void {
+  #findVisibleBack(): void {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, low } = this.#range;

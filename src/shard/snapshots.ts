@@ -1,6 +1,6 @@
 /**
  * The snapshots of a shard: stamps at which reads are possible, so that the versions visible then are kept. A snapshot is only a
- * stamp and a clock time; it holds no table and no arena. Whoever drops versions asks here first: the memtable when a version is
+ * stamp and a clock time; it holds no table and no arena. Code that drops versions asks here first: the memtable when a version is
  * overwritten, and a flush or compaction when it begins.
  *
  * A job uses the snapshots that existed at its start. Later ones are safe: their stamps are not below any version that the job

@@ -1,7 +1,7 @@
 /**
  * The replicated state machine of the shard: which entries may be applied, which are, and what that publishes. Entries of one
  * log are applied in their order to one store, a bounded amount at a time, and each read that waits for an index is answered
- * between the entry of that index and the next. With a snapshot that takes the place of log and store comes another one.
+ * between the entry of that index and the next. Each generation has its own.
  *
  * Invariants: nothing is applied that is not persisted, or that may still be superseded; fences are published before the
  * index that has applied them. Shard thread.
@@ -11,7 +11,7 @@ import type { ShardReply } from "../bridge/shard-protocol.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import type { Maintenance } from "./maintenance.ts";
 import { memtableTooSmall, type Recovered } from "./recovery.ts";
-import type { WaitingRead, WaitingReads } from "./waiting-reads.ts";
+import type { ReadRequests } from "./read-requests.ts";
 
 /** Entries applied before requests and the log get their turn again. */
 const APPLY_BYTES_MAX = 8 * 1024 * 1024;
@@ -20,20 +20,14 @@ const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 /** An entry of this length has a long value in it. */
 const LONG_ENTRY_BYTES_MIN = 1024 * 1024;
 
-export interface StateMachineEvents {
-  reply(reply: ShardReply): void;
-  /** A read whose index is applied. */
-  answer(read: WaitingRead): void;
-}
-
 type Parts = Pick<Recovered, "log" | "state" | "store" | "context" | "applier" | "pending">;
 
 export class StateMachine {
   readonly #parts: Parts;
   readonly #maintenance: Maintenance;
-  readonly #reads: WaitingReads;
+  readonly #reads: ReadRequests;
   readonly #bytesMax: number;
-  readonly #events: StateMachineEvents;
+  readonly #reply: (reply: ShardReply) => void;
   #commitIndex: LogIndex;
   /** Up to here entries may be applied once they are persisted. */
   #applyThrough: LogIndex;
@@ -47,15 +41,15 @@ export class StateMachine {
   constructor(
     parts: Recovered,
     maintenance: Maintenance,
-    reads: WaitingReads,
+    reads: ReadRequests,
     pendingBytesMax: number,
-    events: StateMachineEvents,
+    reply: (reply: ShardReply) => void,
   ) {
     this.#parts = parts;
     this.#maintenance = maintenance;
     this.#reads = reads;
     this.#bytesMax = Math.min(APPLY_BYTES_MAX, pendingBytesMax);
-    this.#events = events;
+    this.#reply = reply;
     this.#commitIndex = parts.commitIndex;
     this.#applyThrough = parts.commitIndex;
     this.#appliedIndex = parts.appliedIndex;
@@ -73,7 +67,7 @@ export class StateMachine {
     return !this.#isInsideEntry;
   }
 
-  /** What is applied is committed too: a single voter applies before it is told. */
+  /** Applied entries count too: a single voter applies before it receives the commit index. */
   get provenCommit(): LogIndex {
     return logIndex(Math.max(this.#appliedIndex, this.#commitIndex));
   }
@@ -95,7 +89,7 @@ export class StateMachine {
     if (through > this.#applyThrough) this.#applyThrough = through;
   }
 
-  /** Applies what may be applied, a bounded amount of it; `holdIndex`: and nothing behind it. */
+  /** Applies a bounded amount of persisted, committed entries, none after `holdIndex`. */
   apply(persistedIndex: LogIndex, holdIndex: number): void {
     const { pending, applier, log, store, state } = this.#parts;
     const limit = logIndex(Math.min(persistedIndex, this.#applyThrough, holdIndex));
@@ -114,7 +108,7 @@ export class StateMachine {
       this.#appliedIndex = pending.nextIndex;
       this.#appliedTerm = applier.entryTerm;
       pending.advance();
-      if (this.#appliedIndex >= this.#reads.nextIndex) this.answerReads();
+      this.#reads.answerThrough(this.#appliedIndex);
     }
     longBytes += store.writeOpen();
     this.#maintenance.noteWritten(shortBytes, longBytes, log.endPosition);
@@ -136,14 +130,6 @@ export class StateMachine {
     return true;
   }
 
-  /** Answers the reads whose index is applied. */
-  answerReads(): void {
-    this.#parts.store.writeOpen();
-    for (let read = this.#reads.take(this.#appliedIndex); read !== null; read = this.#reads.take(this.#appliedIndex)) {
-      this.#events.answer(read);
-    }
-  }
-
   /** Tells the other thread, fences before the index that has applied them. */
   publish(): void {
     const { state, context } = this.#parts;
@@ -157,6 +143,6 @@ export class StateMachine {
     const system = context.system;
     applier.results = [];
     context.system = [];
-    this.#events.reply({ type: "applied", appliedIndex: this.#appliedIndex, stampHigh, stampLow, results, system });
+    this.#reply({ type: "applied", appliedIndex: this.#appliedIndex, stampHigh, stampLow, results, system });
   }
 }

@@ -1,18 +1,17 @@
 /**
- * What a transaction has come to so far: the versions that its operations have made, over the state of the shard as it
- * was before. Nothing is written before `write`, which writes one version of each changed key, all under the stamp of
- * the command, or nothing.
+ * The pending versions of a transaction, over the shard's state before it. `write` writes one version of each changed key, all
+ * with the command's stamp, or nothing.
  *
- * What a transaction may write is bounded by the longest value that there may be, which is the same on every replica: so
- * every memtable has room for it. Shard thread.
+ * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable has room
+ * for it. Shard thread.
  */
 import { CommandReader } from "../record/command-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import type { CommandContext } from "./command-context.ts";
-import type { ChangeableValue, KeyContext } from "./key-context.ts";
+import type { FoundValue, KeyContext } from "./key-context.ts";
 
-/** What a changed key is taken to need beside its bytes and those of its value; a memtable needs less. */
+/** Bytes counted for a changed key besides key and value. A memtable needs less. */
 const KEY_OVERHEAD_BYTES = 256;
 
 interface PendingVersion {
@@ -21,11 +20,11 @@ interface PendingVersion {
   readonly value: ChangingValue | null;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
-  /** What it counts in what a transaction may write. The value may have been changed since, for the next version. */
+  /** Bytes counted towards the limit. The value may have been changed since, for the next version. */
   readonly byteCount: number;
 }
 
-export class TransactionContext implements KeyContext, ChangeableValue {
+export class TransactionContext implements KeyContext, FoundValue {
   /** The operation that is carried out. */
   readonly command = new CommandReader();
   readonly #outer: CommandContext;
@@ -47,8 +46,7 @@ export class TransactionContext implements KeyContext, ChangeableValue {
     return this.#outer.nowMs;
   }
 
-  /** One object for all look-ups: whoever takes hold of it before one sees what that one finds. */
-  get store(): ChangeableValue {
+  get store(): FoundValue {
     return this;
   }
 
@@ -86,7 +84,7 @@ export class TransactionContext implements KeyContext, ChangeableValue {
     return change.value !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
   }
 
-  /** Whether the version that was found has this stamp; those that the transaction makes have none that anybody knows. */
+  /** Whether the found version has this stamp. Pending versions have none yet. */
   hasStamp(high: number, low: number): boolean {
     const { stampHigh, stampLow } = this.#outer.store;
     return this.#found === null && stampHigh === high && stampLow === low;
@@ -110,22 +108,15 @@ export class TransactionContext implements KeyContext, ChangeableValue {
     return true;
   }
 
-  overwrite(
-    command: CommandReader,
-    isPresent: boolean,
-    offset: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ): boolean {
+  overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
     const value = isPresent ? this.#foundValue() : ChangingValue.of(bytes, 0, 0);
     value.write(offset, bytes, start, end);
-    this.#change(command.key(), value, isPresent ? this.expiryMs : 0);
+    this.#change(this.command.key(), value, isPresent ? this.expiryMs : 0);
     return true;
   }
 
-  rewrite(command: CommandReader, expiryMs: number): boolean {
-    this.#change(command.key(), this.#foundValue(), expiryMs);
+  rewrite(expiryMs: number): boolean {
+    this.#change(this.command.key(), this.#foundValue(), expiryMs);
     return true;
   }
 
@@ -140,7 +131,7 @@ export class TransactionContext implements KeyContext, ChangeableValue {
     return true;
   }
 
-  /** Writes all changes; false: they, and so much beside them, find no room, and nothing was written. */
+  /** Writes all changes. False if there is no room for them and the additional versions; then nothing was written. */
   write(moreBytes: number, moreVersions: number): boolean {
     const versionCount = this.#changes.size;
     const byteCount = this.#byteCount - versionCount * KEY_OVERHEAD_BYTES;
@@ -151,16 +142,15 @@ export class TransactionContext implements KeyContext, ChangeableValue {
   }
 
   #writeAll(): void {
-    const { command, store } = this.#outer;
+    const { bucket } = this.#outer.command;
     for (const { key, value, expiryMs } of this.#changes.values()) {
-      if (value === null) this.#outer.set(command.bucket, key, null, 0);
-      else store.write(command, key, value, expiryMs);
+      this.#outer.set(bucket, key, value, expiryMs);
     }
   }
 
   /** The value of the version that was found last. The shard's own bytes stay where they are until the transaction is written. */
   #foundValue(): ChangingValue {
-    // What the shard has stays as it is, should nothing come of the transaction.
+    // The shard's value must not change if the transaction fails.
     return this.#found?.value ?? this.#outer.store.changingValue().share();
   }
 

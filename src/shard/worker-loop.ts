@@ -10,13 +10,13 @@ import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
 import type { YoungGarbage } from "../core/young-garbage.ts";
-import { type OpenShard, openShard } from "./open-shard.ts";
+import { type HostedShard, openShard } from "./open-shard.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
 export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>, garbage: YoungGarbage): void {
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
-  const shards = new Map<ShardId, OpenShard>();
+  const shards = new Map<ShardId, HostedShard>();
   for (const { shard, options, memory } of data.shards) {
     const opened = openShard(env, options, memory, (reply) => {
       port.open();
@@ -40,7 +40,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>,
     });
     for (const shard of all) shard.takeAndWrite();
     port.flush();
-    for (const shard of all) shard.settle();
+    for (const shard of all) shard.applyCommitted();
     port.flush();
     garbage.collectIfDue();
     if (!stepAll(all)) sleep(port, all);
@@ -49,13 +49,13 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>,
 }
 
 /** One background step of each shard. True if any has more to do. */
-function stepAll(shards: readonly OpenShard[]): boolean {
+function stepAll(shards: readonly HostedShard[]): boolean {
   let isMore = false;
   for (const shard of shards) if (shard.backgroundStep()) isMore = true;
   return isMore;
 }
 
-function sleep(port: WorkerRingPort, shards: readonly OpenShard[]): void {
+function sleep(port: WorkerRingPort, shards: readonly HostedShard[]): void {
   port.flush();
   let idleMs = Number.POSITIVE_INFINITY;
   for (const shard of shards) if (!shard.stopped) idleMs = Math.min(idleMs, shard.idleMs);

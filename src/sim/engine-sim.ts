@@ -109,7 +109,7 @@ export class EngineSim {
     else {
       host.run((shard) => shard.takeAndWrite());
       if (random.chance(0.5)) host.pass(random.below(5));
-      host.run((shard) => shard.settle());
+      host.run((shard) => shard.applyCommitted());
     }
     for (let i = random.chance(0.3) ? random.below(30) : random.below(3); i > 0; i--) {
       host.run((shard) => shard.backgroundStep());

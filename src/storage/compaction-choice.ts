@@ -1,4 +1,4 @@
-/** What a choice of the next compaction depends on, and what it gives. */
+/** Input and result of the choice of the next compaction. */
 import type { FileNumber } from "../core/ids.ts";
 import type { Claims } from "./compaction-claims.ts";
 import type { Layout, Place, Run } from "./layout.ts";

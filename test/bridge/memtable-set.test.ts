@@ -4,6 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { ArenaPool } from "../../src/bridge/arena-pool.ts";
+import { NewVersion } from "../../src/bridge/new-version.ts";
 import { MemtableSet } from "../../src/bridge/memtable-set.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
@@ -11,7 +12,6 @@ import { utf8 } from "../../src/core/bytes.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
-import { VersionKind } from "../../src/record/version.ts";
 
 function shard(arenaCount = 3): { state: SharedState; pool: ArenaPool; main: MemtableSet } {
   const memory = createShardMemory(64 << 10, arenaCount);
@@ -22,7 +22,9 @@ function shard(arenaCount = 3): { state: SharedState; pool: ArenaPool; main: Mem
 function put(pool: ArenaPool, name: string, stamp: number): boolean {
   const key = utf8(name);
   const hash = murmur3(key, 0, key.length, 1);
-  return pool.active.insert(1, key, 0, key.length, hash, 0, stamp, 1, VersionKind.value, 0, key, 0, key.length);
+  return pool.active.insert(
+    new NewVersion().setKey(1, key, 0, key.length, hash).setStamp(0, stamp, 1).setValue(key, 0, key.length, 0),
+  );
 }
 
 function stampOf(set: MemtableSet, name: string): number | null {

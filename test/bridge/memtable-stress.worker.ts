@@ -5,11 +5,11 @@
  */
 import { workerData } from "node:worker_threads";
 import { ArenaPool } from "../../src/bridge/arena-pool.ts";
+import { NewVersion } from "../../src/bridge/new-version.ts";
 import { WorkerRingPort } from "../../src/bridge/ring-port.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { VersionKind } from "../../src/record/version.ts";
 import { type MemtableStress, QUEUE_BYTES_MAX, stressKeys, stressValue } from "./stress-protocol.ts";
 
 const { pair, memory, keyCount, versionCount } = workerData as MemtableStress;
@@ -22,7 +22,9 @@ const random = new Random(1);
 function insert(stamp: number): boolean {
   const { key, hash } = keys[stamp % keyCount]!;
   const value = stressValue(stamp);
-  return pool.active.insert(1, key, 0, key.length, hash, 0, stamp, 1, VersionKind.value, 0, value, 0, value.length);
+  return pool.active.insert(
+    new NewVersion().setKey(1, key, 0, key.length, hash).setStamp(0, stamp, 1).setValue(value, 0, value.length, 0),
+  );
 }
 
 function tell(arena: number, lastStamp: number): void {

@@ -3,6 +3,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
+import { NewVersion } from "../../src/bridge/new-version.ts";
 import { MemtableWriter } from "../../src/bridge/memtable.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
@@ -25,21 +26,12 @@ function insert(writer: MemtableWriter, version: Version): boolean {
   // Keys and values arrive inside larger arrays.
   const source = new Uint8Array([7, ...key, 8, ...value, 9]);
   const keyEnd = 1 + key.length;
-  return writer.insert(
-    bucket,
-    source,
-    1,
-    keyEnd,
-    murmur3(key, 0, key.length, bucket),
-    version.stampHigh,
-    version.stampLow,
-    version.origin,
-    version.kind,
-    version.expiryMs,
-    source,
-    keyEnd + 1,
-    keyEnd + 1 + value.length,
-  );
+  const added = new NewVersion()
+    .setKey(bucket, source, 1, keyEnd, murmur3(key, 0, key.length, bucket))
+    .setStamp(version.stampHigh, version.stampLow, version.origin)
+    .setValue(source, keyEnd + 1, keyEnd + 1 + value.length, version.expiryMs);
+  added.kind = version.kind;
+  return writer.insert(added);
 }
 
 function find(reader: MemtableReader, bucket: number, key: Uint8Array): Version | null {
@@ -171,7 +163,12 @@ test("keys with one hash are told apart", () => {
   const value = utf8("v");
   for (let i = 0; i < 100; i++) {
     const key = utf8(`key${i}`);
-    writer.insert(1, key, 0, key.length, 0xdead_beef, 0, i + 1, 1, VersionKind.value, 0, value, 0, 1);
+    writer.insert(
+      new NewVersion()
+        .setKey(1, key, 0, key.length, 0xdead_beef)
+        .setStamp(0, i + 1, 1)
+        .setValue(value, 0, 1, 0),
+    );
   }
   for (let i = 0; i < 100; i++) {
     const key = utf8(`key${i}`);
@@ -250,7 +247,8 @@ test("a value that fills the arena to its last word is found", () => {
   const key = utf8("k");
   let size = writer.bytesMax;
   const value = new Uint8Array(size).fill(3);
-  while (!writer.insert(1, key, 0, 1, 9, 0, 1, 1, VersionKind.value, 0, value, 0, size)) size -= 1;
+  while (!writer.insert(new NewVersion().setKey(1, key, 0, 1, 9).setStamp(0, 1, 1).setValue(value, 0, size, 0)))
+    size -= 1;
   expect(writer.bytesMax - writer.bytesUsed).toBeLessThan(4);
   expect(reader.find(1, key, 0, 1, 9)).toBe(true);
   expect(reader.valueBytes.slice(reader.valueStart, reader.valueEnd).every((byte) => byte === 3)).toBe(true);
@@ -263,7 +261,9 @@ test("the space of an overwritten version is used again, but not before a turn o
   const key = utf8("counter");
   const put = (stamp: number): boolean => {
     const value = new Uint8Array(100).fill(stamp);
-    return writer.insert(1, key, 0, key.length, 7, 0, stamp, 1, VersionKind.value, 0, value, 0, value.length);
+    return writer.insert(
+      new NewVersion().setKey(1, key, 0, key.length, 7).setStamp(0, stamp, 1).setValue(value, 0, value.length, 0),
+    );
   };
   expect(put(1)).toBe(true);
   expect(reader.find(1, key, 0, key.length, 7)).toBe(true);
@@ -295,9 +295,11 @@ test("a long value that is overwritten again and again takes the space of a few 
     writer.observe(turn);
     const value = new Uint8Array(valueBytes).fill(turn);
     const key = utf8("bitmap");
-    expect(writer.insert(1, key, 0, key.length, 7, 0, turn, 1, VersionKind.value, 0, value, 0, value.length)).toBe(
-      true,
-    );
+    expect(
+      writer.insert(
+        new NewVersion().setKey(1, key, 0, key.length, 7).setStamp(0, turn, 1).setValue(value, 0, value.length, 0),
+      ),
+    ).toBe(true);
   }
   expect(writer.bytesUsed).toBeLessThan(5 * valueBytes);
 });

@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { MemtableWriter } from "../../src/bridge/memtable.ts";
+import { NewVersion } from "../../src/bridge/new-version.ts";
 import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
 import { WALKING_NODES_MAX } from "../../src/bridge/node-walk.ts";
 import { compareBytes, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
-import { VersionKind } from "../../src/record/version.ts";
 
 const ARENA_BYTES = 512 * 1024;
 
@@ -19,7 +19,9 @@ interface Put {
 function insert(writer: MemtableWriter, { bucket, key }: Put, stamp: number): void {
   const hash = murmur3(key, 0, key.length, bucket);
   const end = key.length;
-  const isIn = writer.insert(bucket, key, 0, end, hash, 1, stamp, 1, VersionKind.value, 0, key, 0, end);
+  const isIn = writer.insert(
+    new NewVersion().setKey(bucket, key, 0, end, hash).setStamp(1, stamp, 1).setValue(key, 0, end, 0),
+  );
   expect(isIn).toBe(true);
 }
 

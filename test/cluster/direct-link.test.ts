@@ -21,7 +21,7 @@ class PlayedShard implements DirectShard {
     this.calls.push("take");
   }
 
-  settle(): void {
+  applyCommitted(): void {
     this.calls.push("settle");
   }
 

@@ -119,7 +119,7 @@ test("a shard on this thread is left alone while it owes nothing, and called whe
   const shard = {
     handle: () => calls.push("handle"),
     takeAndWrite: () => calls.push("write"),
-    settle: () => calls.push("settle"),
+    applyCommitted: () => calls.push("settle"),
     backgroundStep: () => {
       calls.push("step");
       return false;

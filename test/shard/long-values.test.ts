@@ -159,3 +159,9 @@ test("an entry of many commands comes to the same as each of them in an entry of
   for (const key of KEYS)
     expect(digest(valueAt(together, key)), `seed ${seed}, ${key}`).toBe(digest(valueAt(apart, key)));
 });
+
+test("main reads memtables again after a put has replaced the only open version", () => {
+  using harness = newHarness();
+  harness.run(long("k", MIB), setBit("k", 7), put("k", "short"));
+  expect(harness.state.readable(harness.lastIndex)).toBe(true);
+});

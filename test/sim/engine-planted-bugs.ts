@@ -166,9 +166,9 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "reads expire by the clock of the shard's machine": {
     changes: [
       {
-        file: "src/shard/shard.ts",
-        text: "nowMs === 0 ? this.#env.clock.wallMs() : nowMs",
-        replacement: "this.#env.clock.wallMs() + 0 * nowMs",
+        file: "src/shard/read-requests.ts",
+        text: "nowMs === 0 ? this.#clock.wallMs() : nowMs",
+        replacement: "this.#clock.wallMs() + 0 * nowMs",
       },
     ],
     seedCount: 50,
@@ -188,9 +188,9 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "segments are released that no table covers yet": {
     changes: [
       {
-        file: "src/shard/shard.ts",
+        file: "src/shard/generation.ts",
         text: "const inTables = (tree.flushed.index + 1) as LogIndex;",
-        replacement: "const inTables = (this.#machine.appliedIndex + 1) as LogIndex; void tree;",
+        replacement: "const inTables = (this.machine.appliedIndex + 1) as LogIndex; void tree;",
       },
     ],
     seedCount: 50,

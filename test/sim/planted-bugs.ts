@@ -282,8 +282,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "reads expire by the clock alone": {
     changes: [
       {
-        file: "src/shard/shard.ts",
-        text: "return Math.max(nowMs === 0 ? this.#env.clock.wallMs() : nowMs, stampMilliseconds(stampHigh, stampLow));",
+        file: "src/shard/read-requests.ts",
+        text: "return Math.max(nowMs === 0 ? this.#clock.wallMs() : nowMs, stampMilliseconds(stampHigh, stampLow));",
         replacement: "return nowMs + 0 * (stampHigh + stampLow);",
       },
       {

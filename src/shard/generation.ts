@@ -1,0 +1,204 @@
+/**
+ * One generation of a shard's data at work: connects its log, state machine, flushes, scrubber and quarantine, decides which
+ * segments the log may release, and publishes room and damage to main. An installed snapshot replaces the whole object
+ * (storage/shard-directories.ts). Shard thread.
+ */
+import { at } from "../core/assert.ts";
+import type { EnvelopeError } from "../core/errors.ts";
+import type { LogIndex, Term } from "../core/ids.ts";
+import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
+import { entryIndex } from "../record/entry-format.ts";
+import type { FlushedPosition } from "../storage/manifest-format.ts";
+import { dataDirectory } from "../storage/shard-directories.ts";
+import type { FileClearing } from "./file-clearing.ts";
+import { GroupCommit } from "./group-commit.ts";
+import type { Segment } from "../log/segment.ts";
+import { setAsideNames } from "../log/set-aside.ts";
+import { Maintenance } from "./maintenance.ts";
+import { damageCount, type Recovered } from "./recovery.ts";
+import type { ShardEnvironment } from "./shard-environment.ts";
+import type { ShardOptions } from "./shard-options.ts";
+import { Scrubber } from "./scrubber.ts";
+import { StateMachine } from "./state-machine.ts";
+import type { ReadRequests } from "./read-requests.ts";
+
+/** The parts of a shard that outlive its generations. */
+export interface GenerationHost {
+  readonly env: ShardEnvironment;
+  readonly options: ShardOptions;
+  readonly reads: ReadRequests;
+  readonly clearing: FileClearing;
+  reply(reply: ShardReply): void;
+  /** Like those of GroupCommitEvents. */
+  written(lastIndex: LogIndex, lastTerm: Term, hasEntries: boolean): void;
+  failed(failure: EnvelopeError): void;
+}
+
+export class Generation {
+  readonly parts: Recovered;
+  readonly maintenance: Maintenance;
+  readonly commit: GroupCommit;
+  readonly machine: StateMachine;
+  readonly #scrubber: Scrubber;
+  readonly #host: GenerationHost;
+  #releaseIndex = 0 as LogIndex;
+  /** Bytes of log that are kept for members that are behind. */
+  retainedBytes = Number.POSITIVE_INFINITY;
+
+  constructor(parts: Recovered, host: GenerationHost) {
+    const { store, state, context, quarantine, tree, log } = parts;
+    const { env, options, reads, reply, written, failed } = host;
+    this.parts = parts;
+    this.#host = host;
+    this.maintenance = new Maintenance(store, state, context.fences, env, options, {
+      position: () => this.securePosition(),
+      wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,
+      arenaFlushed: (arena) => this.#arenaFlushed(arena),
+      damaged: (cause) => quarantine.note(cause),
+    });
+    this.#scrubber = new Scrubber(env.disk, tree, log, quarantine, env.clock, env.log, {
+      bytesPerSecond: options.scrubBytesPerSecond,
+      intervalMs: options.scrubIntervalMs,
+      stepBytes: options.stepBytes,
+    });
+    const provenCommit = (): LogIndex => this.machine.provenCommit;
+    this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
+    this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
+    this.#publishDamage();
+    quarantine.onDamage((segment) => this.#onDamage(segment));
+    this.maintenance.noteWritten(0, 0, log.endPosition);
+    if (quarantine.records.length > 0) this.#releaseLog();
+  }
+
+  /** Milliseconds until work is due without a request. */
+  get dueInMs(): number {
+    const untilScrub = Math.max(this.#scrubber.dueInMs, this.commit.busyMs);
+    return Math.min(this.commit.dueInMs, untilScrub, this.maintenance.dueInMs);
+  }
+
+  append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
+    if (entries.length > 0) {
+      this.commit.stage(entries);
+      this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
+    }
+    this.machine.committed(commitIndex);
+    this.machine.mayApply(applyThrough);
+    if (this.commit.stagedBytes >= this.#host.options.groupBytesMax) this.commit.write(false);
+  }
+
+  /** Entries for a follower that is behind. A damaged segment counts as released, so the follower gets a snapshot. */
+  readEntries(from: LogIndex, bytesMax: number): Uint8Array[] {
+    try {
+      return this.parts.log.read(from, bytesMax);
+    } catch (cause) {
+      if (!this.parts.quarantine.note(cause)) throw cause;
+      return [];
+    }
+  }
+
+  /** No member needs the entries below this index. */
+  release(index: LogIndex, retainedBytes: number): void {
+    if (index > this.#releaseIndex) this.#releaseIndex = index;
+    this.retainedBytes = retainedBytes;
+    this.#releaseLog();
+  }
+
+  /** One step of the log's upkeep. True if there is more to do. */
+  stepLog(): boolean {
+    const { log, quarantine } = this.parts;
+    const { firstIndex } = log;
+    try {
+      const isMore = log.backgroundStep(this.commit.busyMs > 0);
+      if (log.firstIndex !== firstIndex) {
+        this.#host.reply({ type: "logReleased", firstIndex: log.firstIndex, previousTerm: log.previousTerm });
+        // The released segment may have been a damaged one.
+        quarantine.sweep();
+        this.#publishDamage();
+      }
+      return isMore;
+    } catch (cause) {
+      if (!quarantine.note(cause)) throw cause;
+      return true;
+    }
+  }
+
+  /** One step of the scrubber, unless requests are expected. True if there is more to do. */
+  stepScrub(): boolean {
+    this.parts.quarantine.retry();
+    return this.commit.busyMs === 0 && this.#scrubber.step();
+  }
+
+  /** Call this after background steps too: main sends no writes to a shard without room, so no turn would clear the flag. */
+  publishRoom(): void {
+    const { state, log } = this.parts;
+    const canFlush = !this.maintenance.isFlushStuck;
+    state.setWritable(log.writable && canFlush && !this.maintenance.isDiskFull);
+    state.setTight(log.isTight || !canFlush);
+  }
+
+  /** Syncs the log and returns the applied position. Tables must not be ahead of the log on disk. */
+  securePosition(): FlushedPosition {
+    this.parts.log.secure();
+    return this.machine.position;
+  }
+
+  /** Entries up to this term are on disk, which may restore a lost part of the log (log-loss.ts). */
+  notePersisted(lastTerm: Term): void {
+    const { loss, generation } = this.parts;
+    if (!loss.isPending || !loss.made(lastTerm)) return;
+    const { env, options, clearing, reply } = this.#host;
+    env.log.warn("what was lost of the log has come from the others", { shard: options.shard });
+    const directory = dataDirectory(options.directory, generation);
+    clearing.addFiles(directory, setAsideNames(env.disk, directory));
+    this.#publishDamage();
+    reply({ type: "logWhole" });
+  }
+
+  /** A damaged file has been replaced. */
+  noteRepaired(): void {
+    const { state, tree } = this.parts;
+    this.#publishDamage();
+    if (tree.tableCount > 0) state.noteTables();
+    this.#releaseLog();
+  }
+
+  close(): void {
+    this.maintenance.abort();
+    this.#scrubber.close();
+    this.parts.tree.close();
+    this.parts.log.close();
+  }
+
+  #publishDamage(): void {
+    this.parts.state.setQuarantined(damageCount(this.parts));
+  }
+
+  /** A file has been quarantined. */
+  #onDamage(segment: Segment | null): void {
+    const { state, store, tree } = this.parts;
+    this.#publishDamage();
+    state.publishOldestReadable(store.memtables.oldestArena);
+    this.maintenance.abandonReaders();
+    // The versions of a damaged segment now exist only in memory, so flush them at once.
+    if (segment !== null && segment.entries.lastIndex > tree.flushed.index) this.maintenance.freeze();
+    this.#releaseLog();
+  }
+
+  #arenaFlushed(arena: number): void {
+    const { tree, state } = this.parts;
+    if (tree.tableCount > 0) state.noteTables();
+    this.#host.reply({ type: "arenaRetired", arena });
+    this.#releaseLog();
+  }
+
+  /**
+   * Entries stay in the log until they are in tables. A damaged segment and those before it are released as soon as their entries
+   * are in valid tables; a member that needs them gets a snapshot.
+   */
+  #releaseLog(): void {
+    const { log, tree } = this.parts;
+    const inTables = (tree.flushed.index + 1) as LogIndex;
+    const unneeded = Math.max(this.#releaseIndex, tree.hasDamage ? 0 : log.behindDamage(inTables));
+    log.release(Math.min(unneeded, inTables) as LogIndex, inTables, this.retainedBytes);
+  }
+}
