@@ -99,7 +99,8 @@ export class Admission implements UsageGroup {
     const refusal = this.#refusal(read.bucket, null);
     if (refusal !== null) return refusal;
     const isLocal = terms.asker === this.#group.self;
-    if (terms.minIndex > 0) terms.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(terms.minIndex));
+    if (terms.minIndex > this.#group.appliedIndex)
+      terms.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(terms.minIndex));
     // This node's own clients call `executeReads`, so they need no turn.
     if (this.#core.reader.get(read, terms, waiter, tag) && isLocal) this.#events.touched();
     else this.#events.wake();
@@ -154,7 +155,8 @@ export class Admission implements UsageGroup {
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is applied.
     if (encodedBytes(write) > port.memtables.commandBytesMax && write.type !== CommandType.transaction)
       return TOO_LARGE;
-    if (this.#core.proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
+    const { proposer } = this.#core;
+    if (proposer.entryIsFull && proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
     return this.#usage.refusal(write);
   }
 

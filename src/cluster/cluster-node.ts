@@ -221,9 +221,9 @@ export class ClusterNode implements NodeParts {
     return this.lanes.every(({ group }) => group.isStopped);
   }
 
-  /** A worker has replied. The turn runs now, because the replies of a batch come together. */
+  /** A worker has replied. If that needs a turn, it runs now, because the replies of a batch come together. */
   turnNow(): void {
-    this.turns.run();
+    if (this.turns.isScheduled || this.turns.backlog.awaitsTurn || this.servers.awaitsTurn) this.turns.run();
   }
 
   readonly #flushPeers = (): void => {

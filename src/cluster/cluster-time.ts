@@ -34,6 +34,7 @@ const LOG_PAUSE_MS = 60_000;
 export class ClusterTime implements Clock {
   /** The clocks of this machine. */
   readonly own: Clock;
+  readonly monotonicMs: () => number;
   readonly #log: Logger;
   /** Wall clock minus monotonic clock. */
   #baseMs: number;
@@ -55,6 +56,7 @@ export class ClusterTime implements Clock {
 
   constructor(clock: Clock, log: Logger) {
     this.own = clock;
+    this.monotonicMs = clock.monotonicMs.bind(clock);
     this.#log = log;
     this.#baseMs = clock.wallMs() - clock.monotonicMs();
   }
@@ -77,10 +79,6 @@ export class ClusterTime implements Clock {
       this.#nearedMs = monotonicMs;
     }
     return wallMs + this.aheadMs;
-  }
-
-  monotonicMs(): number {
-    return this.own.monotonicMs();
   }
 
   after(ms: number, run: () => void): Timer {

@@ -90,7 +90,7 @@ export class PendingWrites {
       this.#head += 1;
       this.decidedCount += entry.commitWaiters.length + entry.applyWaiters.length;
       this.decidedMs = entry.proposedMs;
-      const term = isBehind ? commitTerm : termAt(entry.index as LogIndex);
+      const term = entry.index >= commitIndex ? commitTerm : termAt(entry.index as LogIndex);
       if (term === entry.term) this.#answerCommitted(entry);
       else answerAll(entry, term === undefined ? UNKNOWN : SUPERSEDED);
     }

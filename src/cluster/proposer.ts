@@ -37,6 +37,8 @@ export class Proposer {
   readonly #turnWallMs: () => number;
   readonly #pace: WritePace;
   #full = false;
+  /** Whether the open entry should be proposed before the end of the turn. */
+  entryIsFull = false;
 
   /** `turnWallMs`: when this turn's first event came; everything the turn brings is stamped with it. */
   constructor(raft: Raft, origin: NodeId, gathering: Gathering, pace: WritePace, turnWallMs: () => number) {
@@ -80,6 +82,7 @@ export class Proposer {
     // Several voters acknowledge to each other only what is on disk.
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
     const ordinal = this.#batch.add(write, durability, this.#turnWallMs());
+    this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
     const entry = this.#entry;
     // Only the result of a plain put is known before it is applied.
@@ -111,6 +114,7 @@ export class Proposer {
     if (proposed === "notLeader") return this.abandon();
     this.#full = typeof proposed === "string";
     if (typeof proposed === "string") return;
+    this.entryIsFull = false;
     this.#gathering.proposed();
     this.#pace.proposed(byteCount);
     this.#entry.index = proposed.index;
@@ -125,6 +129,7 @@ export class Proposer {
     this.#full = false;
     if (this.#batch.commandCount === 0) return;
     this.#batch.discard();
+    this.entryIsFull = false;
     answerAll(this.#beginEntry(), NOT_PROPOSED);
   }
 
@@ -135,7 +140,8 @@ export class Proposer {
     const before = writes.decidedCount;
     writes.committed(this.#raft.commitIndex, (index) => this.#raft.termAt(index));
     const answered = writes.decidedCount - before;
-    if (answered > 0) this.#gathering.committed(answered, this.#batch.commandCount, writes.decidedMs);
+    if (answered > 0 && !this.#raft.isAlone)
+      this.#gathering.committed(answered, this.#batch.commandCount, writes.decidedMs);
   }
 
   /** A result of a committed entry. */
@@ -166,10 +172,5 @@ export class Proposer {
     this.#entry = newPendingEntry();
     this.#openSinceMs = null;
     return entry;
-  }
-
-  /** Whether the open entry should be proposed before the end of the turn. */
-  get entryIsFull(): boolean {
-    return this.#batch.byteCount >= ENTRY_BYTES_MAX;
   }
 }

@@ -275,8 +275,11 @@ export class ShardGroup extends GroupState {
       default:
         unreachable(reply);
     }
-    this.port.steps?.stir();
-    this.#events.replied();
+    const { steps } = this.port;
+    steps?.stir();
+    // The writers of plain puts have their answers already, so a worker's report of these can wait for the next turn.
+    if (steps === null && reply.type === "applied" && reply.results.length === 0) this.#events.touched();
+    else this.#events.replied();
   }
 
   #returnArenas(): void {

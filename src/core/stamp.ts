@@ -39,7 +39,7 @@ export class HybridClock {
   next(wallMilliseconds: number): void {
     const high = Math.floor(wallMilliseconds / 0x10000);
     const low = ((wallMilliseconds % 0x10000) << 16) >>> 0;
-    if (compareStamps(high, low, this.high, this.low) > 0) {
+    if (high > this.high || (high === this.high && low > this.low)) {
       this.high = high;
       this.low = low;
       return;

@@ -37,14 +37,11 @@ export function isSingleChange(from: Configuration, to: Configuration): boolean 
 
 /** The configurations in the retained log, ascending, preceded by the one in force at its start. */
 export class Configurations {
+  current = NOBODY;
   #placed: PlacedConfiguration[] = [];
 
   constructor(placed: readonly PlacedConfiguration[]) {
     for (const { index, configuration } of placed) this.push(index, configuration);
-  }
-
-  get current(): Configuration {
-    return this.#placed.at(-1)?.configuration ?? NOBODY;
   }
 
   /** Whether `id` is the only voter. */
@@ -72,10 +69,12 @@ export class Configurations {
   push(index: LogIndex, configuration: Configuration): void {
     assert(this.#placed.length === 0 || index > this.currentIndex, "configurations follow each other along the log");
     this.#placed.push({ index, configuration });
+    this.current = configuration;
   }
 
   truncateFrom(index: number): void {
     while (this.#placed.length > 0 && this.currentIndex >= index) this.#placed.pop();
+    this.current = this.#placed.at(-1)?.configuration ?? NOBODY;
   }
 
   /** Called when the log begins at `firstIndex`. */

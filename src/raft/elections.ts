@@ -26,8 +26,9 @@ export class Elections {
   readonly #following: Following;
   readonly #tally = new VoteTally();
   readonly #timer: ElectionTimer;
-  #role: Role = "follower";
-  #leader: NodeId = NO_NODE;
+  role: Role = "follower";
+  /** The leader of this term, or NO_NODE if unknown. */
+  leader: NodeId = NO_NODE;
   #changed = true;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
 
@@ -46,15 +47,6 @@ export class Elections {
     this.#outbox = outbox;
     this.#following = following;
     this.#timer = new ElectionTimer(random, options.electionTicks, quietTicks);
-  }
-
-  get role(): Role {
-    return this.#role;
-  }
-
-  /** The leader of this term, or NO_NODE if unknown. */
-  get leader(): NodeId {
-    return this.#leader;
   }
 
   /** Whether role, leader or term have changed since the last call. */
@@ -80,7 +72,7 @@ export class Elections {
   /** Whether it is time to campaign. */
   get isDue(): boolean {
     // A candidate waits until its own vote is on disk. Otherwise a slow disk would fall behind by ever more terms.
-    const waitsForDisk = this.#role === "candidate" && !this.#hardState.isSaved;
+    const waitsForDisk = this.role === "candidate" && !this.#hardState.isSaved;
     return this.#timer.isExpired && !waitsForDisk;
   }
 
@@ -100,7 +92,7 @@ export class Elections {
 
   restrain(restraint: Restraint): void {
     this.#restraint = restraint;
-    const campaigns = this.#role === "preCandidate" || this.#role === "candidate";
+    const campaigns = this.role === "preCandidate" || this.role === "candidate";
     if (campaigns && !this.isElectable) this.follow(this.#hardState.term, NO_NODE);
   }
 
@@ -124,17 +116,17 @@ export class Elections {
 
   /** Enters a term as a follower of `leader`, or of NO_NODE if it is unknown. */
   follow(term: Term, leader: NodeId): void {
-    if (this.#role === "leader") this.#timer.restart();
+    if (this.role === "leader") this.#timer.restart();
     if (term > this.#hardState.term) this.#enterTerm(term, NO_NODE);
     this.#enterRole("follower", leader);
   }
 
   /** A message of the leader of this term has arrived. */
   hear(leader: NodeId): void {
-    assert(this.#role !== "leader", "one leader a term");
-    assert(this.#leader === NO_NODE || this.#leader === leader, "one leader a term");
+    assert(this.role !== "leader", "one leader a term");
+    assert(this.leader === NO_NODE || this.leader === leader, "one leader a term");
     this.#timer.hear();
-    if (this.#role !== "follower" || this.#leader !== leader) this.follow(this.#hardState.term, leader);
+    if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
   }
 
   get #mayVote(): boolean {
@@ -143,7 +135,7 @@ export class Elections {
 
   /** Whether this voter must not help to replace a leader now. */
   get isLoyal(): boolean {
-    return this.#role === "leader" || this.#timer.isQuiet || this.#timer.isPromised;
+    return this.role === "leader" || this.#timer.isQuiet || this.#timer.isPromised;
   }
 
   // ---- votes
@@ -157,12 +149,12 @@ export class Elections {
   onVote(message: VoteRequest): void {
     const { vote } = this.#hardState;
     if (this.#timer.isQuiet && !message.isTransfer) return;
-    const isFree = vote === message.from || (vote === NO_NODE && this.#leader === NO_NODE);
+    const isFree = vote === message.from || (vote === NO_NODE && this.leader === NO_NODE);
     const granted = isFree && this.#mayVote && (message.isTransfer || !this.isLoyal) && this.#isWorthy(message);
     if (granted) {
       this.#hardState.voteFor(message.from);
       this.#timer.reset();
-      if (this.#role === "preCandidate") this.#enterRole("follower", NO_NODE);
+      if (this.role === "preCandidate") this.#enterRole("follower", NO_NODE);
     }
     this.reply("voteReply", message.from, this.#hardState.term, granted);
   }
@@ -179,16 +171,16 @@ export class Elections {
   onPreVoteReply(message: VoteReply): void {
     const { term } = this.#hardState;
     const isAnswer = message.term === (message.granted ? term + 1 : term);
-    if (this.#role === "preCandidate" && isAnswer) this.#countPreVote(message.from, message.granted);
+    if (this.role === "preCandidate" && isAnswer) this.#countPreVote(message.from, message.granted);
   }
 
   onVoteReply(message: VoteReply): boolean {
-    return this.#role === "candidate" && this.#countVote(message.from, message.granted);
+    return this.role === "candidate" && this.#countVote(message.from, message.granted);
   }
 
   /** The hard state is on disk, and with it a candidate's vote for itself. */
   onSaved(): boolean {
-    return this.#role === "candidate" && this.#countVote(this.#options.id, true);
+    return this.role === "candidate" && this.#countVote(this.#options.id, true);
   }
 
   reply(type: "preVoteReply" | "voteReply", to: NodeId, term: Term, granted: boolean): void {
@@ -238,9 +230,9 @@ export class Elections {
   }
 
   #enterRole(role: Role, leader: NodeId): void {
-    if (role === this.#role && leader === this.#leader) return;
-    this.#role = role;
-    this.#leader = leader;
+    if (role === this.role && leader === this.leader) return;
+    this.role = role;
+    this.leader = leader;
     this.#changed = true;
   }
 }

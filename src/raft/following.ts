@@ -28,7 +28,8 @@ export class Following {
   #releaseIndex = 1;
   /** The last snapshot offer that was passed to the driver. */
   #offer: SnapshotOffer | null = null;
-  #isInstalling = false;
+  /** Between startInstall and its end no entries are accepted, because they would be lost with the log. */
+  isInstalling = false;
   /** The entry that was last refused, or accepted, while the disk was full. */
   #refusedIndex = 0;
 
@@ -101,22 +102,17 @@ export class Following {
     this.#acknowledge(from);
   }
 
-  /** Between startInstall and its end no entries are accepted, because they would be lost with the log. */
-  get isInstalling(): boolean {
-    return this.#isInstalling;
-  }
-
   /** False if the last snapshot is not needed any more, or if a newer one has been offered. */
   startInstall(): boolean {
     if (this.#offer === null || this.#outbox.hasInstall || !this.#isNews(this.#offer)) return false;
-    this.#isInstalling = true;
+    this.isInstalling = true;
     return true;
   }
 
   /** Drops the last snapshot. A newer offer will be passed to the driver. */
   installAbandoned(): void {
     if (!this.#outbox.hasInstall) this.#offer = null;
-    this.#isInstalling = false;
+    this.isInstalling = false;
   }
 
   /**
@@ -126,14 +122,14 @@ export class Following {
   startGivingUp(index: LogIndex, term: Term): boolean {
     const { current, currentIndex } = this.#log.configurations;
     const knowsBetter = currentIndex > index && this.#log.termAt(currentIndex)! >= term && isMember(current, this.#id);
-    if (knowsBetter || this.#isInstalling || this.#offer !== null || this.#log.lastIndex === 0) return false;
-    this.#isInstalling = true;
+    if (knowsBetter || this.isInstalling || this.#offer !== null || this.#log.lastIndex === 0) return false;
+    this.isInstalling = true;
     return true;
   }
 
   /** The log has been deleted. */
   gaveUp(): void {
-    this.#isInstalling = false;
+    this.isInstalling = false;
     this.#verifiedIndex = 0;
     this.#acknowledgedIndex = 0;
     this.#releaseIndex = 1;

@@ -8,54 +8,44 @@ import { NO_NODE, type NodeId, type Term } from "../core/ids.ts";
 import type { HardStateRecord } from "./ready.ts";
 
 export class HardState {
-  #term: Term;
-  #vote: NodeId;
-  #isSaved = true;
+  term: Term;
+  vote: NodeId;
+  /** Whether the disk has the present state. */
+  isSaved = true;
   #handed = true;
 
   constructor(term: Term, vote: NodeId) {
-    this.#term = term;
-    this.#vote = vote;
-  }
-
-  get term(): Term {
-    return this.#term;
-  }
-  get vote(): NodeId {
-    return this.#vote;
-  }
-  /** Whether the disk has the present state. */
-  get isSaved(): boolean {
-    return this.#isSaved;
+    this.term = term;
+    this.vote = vote;
   }
 
   enterTerm(term: Term, vote: NodeId): void {
-    assert(term > this.#term, "the term never falls");
-    this.#term = term;
+    assert(term > this.term, "the term never falls");
+    this.term = term;
     this.#change(vote);
   }
 
   voteFor(candidate: NodeId): void {
-    assert(this.#vote === NO_NODE || this.#vote === candidate, "one vote a term");
-    if (this.#vote !== candidate) this.#change(candidate);
+    assert(this.vote === NO_NODE || this.vote === candidate, "one vote a term");
+    if (this.vote !== candidate) this.#change(candidate);
   }
 
   /** The state to be saved, or null if it has not changed since the last call. */
   take(): HardStateRecord | null {
     if (this.#handed) return null;
     this.#handed = true;
-    return { term: this.#term, vote: this.#vote };
+    return { term: this.term, vote: this.vote };
   }
 
   /** The disk's report. True if the present state is saved. */
   saved(term: Term, vote: NodeId): boolean {
-    if (term === this.#term && vote === this.#vote) this.#isSaved = true;
-    return this.#isSaved;
+    if (term === this.term && vote === this.vote) this.isSaved = true;
+    return this.isSaved;
   }
 
   #change(vote: NodeId): void {
-    this.#vote = vote;
-    this.#isSaved = false;
+    this.vote = vote;
+    this.isSaved = false;
     this.#handed = false;
   }
 }

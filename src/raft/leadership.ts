@@ -115,7 +115,7 @@ export class Leadership {
   }
 
   get isTransferring(): boolean {
-    return this.#transfer.isOn;
+    return this.#transfer.to !== NO_NODE;
   }
 
   /** False if `to` is not another voter. */
@@ -259,6 +259,11 @@ export class Leadership {
     const newRound = this.#rounds.begin(this.#log.commitIndex, nowMs, this.#heartbeatDue, renewsLease);
     // Reads may have been requested while there were other voters.
     if (this.#roster.isAlone && this.#rounds.waiting) this.#confirmReads();
+    if (this.#roster.peers.length > 0) this.#prepareMessages(newRound);
+    this.#heartbeatDue = false;
+  }
+
+  #prepareMessages(newRound: boolean): void {
     for (const peer of this.#roster.peers) {
       const sent = this.#replicate(peer);
       if (this.#heartbeatDue || (newRound && !sent)) this.#sendHeartbeat(peer, this.#rounds.number);
@@ -269,7 +274,6 @@ export class Leadership {
     if (this.#transfer.isOn) {
       if (this.#hasAnsweredAll || this.#transfer.isPressing) this.#handOver(this.#transfer.to);
     } else if (this.isRemoved) this.#handOver(this.successor(() => true));
-    this.#heartbeatDue = false;
     this.#askForOldEntries();
   }
 

@@ -7,18 +7,26 @@ import type { HardState } from "./hard-state.ts";
 import type { RaftMessage } from "./messages.ts";
 import type { EntryRead, ReadState, SnapshotOffer } from "./ready.ts";
 
-const NONE: readonly never[] = [];
+interface Gathered {
+  readonly messages: RaftMessage[];
+  readonly readStates: ReadState[];
+  readonly readFailures: number[];
+  readonly snapshotsWanted: NodeId[];
+  reads: EntryRead[];
+  install: SnapshotOffer | null;
+}
+
+function newGathered(): Gathered {
+  return { messages: [], readStates: [], readFailures: [], snapshotsWanted: [], reads: [], install: null };
+}
+
+export const NOTHING_GATHERED = newGathered();
 
 export class Outbox {
   readonly #hardState: HardState;
-  #messages: RaftMessage[] = [];
+  #gathered: Gathered | null = null;
   #held: RaftMessage[] = [];
-  #readStates: ReadState[] = [];
-  #readFailures: number[] = [];
-  #read: EntryRead | null = null;
   #readOutstanding = false;
-  #snapshotsWanted: NodeId[] = [];
-  #install: SnapshotOffer | null = null;
 
   constructor(hardState: HardState) {
     this.#hardState = hardState;
@@ -27,28 +35,28 @@ export class Outbox {
   send(message: RaftMessage): void {
     const isPromise = message.type !== "preVote" && message.type !== "preVoteReply";
     if (isPromise && !this.#hardState.isSaved) this.#held.push(message);
-    else this.#messages.push(message);
+    else this.#open().messages.push(message);
   }
 
   /** The hard state is on disk, so waiting messages may be sent. Those of an older term are dropped. */
   releaseHeld(): void {
-    for (const message of this.#held) if (message.term === this.#hardState.term) this.#messages.push(message);
+    for (const message of this.#held) if (message.term === this.#hardState.term) this.#open().messages.push(message);
     this.#held = [];
   }
 
   confirmRead(context: number, index: LogIndex): void {
-    this.#readStates.push({ context, index });
+    this.#open().readStates.push({ context, index });
   }
 
   failRead(context: number): void {
-    this.#readFailures.push(context);
+    this.#open().readFailures.push(context);
   }
 
   /** Requests old entries. False while an earlier request is open. */
   askEntries(from: LogIndex, bytesMax: number): boolean {
     if (this.#readOutstanding) return false;
     this.#readOutstanding = true;
-    this.#read = { from, bytesMax };
+    this.#open().reads = [{ from, bytesMax }];
     return true;
   }
 
@@ -57,56 +65,27 @@ export class Outbox {
   }
 
   wantSnapshot(member: NodeId): void {
-    this.#snapshotsWanted.push(member);
+    this.#open().snapshotsWanted.push(member);
   }
 
   install(offer: SnapshotOffer): void {
-    this.#install = offer;
+    this.#open().install = offer;
   }
 
   /** Whether there is an offer that the driver has not received yet. */
   get hasInstall(): boolean {
-    return this.#install !== null;
+    return this.#gathered !== null && this.#gathered.install !== null;
   }
 
-  takeSnapshotsWanted(): readonly NodeId[] {
-    if (this.#snapshotsWanted.length === 0) return NONE;
-    const taken = this.#snapshotsWanted;
-    this.#snapshotsWanted = [];
-    return taken;
+  /** Everything gathered since the last call; NOTHING_GATHERED if there is nothing. */
+  take(): Gathered {
+    const gathered = this.#gathered ?? NOTHING_GATHERED;
+    this.#gathered = null;
+    return gathered;
   }
 
-  takeInstall(): SnapshotOffer | null {
-    const taken = this.#install;
-    this.#install = null;
-    return taken;
-  }
-
-  takeMessages(): readonly RaftMessage[] {
-    if (this.#messages.length === 0) return NONE;
-    const taken = this.#messages;
-    this.#messages = [];
-    return taken;
-  }
-
-  takeReadStates(): readonly ReadState[] {
-    if (this.#readStates.length === 0) return NONE;
-    const taken = this.#readStates;
-    this.#readStates = [];
-    return taken;
-  }
-
-  takeReadFailures(): readonly number[] {
-    if (this.#readFailures.length === 0) return NONE;
-    const taken = this.#readFailures;
-    this.#readFailures = [];
-    return taken;
-  }
-
-  takeReads(): readonly EntryRead[] {
-    if (this.#read === null) return NONE;
-    const taken = [this.#read];
-    this.#read = null;
-    return taken;
+  #open(): Gathered {
+    this.#gathered ??= newGathered();
+    return this.#gathered;
   }
 }

@@ -22,14 +22,14 @@ const NO_ENTRIES: readonly RaftEntry[] = [];
 
 export class RaftLog {
   readonly #tailBytesMax: number;
-  #configurations = new Configurations([]);
+  configurations = new Configurations([]);
   #firstIndex = 1;
   #previousTerm = 0 as Term;
   #runs: TermRun[] = [];
   #tail = new EntryTail(1);
-  #lastIndex = 0;
-  #commitIndex = 0;
-  #persistedIndex = 0;
+  lastIndex = 0 as LogIndex;
+  commitIndex = 0 as LogIndex;
+  persistedIndex = 0 as LogIndex;
   #handedIndex = 0;
   #votesFrom = 0;
   #aloneThrough = 0;
@@ -49,17 +49,17 @@ export class RaftLog {
     const commitIndex = Math.max(boot.commitIndex, boot.appliedIndex, boot.firstIndex - 1);
     assert(boot.firstIndex >= 1 && boot.lastIndex >= boot.firstIndex - 1, "a log starts before it ends");
     assert(commitIndex <= boot.lastIndex, "what was committed is in the log");
-    assert(commitIndex >= this.#commitIndex, "the commit index never falls");
+    assert(commitIndex >= this.commitIndex, "the commit index never falls");
     this.#votesFrom = boot.votesFrom;
-    this.#configurations = new Configurations(boot.configurations);
+    this.configurations = new Configurations(boot.configurations);
     this.#firstIndex = boot.firstIndex;
     this.#previousTerm = boot.previousTerm;
     this.#runs = [...boot.termRuns];
     this.#tail = new EntryTail(boot.lastIndex + 1);
-    this.#lastIndex = boot.lastIndex;
-    this.#persistedIndex = boot.lastIndex;
+    this.lastIndex = boot.lastIndex;
+    this.persistedIndex = boot.lastIndex;
     this.#handedIndex = boot.lastIndex;
-    this.#commitIndex = commitIndex;
+    this.commitIndex = commitIndex as LogIndex;
     this.#aloneThrough = 0;
     this.#writingIndex = 0;
     this.#writingTerm = 0;
@@ -69,33 +69,21 @@ export class RaftLog {
 
   /** Resets the log after it has been given up, including its committed entries. */
   giveUp(boot: RaftBoot): void {
-    this.#commitIndex = 0;
+    this.commitIndex = 0 as LogIndex;
     this.restart(boot);
   }
 
   /** Whether the log has everything that this member has ever acknowledged, so that it may be compared with a candidate's. */
   get isWhole(): boolean {
-    return this.#lastIndex >= this.#votesFrom;
+    return this.lastIndex >= this.#votesFrom;
   }
 
-  get configurations(): Configurations {
-    return this.#configurations;
-  }
   get firstIndex(): LogIndex {
     return this.#firstIndex as LogIndex;
   }
-  get lastIndex(): LogIndex {
-    return this.#lastIndex as LogIndex;
-  }
-  get commitIndex(): LogIndex {
-    return this.#commitIndex as LogIndex;
-  }
   /** The commit index that the driver may know: only entries that have been passed to the disk. */
   get tellableCommit(): LogIndex {
-    return Math.min(this.#commitIndex, this.#handedIndex) as LogIndex;
-  }
-  get persistedIndex(): LogIndex {
-    return this.#persistedIndex as LogIndex;
+    return Math.min(this.commitIndex, this.#handedIndex) as LogIndex;
   }
   /**
    * What this node appended while it was the only voter is committed by its own disk, even if there are other voters and another
@@ -105,7 +93,7 @@ export class RaftLog {
     this.#aloneThrough = through;
   }
   get decidedAlone(): number {
-    return Math.min(this.#persistedIndex, this.#aloneThrough);
+    return Math.min(this.persistedIndex, this.#aloneThrough);
   }
   /** Entries below this one must be read from disk. */
   get tailFirstIndex(): LogIndex {
@@ -118,7 +106,7 @@ export class RaftLog {
 
   /** The term of an entry, or of the one before the first; undefined outside of the log. */
   termAt(index: number): Term | undefined {
-    if (index > this.#lastIndex || index < this.#firstIndex - 1) return undefined;
+    if (index > this.lastIndex || index < this.#firstIndex - 1) return undefined;
     const run = this.#runAt(index);
     return run < 0 ? this.#previousTerm : this.#runs[run]!.term;
   }
@@ -128,7 +116,7 @@ export class RaftLog {
    * Never below firstIndex − 1. (Ongaro's thesis, end of §5.3, in the form etcd-io/raft gives it.)
    */
   lastAtOrBelow(index: number, term: number): LogIndex {
-    let candidate = Math.min(index, this.#lastIndex);
+    let candidate = Math.min(index, this.lastIndex);
     for (let run = this.#runAt(candidate); run >= 0; run--) {
       const { firstIndex, term: runTerm } = this.#runs[run]!;
       if (runTerm <= term) break;
@@ -139,18 +127,18 @@ export class RaftLog {
 
   /** Whether a log with this end has everything that this log has (Raft §5.4.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
-    return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.#lastIndex);
+    return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
   append(entry: RaftEntry): void {
-    assert(entry.index === this.#lastIndex + 1, "the log has no gaps");
+    assert(entry.index === this.lastIndex + 1, "the log has no gaps");
     const lastTerm = this.lastTerm;
     assert(entry.term >= lastTerm, "terms never fall along the log");
     if (entry.term > lastTerm || this.#runs.length === 0)
       this.#runs.push({ firstIndex: entry.index, term: entry.term });
     this.#tail.push(entry);
-    this.#lastIndex = entry.index;
-    if (entry.configuration !== null) this.#configurations.push(entry.index, entry.configuration);
+    this.lastIndex = entry.index;
+    if (entry.configuration !== null) this.configurations.push(entry.index, entry.configuration);
   }
 
   /**
@@ -160,7 +148,7 @@ export class RaftLog {
   merge(entries: readonly RaftEntry[], matching: number): void {
     for (const entry of entries) {
       if (entry.index <= matching) continue;
-      if (entry.index <= this.#lastIndex) {
+      if (entry.index <= this.lastIndex) {
         if (this.termAt(entry.index) === entry.term) continue;
         this.#truncateFrom(entry.index);
       }
@@ -169,9 +157,9 @@ export class RaftLog {
   }
 
   commitTo(index: number): void {
-    if (index <= this.#commitIndex) return;
-    assert(index <= this.#lastIndex, "what is committed is in the log");
-    this.#commitIndex = index;
+    if (index <= this.commitIndex) return;
+    assert(index <= this.lastIndex, "what is committed is in the log");
+    this.commitIndex = index as LogIndex;
     this.#evict();
   }
 
@@ -181,8 +169,8 @@ export class RaftLog {
       this.#writingIndex = 0;
       this.#mustDrain = false;
     }
-    if (index <= this.#persistedIndex || this.termAt(index) !== term) return;
-    this.#persistedIndex = index;
+    if (index <= this.persistedIndex || this.termAt(index) !== term) return;
+    this.persistedIndex = index as LogIndex;
     this.#handedIndex = Math.max(this.#handedIndex, index);
     this.#evict();
   }
@@ -190,34 +178,34 @@ export class RaftLog {
   /** The disk has released the entries below `firstIndex`, all committed. The one before it has `previousTerm`. */
   release(firstIndex: number, previousTerm: Term): void {
     if (firstIndex <= this.#firstIndex) return;
-    assert(firstIndex <= this.#commitIndex + 1, "only what is committed is released");
+    assert(firstIndex <= this.commitIndex + 1, "only what is committed is released");
     assert(this.termAt(firstIndex - 1) === previousTerm, "what is released is what was in the log");
     const run = this.#runAt(firstIndex);
-    if (firstIndex > this.#lastIndex) this.#runs = [];
+    if (firstIndex > this.lastIndex) this.#runs = [];
     else if (run >= 0)
       this.#runs.splice(0, run + 1, { firstIndex: firstIndex as LogIndex, term: this.#runs[run]!.term });
     this.#firstIndex = firstIndex;
     this.#previousTerm = previousTerm;
     // The disk's report may have named an entry that has been superseded since.
     this.#handedIndex = Math.max(this.#handedIndex, firstIndex - 1);
-    this.#persistedIndex = Math.max(this.#persistedIndex, firstIndex - 1);
-    while (this.#tail.firstIndex < firstIndex && this.#tail.firstIndex <= this.#lastIndex) this.#tail.dropFirst();
-    this.#configurations.releaseBelow(firstIndex);
+    this.persistedIndex = Math.max(this.persistedIndex, firstIndex - 1) as LogIndex;
+    while (this.#tail.firstIndex < firstIndex && this.#tail.firstIndex <= this.lastIndex) this.#tail.dropFirst();
+    this.configurations.releaseBelow(firstIndex);
   }
 
   /** Entries that have not been passed to the disk yet. */
   takeUnwritten(): readonly RaftEntry[] {
-    if (this.#handedIndex === this.#lastIndex || this.#mustDrain) return NO_ENTRIES;
-    const entries = this.#tail.take(this.#handedIndex + 1, this.#lastIndex, Infinity);
-    this.#handedIndex = this.#lastIndex;
-    this.#writingIndex = this.#lastIndex;
+    if (this.#handedIndex === this.lastIndex || this.#mustDrain) return NO_ENTRIES;
+    const entries = this.#tail.take(this.#handedIndex + 1, this.lastIndex, Infinity);
+    this.#handedIndex = this.lastIndex;
+    this.#writingIndex = this.lastIndex;
     this.#writingTerm = this.lastTerm;
     return entries;
   }
 
   /** Entries in memory from `from`: at least one, and otherwise at most `bytesMax` bytes. */
   entriesFrom(from: number, bytesMax: number): RaftEntry[] {
-    return this.#tail.take(from, this.#lastIndex, bytesMax);
+    return this.#tail.take(from, this.lastIndex, bytesMax);
   }
 
   /** Bytes of the entries in a range that is still in memory. */
@@ -228,19 +216,19 @@ export class RaftLog {
   }
 
   #truncateFrom(index: number): void {
-    assert(index > this.#commitIndex, "a committed entry is never removed");
+    assert(index > this.commitIndex, "a committed entry is never removed");
     this.#tail.truncateFrom(index);
-    this.#configurations.truncateFrom(index);
+    this.configurations.truncateFrom(index);
     while (this.#runs.length > 0 && this.#runs[this.#runs.length - 1]!.firstIndex >= index) this.#runs.pop();
-    this.#lastIndex = index - 1;
-    this.#persistedIndex = Math.min(this.#persistedIndex, index - 1);
+    this.lastIndex = (index - 1) as LogIndex;
+    this.persistedIndex = Math.min(this.persistedIndex, index - 1) as LogIndex;
     this.#handedIndex = Math.min(this.#handedIndex, index - 1);
     if (this.#writingIndex >= index) this.#mustDrain = true;
   }
 
   #evict(): void {
-    const evictable = Math.min(this.#commitIndex, this.#persistedIndex);
-    const bytesMax = this.#configurations.hasSeveral ? this.#tailBytesMax : 0;
+    const evictable = Math.min(this.commitIndex, this.persistedIndex);
+    const bytesMax = this.configurations.hasSeveral ? this.#tailBytesMax : 0;
     while (this.#tail.bytes > bytesMax && this.#tail.firstIndex <= evictable) this.#tail.dropFirst();
   }
 

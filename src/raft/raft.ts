@@ -25,9 +25,8 @@ import { Following } from "./following.ts";
 import { HardState } from "./hard-state.ts";
 import { Leadership } from "./leadership.ts";
 import { isReply, isWellFormed, isWithinReach, type RaftEntry, type RaftMessage, type Snapshot } from "./messages.ts";
-import { Outbox } from "./outbox.ts";
+import { NOTHING_GATHERED, Outbox } from "./outbox.ts";
 import type { MemberProgress } from "./progress.ts";
-import { majorityOf } from "./quorum.ts";
 import { RaftLog } from "./raft-log.ts";
 import type {
   ConfigurationRefusal,
@@ -249,7 +248,7 @@ export class Raft {
     const { id } = this.#options;
     const { voters } = this.#log.configurations.current;
     const supporters = (voters.includes(id) ? 1 : 0) + (asker !== id && voters.includes(asker) ? 1 : 0);
-    return supporters >= majorityOf(voters.length);
+    return supporters * 2 > voters.length;
   }
 
   // ---- the disk's word
@@ -347,32 +346,27 @@ export class Raft {
   ready(nowMs: number): Ready | null {
     this.#leadership?.prepare(nowMs);
     if (this.#leadership?.isRemoved === true) this.#follow(this.term, NO_NODE);
-    const ready: Ready = {
-      hardState: this.#hardState.take(),
-      entries: this.#following.isInstalling ? NO_ENTRIES : this.#log.takeUnwritten(),
-      messages: this.#outbox.takeMessages(),
-      commitIndex: this.#log.tellableCommit,
-      readStates: this.#outbox.takeReadStates(),
-      readFailures: this.#outbox.takeReadFailures(),
-      reads: this.#outbox.takeReads(),
-      snapshotsWanted: this.#outbox.takeSnapshotsWanted(),
-      install: this.#outbox.takeInstall(),
-      roleChanged: this.#elections.takeChanged(),
+    const hardState = this.#hardState.take();
+    const entries = this.#following.isInstalling ? NO_ENTRIES : this.#log.takeUnwritten();
+    const commitIndex = this.#log.tellableCommit;
+    const roleChanged = this.#elections.takeChanged();
+    const gathered = this.#outbox.take();
+    const hasChanged = hardState !== null || entries.length > 0 || commitIndex !== this.#reportedCommit || roleChanged;
+    if (!hasChanged && gathered === NOTHING_GATHERED) return null;
+    this.#reportedCommit = commitIndex;
+    const { messages, readStates, readFailures, reads, snapshotsWanted, install } = gathered;
+    return {
+      hardState,
+      entries,
+      commitIndex,
+      roleChanged,
+      messages,
+      readStates,
+      readFailures,
+      reads,
+      snapshotsWanted,
+      install,
     };
-    const isEmpty =
-      ready.hardState === null &&
-      ready.entries.length === 0 &&
-      ready.messages.length === 0 &&
-      ready.commitIndex === this.#reportedCommit &&
-      ready.readStates.length === 0 &&
-      ready.readFailures.length === 0 &&
-      ready.reads.length === 0 &&
-      ready.snapshotsWanted.length === 0 &&
-      ready.install === null &&
-      !ready.roleChanged;
-    if (isEmpty) return null;
-    this.#reportedCommit = ready.commitIndex;
-    return ready;
   }
 
   // ---- messages

@@ -19,12 +19,8 @@ interface Round {
 export class ReadRounds {
   #gathering: number[] = [];
   readonly #open: Round[] = [];
-  #number = 1;
-
   /** The newest round, which every message carries. */
-  get number(): number {
-    return this.#number;
-  }
+  number = 1;
 
   get waiting(): boolean {
     return this.#open.length > 0;
@@ -46,8 +42,8 @@ export class ReadRounds {
    */
   begin(commitIndex: LogIndex, nowMs: number, again: boolean, always: boolean): boolean {
     if ((this.#gathering.length === 0 && !always) || (this.waiting && !again)) return false;
-    this.#number += 1;
-    this.#open.push({ number: this.#number, index: commitIndex, sentMs: nowMs, contexts: this.#gathering });
+    this.number += 1;
+    this.#open.push({ number: this.number, index: commitIndex, sentMs: nowMs, contexts: this.#gathering });
     this.#gathering = [];
     return true;
   }

@@ -11,28 +11,17 @@ import type { RaftOptions } from "./ready.ts";
 
 export class Roster {
   readonly #options: RaftOptions;
-  #peers: readonly Progress[] = [];
+  /** All other members. */
+  peers: readonly Progress[] = [];
   #voters: readonly Progress[] = [];
-  #isVoter = false;
+  isVoter = false;
+  /** Whether the leader is the only voter. */
+  isAlone = false;
   /** One number per voter; the leader's comes last, if it is one. */
   #reached = new Float64Array(0);
 
   constructor(options: RaftOptions) {
     this.#options = options;
-  }
-
-  /** All other members. */
-  get peers(): readonly Progress[] {
-    return this.#peers;
-  }
-
-  get isVoter(): boolean {
-    return this.#isVoter;
-  }
-
-  /** Whether the leader is the only voter. */
-  get isAlone(): boolean {
-    return this.#isVoter && this.#voters.length === 0;
   }
 
   /** Existing members keep their state. For new ones nothing is known, and probing begins at `nextIndex`. */
@@ -42,14 +31,15 @@ export class Roster {
     const progressOf = (id: NodeId): Progress =>
       this.find(id) ?? new Progress(id, nextIndex, new Inflight(inflightCountMax, inflightBytesMax));
     const others = voters.filter(isOther).map(progressOf);
-    this.#peers = [...others, ...learners.filter(isOther).map(progressOf)];
+    this.peers = [...others, ...learners.filter(isOther).map(progressOf)];
     this.#voters = others;
-    this.#isVoter = voters.includes(self);
+    this.isVoter = voters.includes(self);
+    this.isAlone = this.isVoter && others.length === 0;
     this.#reached = new Float64Array(voters.length);
   }
 
   find(id: NodeId): Progress | undefined {
-    return this.#peers.find((peer) => peer.id === id);
+    return this.peers.find((peer) => peer.id === id);
   }
 
   isOtherVoter(id: NodeId): boolean {
@@ -59,7 +49,7 @@ export class Roster {
   /** The largest index that every other member has on disk. */
   get leastMatch(): number {
     let least = Number.POSITIVE_INFINITY;
-    for (const peer of this.#peers) least = Math.min(least, peer.matchIndex);
+    for (const peer of this.peers) least = Math.min(least, peer.matchIndex);
     return least;
   }
 
@@ -67,7 +57,7 @@ export class Roster {
   matchReached(own: number): number {
     const reached = this.#reached;
     for (let i = 0; i < this.#voters.length; i++) reached[i] = this.#voters[i]!.matchIndex;
-    if (this.#isVoter) reached[this.#voters.length] = own;
+    if (this.isVoter) reached[this.#voters.length] = own;
     return majorityReached(reached);
   }
 
@@ -75,7 +65,7 @@ export class Roster {
   roundReached(own: number): number {
     const reached = this.#reached;
     for (let i = 0; i < this.#voters.length; i++) reached[i] = this.#voters[i]!.readRound;
-    if (this.#isVoter) reached[this.#voters.length] = own;
+    if (this.isVoter) reached[this.#voters.length] = own;
     return majorityReached(reached);
   }
 
@@ -83,7 +73,7 @@ export class Roster {
   checkQuorum(): boolean {
     this.#reached.fill(1);
     for (let i = 0; i < this.#voters.length; i++) if (!this.#voters[i]!.active) this.#reached[i] = 0;
-    for (const peer of this.#peers) peer.active = false;
+    for (const peer of this.peers) peer.active = false;
     return majorityReached(this.#reached) === 1;
   }
 

@@ -10,7 +10,8 @@ import { NO_NODE, type NodeId } from "../core/ids.ts";
 
 export class Transfer {
   readonly #ticksMax: number;
-  #to: NodeId = NO_NODE;
+  /** The successor of the current attempt, or NO_NODE. */
+  to: NodeId = NO_NODE;
   #elapsedTicks = 0;
   #isTold = false;
   #mayBeOverridden = false;
@@ -19,13 +20,8 @@ export class Transfer {
     this.#ticksMax = ticksMax;
   }
 
-  /** The successor of the current attempt, or NO_NODE. */
-  get to(): NodeId {
-    return this.#to;
-  }
-
   get isOn(): boolean {
-    return this.#to !== NO_NODE;
+    return this.to !== NO_NODE;
   }
 
   /** Whether this leader can rely on the promises of voters. */
@@ -39,8 +35,8 @@ export class Transfer {
   }
 
   begin(to: NodeId): void {
-    if (this.#to === to) return;
-    this.#to = to;
+    if (this.to === to) return;
+    this.to = to;
     this.#elapsedTicks = 0;
     this.#isTold = false;
   }
@@ -48,7 +44,7 @@ export class Transfer {
   tick(): void {
     if (!this.isOn) return;
     this.#elapsedTicks += 1;
-    if (this.#elapsedTicks >= this.#ticksMax) this.#to = NO_NODE;
+    if (this.#elapsedTicks >= this.#ticksMax) this.to = NO_NODE;
   }
 
   /** The successor has all entries. True if it must be told now: once, and with `again` once more, in case that was lost. */

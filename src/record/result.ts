@@ -37,6 +37,7 @@ export interface VersionResult {
 export class ValueInPlace implements VersionResult {
   readonly kind = "version";
   readonly expiryMs: number;
+  readonly valueBytes: number;
   readonly source: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -45,11 +46,8 @@ export class ValueInPlace implements VersionResult {
     this.source = source;
     this.start = start;
     this.end = end;
+    this.valueBytes = end - start;
     this.expiryMs = expiryMs;
-  }
-
-  get valueBytes(): number {
-    return this.end - this.start;
   }
 
   get value(): Uint8Array {

@@ -4,13 +4,12 @@
  * leave a request incomplete. Main thread only.
  */
 import type { Coordinator } from "../cluster/coordinator.ts";
-import { at } from "../core/assert.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
 import { RefusalLog } from "../cluster/refusal-log.ts";
 import { BufferPool } from "../wire/buffer-pool.ts";
-import type { RespLimits } from "../wire/resp-parser.ts";
+import type { RespLimits } from "../wire/resp-frame.ts";
 import { RespWriter } from "../wire/resp-writer.ts";
 import type { Access } from "./access/access.ts";
 import { BinaryConnection, type BinaryPort } from "./binary/binary-connection.ts";
@@ -85,7 +84,7 @@ export class ClientPort implements BinaryPort, RespPort {
   #sweep: Timer | null = null;
   #closed = false;
 
-  #settings: ClientPortSettings;
+  settings: ClientPortSettings;
 
   constructor(
     coordinator: Coordinator,
@@ -105,7 +104,7 @@ export class ClientPort implements BinaryPort, RespPort {
       for (const connection of this.connections()) connection.login.accessChanged();
       this.shares.ratesChanged();
     });
-    this.#settings = settings;
+    this.settings = settings;
     this.control = control;
     this.logLevel = control.settings.get("logLevel") ?? "info";
     this.refusals = new RefusalLog(clock, log, "client");
@@ -129,16 +128,12 @@ export class ClientPort implements BinaryPort, RespPort {
     return listener.port;
   }
 
-  get settings(): ClientPortSettings {
-    return this.#settings;
-  }
-
   /** Takes effect with the next command of each connection. */
   changeSettings(changes: Partial<ClientPortSettings>): void {
-    this.#settings = { ...this.#settings, ...changes };
-    this.outputPauseBytes = outputPauseBytes(this.#settings);
-    this.memory.bytesMax = this.#settings.clientMemoryBytes;
-    this.shares.delayMsMax = this.#settings.rateDelayMs;
+    this.settings = { ...this.settings, ...changes };
+    this.outputPauseBytes = outputPauseBytes(this.settings);
+    this.memory.bytesMax = this.settings.clientMemoryBytes;
+    this.shares.delayMsMax = this.settings.rateDelayMs;
     this.shares.ratesChanged();
   }
 
@@ -188,7 +183,7 @@ export class ClientPort implements BinaryPort, RespPort {
     if (batch.length === 0) return;
     this.#dirty = this.#flushing;
     this.#flushing = batch;
-    for (let i = 0; i < batch.length; i++) at(batch, i).flush();
+    for (const connection of batch) connection.flush();
     batch.length = 0;
     if (this.scratch.bytes.length > SCRATCH_BYTES_KEPT) this.scratch.release();
   }
@@ -204,7 +199,7 @@ export class ClientPort implements BinaryPort, RespPort {
     const { kind, name } = parseTenant(tenant);
     const ofUser = kind === "user" ? this.access.content.users.get(name)?.rate : undefined;
     const own = kind === "user" ? (ofUser ?? 0) : this.coordinator.bucket(name).quota.rate;
-    return own === 0 ? this.#settings.requestsPerSecond : own;
+    return own === 0 ? this.settings.requestsPerSecond : own;
   }
 
   // ── for its connections ──

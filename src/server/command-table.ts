@@ -91,6 +91,8 @@ export function controlCommand(name: string, arity: number, summary: string, han
 
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
+/** Each byte in lower case. */
+const LOWER = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte));
 const CAPACITY = 512;
 const NAME_BYTES_MAX = 64;
 
@@ -124,16 +126,12 @@ export class CommandTable implements CommandList {
 
 function hashName(bytes: Uint8Array, start: number, end: number): number {
   let hash = FNV_OFFSET;
-  for (let i = start; i < end; i++) hash = Math.imul(hash ^ lower(bytes[i]!), FNV_PRIME);
+  for (let i = start; i < end; i++) hash = Math.imul(hash ^ LOWER[bytes[i]!]!, FNV_PRIME);
   return hash >>> 0;
 }
 
 function isName(name: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
   if (name.length !== end - start) return false;
-  for (let i = 0; i < name.length; i++) if (lower(bytes[start + i]!) !== name[i]) return false;
+  for (let i = 0; i < name.length; i++) if (LOWER[bytes[start + i]!] !== name[i]) return false;
   return true;
-}
-
-function lower(byte: number): number {
-  return byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte;
 }

@@ -47,7 +47,7 @@ export class ConnectionShare implements Pace {
   /** Counts a command; false if it exceeds the rate and must be refused. */
   command(argumentCount: number, byteCount: number): boolean {
     this.shares.charge(this.tenant, COMMAND_COST + argumentCount * ARGUMENT_COST + byteCount / BYTES_PER_COST);
-    return this.shares.counts(this.tenant);
+    return this.tenant.intervalMs === 0 || this.shares.counts(this.tenant);
   }
 
   /** Charges a read in advance, by the size of earlier ones. */
@@ -77,19 +77,10 @@ export class ConnectionShare implements Pace {
     this.shares.charge(this.tenant, SEND_COST + byteCount / BYTES_PER_COST);
   }
 
-  /** Bytes that may be sent at once. */
-  get sendBytesMax(): number {
-    return this.shares.isContended ? SEND_SHARED_BYTES_MAX : Number.POSITIVE_INFINITY;
-  }
-
-  /** Whether this much output must wait for a share. */
-  mustWaitToSend(byteCount: number): boolean {
-    return byteCount > this.sendBytesMax && !this.shares.hasShare(this.tenant);
-  }
-
-  /** Whether the next command must wait. */
-  get isUsedUp(): boolean {
-    return !this.shares.admits(this.tenant);
+  /** How many of these bytes may be sent now; 0 if they must wait for a share. */
+  sendableBytes(byteCount: number): number {
+    if (byteCount <= SEND_SHARED_BYTES_MAX || !this.shares.isContended) return byteCount;
+    return this.shares.hasShare(this.tenant) ? SEND_SHARED_BYTES_MAX : 0;
   }
 
   wait(): void {

@@ -1,6 +1,6 @@
 /**
  * A client's connection, whichever protocol it speaks: when requests are taken from what has come, when the socket is read
- * from, when replies leave, and how it ends. What the requests are is the business of the protocol, which extends this.
+ * from, when replies leave, and how it ends. Each protocol extends this class with its framing.
  *
  *   onData ──take──▶ bytes that wait ──takeRequest──▶ protocol ──touch──▶ port ──flush──▶ sendReplies ──▶ socket
  *
@@ -26,12 +26,15 @@ import type { TurnTaker } from "./turn-shares.ts";
 /** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
 export type SendOutcome = "sent" | "full" | "more" | "gone";
 
-type State =
-  /** Takes requests. */
-  | "open"
-  /** Takes none; closes when everything asked before is answered and sent. */
-  | "finishing"
-  | "closed";
+/** The replies that a connection owes. */
+export interface OwedReplies {
+  /** Operations without an answer. */
+  readonly openCount: number;
+  /** Bytes of replies that have not left. */
+  readonly unsentBytes: number;
+  /** Unsent bytes, and those that open reads are expected to bring. */
+  readonly expectedBytes: number;
+}
 
 export abstract class PortConnection
   implements ConnectionHandler, ListedClient, LoginOwner, MemoryHolder, PortClient, TurnTaker
@@ -50,7 +53,9 @@ export abstract class PortConnection
   countedBytes = 0;
   protected readonly connection: Connection;
   readonly #gate: InputGate;
-  #state: State = "open";
+  /** Whether it takes requests. Afterwards it closes as soon as everything is answered and sent. */
+  isOpen = true;
+  isGone = false;
   #isDirty = false;
   #isSocketFull = false;
   #isPumping = false;
@@ -89,10 +94,7 @@ export abstract class PortConnection
   abstract principalChanged(): void;
   /** Bytes that have come and belong to no request that was taken. */
   protected abstract readonly keptBytes: number;
-  /** Bytes of unsent replies, and those that open reads are expected to bring. */
-  protected abstract readonly expectedBytes: number;
-  /** Operations without an answer. */
-  protected abstract readonly openCount: number;
+  protected abstract readonly replies: OwedReplies;
   /** The next request must wait for something that ends by itself. */
   protected abstract readonly isHeldUp: boolean;
   /** A request has begun to come and is not whole. */
@@ -115,7 +117,7 @@ export abstract class PortConnection
   // ── from the network ──
 
   onData(bytes: Uint8Array): void {
-    if (this.#state !== "open") {
+    if (!this.isOpen) {
       this.#successor?.onData(bytes);
       return;
     }
@@ -127,7 +129,9 @@ export abstract class PortConnection
     if (this.#isStalled) this.#keep();
     else this.#pump();
     this.#watchFrame(bytes.length);
-    if (!this.isGone) this.port.memory.count(this);
+    // If all requests were taken, the coming flush counts what is left.
+    const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
+    if (!this.isGone && !isCountedSoon) this.port.memory.count(this);
   }
 
   onDrain(): void {
@@ -144,7 +148,7 @@ export abstract class PortConnection
 
   onClose(): void {
     if (this.#successor !== null) return this.#successor.onClose();
-    if (this.#state !== "closed") this.#close();
+    if (!this.isGone) this.#close();
   }
 
   // ── for the port ──
@@ -152,17 +156,16 @@ export abstract class PortConnection
   /** Hands the gathered replies to the socket and, if that ended a stall, goes on with what has arrived. */
   flush(): void {
     this.#isDirty = false;
-    if (this.#state === "closed") return;
-    if (!this.#isSocketFull && this.share.mustWaitToSend(this.unsentBytes)) this.share.wait();
-    else if (!this.#isSocketFull && !this.#send()) return;
-    const outputBytesMax = this.login.outputBytesMax(this.port.settings.outputBytesMax);
-    if (this.unsentBytes > outputBytesMax) {
-      this.abort(`more than ${outputBytesMax} bytes of replies were not read`);
-      return;
+    if (this.isGone) return;
+    const unsentBytes = this.#isSocketFull ? this.replies.unsentBytes : this.#send();
+    if (unsentBytes > 0) {
+      const bytesMax = this.login.outputBytesMax(this.port.settings.outputBytesMax);
+      if (unsentBytes > bytesMax) this.abort(`more than ${bytesMax} bytes of replies were not read`);
     }
+    if (this.isGone) return;
     this.repliesLeft();
-    if (this.#state === "finishing") this.#closeIfDone();
-    else this.tryContinue();
+    if (!this.isOpen && !this.isGone) this.#closeIfDone();
+    else if (this.#isStalled) this.tryContinue();
     if (!this.isGone) this.port.memory.count(this);
   }
 
@@ -172,7 +175,7 @@ export abstract class PortConnection
 
   /** Goes on after a stall, if nothing stands against it any more. */
   tryContinue(): void {
-    if (!this.#isStalled || this.#state !== "open") return;
+    if (!this.#isStalled || !this.isOpen) return;
     if (this.#isBlocked()) return this.#waitForWhatBlocks();
     this.#isStalled = false;
     this.#pump();
@@ -184,8 +187,8 @@ export abstract class PortConnection
 
   /** Takes no more requests; closes when everything asked before is answered and sent. */
   finish(): void {
-    if (this.#state !== "open") return;
-    this.#state = "finishing";
+    if (!this.isOpen) return;
+    this.isOpen = false;
     this.touch();
   }
 
@@ -194,9 +197,9 @@ export abstract class PortConnection
    * too long, which pools expect; any other is cut off.
    */
   abort(reason: string): void {
-    if (this.#state === "closed") return;
+    if (this.isGone) return;
     this.port.log.info("client closed", { client: this.id, address: this.remoteAddress, reason });
-    const hasAll = this.unansweredCount === 0 && this.unsentBytes === 0 && !this.isInsideRequest;
+    const hasAll = this.unansweredCount === 0 && this.replies.unsentBytes === 0 && !this.isInsideRequest;
     if (!hasAll || this.login.isStranger) return this.cut();
     this.#close();
     this.connection.shutdown();
@@ -207,15 +210,6 @@ export abstract class PortConnection
     const isResting = this.commandCount === this.#commandsAtRest && this.unansweredCount === 0 && !this.#isStalled;
     this.#commandsAtRest = this.commandCount;
     if (isResting) this.giveBack();
-  }
-
-  /** It takes requests. */
-  get isOpen(): boolean {
-    return this.#state === "open";
-  }
-
-  get isGone(): boolean {
-    return this.#state === "closed";
   }
 
   // ── for the protocol ──
@@ -240,7 +234,8 @@ export abstract class PortConnection
 
   /** Another speaks in its place, before this one has said or heard anything. */
   protected giveWay(successor: PortConnection, bytes: Uint8Array): void {
-    this.#state = "closed";
+    this.isOpen = false;
+    this.isGone = true;
     this.login.end();
     this.share.end();
     this.release();
@@ -273,20 +268,21 @@ export abstract class PortConnection
 
   #isBlocked(): boolean {
     const { port } = this;
-    if (this.isHeldUp || this.openCount >= port.settings.requestsInflightMax) return true;
-    if (this.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
-    return port.coordinator.congested || this.share.isUsedUp;
+    if (this.isHeldUp || this.replies.openCount >= port.settings.requestsInflightMax) return true;
+    if (this.replies.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
+    return port.coordinator.congested || !port.shares.admits(this.share.tenant);
   }
 
   /** Whether requests that wait take more memory than the replies that the client does not read. */
   #mayAnswerMore(): boolean {
-    return this.expectedBytes <= outputBytesBeside(this.keptBytes, this.port.settings);
+    return this.replies.expectedBytes <= outputBytesBeside(this.keptBytes, this.port.settings);
   }
 
   /** Answers wake it by themselves. */
   #waitForWhatBlocks(): void {
-    if (this.port.coordinator.congested) this.port.waitForRelief(this);
-    else if (this.share.isUsedUp) this.share.wait();
+    const { port } = this;
+    if (port.coordinator.congested) port.waitForRelief(this);
+    else if (!port.shares.admits(this.share.tenant)) this.share.wait();
   }
 
   #watchFrame(byteCount: number): void {
@@ -302,31 +298,36 @@ export abstract class PortConnection
 
   // ── replies out ──
 
-  /** False when the connection has gone. */
-  #send(): boolean {
-    const before = this.unsentBytes;
-    const outcome = this.sendReplies(this.share.sendBytesMax);
-    const sentBytes = before - this.unsentBytes;
-    this.port.traffic.sentBytes += sentBytes;
+  /** Sends as much as the socket and the tenant's share permit. Returns the bytes that are left. */
+  #send(): number {
+    const before = this.replies.unsentBytes;
+    const bytesMax = this.share.sendableBytes(before);
+    const outcome = bytesMax === 0 && before > 0 ? "more" : this.sendReplies(bytesMax);
+    const left = this.replies.unsentBytes;
+    this.port.traffic.sentBytes += before - left;
+    if (left < before) this.share.sent(before - left);
     this.#isSocketFull = outcome === "full";
-    if (this.#isSocketFull) this.outputWatch.progress(sentBytes, 0);
-    else this.outputWatch.stop();
-    this.#gate.replied(this.#isSocketFull);
-    this.share.sent(sentBytes);
+    if (this.#isSocketFull) {
+      this.outputWatch.progress(before - left, 0);
+      this.#gate.replied(true);
+    } else if (this.outputWatch.sinceMs !== 0) {
+      this.outputWatch.stop();
+      this.#gate.replied(false);
+    }
     if (outcome === "more") this.share.wait();
-    if (outcome !== "gone") return true;
-    this.cut();
-    return false;
+    else if (outcome === "gone") this.cut();
+    return left;
   }
 
   #closeIfDone(): void {
-    if (this.unansweredCount > 0 || this.unsentBytes > 0) return;
+    if (this.unansweredCount > 0 || this.replies.unsentBytes > 0) return;
     this.#close();
     this.connection.shutdown();
   }
 
   #close(): void {
-    this.#state = "closed";
+    this.isOpen = false;
+    this.isGone = true;
     this.#gate.end();
     this.frameWatch.stop();
     this.outputWatch.stop();

@@ -15,25 +15,26 @@ export function valueBytesOf(result: Result): number {
 }
 
 export class ReadEstimate {
+  /** The estimate for all open reads. */
+  bytes = 0;
   #openCount = 0;
   #bytesEach = BYTES_AT_FIRST;
 
   opened(): void {
     this.#openCount += 1;
+    this.bytes += this.#bytesEach;
   }
 
   answered(byteCount: number): void {
     this.#openCount -= 1;
     if (byteCount >= this.#bytesEach) this.#bytesEach = byteCount;
     else this.#bytesEach -= (this.#bytesEach - byteCount) >> 3;
+    this.bytes = this.#openCount * this.#bytesEach;
   }
 
   /** The answers to the open reads are not needed any more. */
   abandoned(): void {
     this.#openCount = 0;
-  }
-
-  get bytes(): number {
-    return this.#openCount * this.#bytesEach;
+    this.bytes = 0;
   }
 }

@@ -1,5 +1,5 @@
 /** The settings of the client port. Requests beyond a limit are refused; limits never grow. */
-import type { RespLimits } from "../wire/resp-parser.ts";
+import type { RespLimits } from "../wire/resp-frame.ts";
 
 export interface ClientPortSettings {
   readonly keyBytesMax: number;

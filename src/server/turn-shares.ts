@@ -192,7 +192,7 @@ export class TurnShares {
   /** Whether its next command may be examined. */
   admits(tenant: Tenant): boolean {
     if (tenant.spent >= this.allowance) return false;
-    return this.#isWithinRate(tenant) || this.#isTooLong(tenant);
+    return tenant.intervalMs === 0 || this.#isWithinRate(tenant) || this.#isTooLong(tenant);
   }
 
   /** Counts a command; false if it must be refused, because too many are waiting. */
@@ -233,14 +233,14 @@ export class TurnShares {
     // The pending turn has got its work; its end calls this again.
     if (this.#isGiven && this.#node.isTurnAhead()) return;
     this.#isGiven = true;
-    this.#settle(this.#clock.monotonicMs());
+    this.#payDebts(this.#clock.monotonicMs());
     for (const tenant of this.#waiting) this.#serve(tenant);
     if (this.#charged.length > 0) this.#schedule();
-    this.#wakeForRates();
+    if (this.#waiting.size > 0) this.#wakeForRates();
   };
 
   /** Pays the cost from the allowance; the rest stays as a debt. */
-  #settle(nowMs: number): void {
+  #payDebts(nowMs: number): void {
     const { allowance } = this;
     let owing = 0;
     for (const tenant of this.#charged) {

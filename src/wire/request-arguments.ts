@@ -14,11 +14,8 @@ export class RequestArguments {
   count = 0;
   starts = new Int32Array(ARGUMENTS_AT_FIRST);
   ends = new Int32Array(ARGUMENTS_AT_FIRST);
-
   /** Memory of the offsets. */
-  get offsetBytes(): number {
-    return this.starts.byteLength + this.ends.byteLength;
-  }
+  offsetBytes = this.starts.byteLength * 2;
 
   push(start: number, end: number): void {
     if (this.count === this.starts.length) this.#grow();
@@ -79,6 +76,7 @@ export class RequestArguments {
     this.#freeOffsets();
     this.starts = new Int32Array(ARGUMENTS_AT_FIRST);
     this.ends = new Int32Array(ARGUMENTS_AT_FIRST);
+    this.offsetBytes = this.starts.byteLength * 2;
   }
 
   #grow(): void {
@@ -89,6 +87,7 @@ export class RequestArguments {
     this.#freeOffsets();
     this.starts = starts;
     this.ends = ends;
+    this.offsetBytes = this.starts.byteLength * 2;
   }
 
   #freeOffsets(): void {

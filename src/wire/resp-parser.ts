@@ -11,7 +11,7 @@
  * the connection continues. After invalid framing the stream is *broken*: the error has Redis's words, and nothing more can be
  * read.
  *
- * Lengths that the fast path cannot parse are parsed again by `parseI64`, which is strict.
+ * Unusual lengths are parsed again by `parseI64`, which is strict.
  */
 import { assert } from "../core/assert.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
@@ -19,14 +19,8 @@ import { freeBytes, grownBytes } from "../core/owned-bytes.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { splitInline } from "./inline.ts";
 import { RequestArguments } from "./request-arguments.ts";
+import { CR, DOLLAR, LF, NINE, readWholeFrame, type RespLimits, STAR, ZERO } from "./resp-frame.ts";
 import { parseI64 } from "./resp-integer.ts";
-
-const CR = 0x0d;
-const LF = 0x0a;
-const STAR = 0x2a;
-const DOLLAR = 0x24;
-const ZERO = 0x30;
-const NINE = 0x39;
 
 /** Redis's own limits: larger lengths are invalid. */
 const MULTIBULK_COUNT_MAX = 1024 * 1024;
@@ -41,14 +35,6 @@ const HELD_BYTES_AT_FIRST = 512;
 const HELD_BYTES_KEPT = 16 * 1024;
 /** The offsets of up to 1024 arguments are kept for the next request. */
 const OFFSET_BYTES_KEPT = 1024 * 8;
-
-export interface RespLimits {
-  readonly valueBytesMax: number;
-  readonly argumentsMax: number;
-  readonly lineBytesMax: number;
-  /** For all arguments of one request together. */
-  readonly frameBytesMax: number;
-}
 
 export const ParseStatus = {
   /** All chunks have been read. */
@@ -103,7 +89,10 @@ export class RespParser {
 
   /** Adds a chunk, which now belongs to the parser. Chunks are read in order. */
   feed(chunk: Uint8Array): void {
-    this.#chunks.push(chunk);
+    // Usually everything before it has been read, and the chunk need not be queued.
+    if (this.#limit > 0 || this.#holding || this.#chunks.byteCount > 0) return this.#chunks.push(chunk);
+    this.#chunk = chunk;
+    this.#read(chunk, 0);
   }
 
   /** Memory of received bytes that have not been read. */
@@ -127,7 +116,17 @@ export class RespParser {
 
   next(): ParseStatus {
     for (;;) {
-      const status = this.#advance();
+      const isAtEnd = this.#expected === 0 && this.#cursor >= this.#limit;
+      if (this.#expected === 0) {
+        this.#frameStart = this.#cursor;
+        const isUsual = !isAtEnd && !this.isRestricted && this.request.offsetBytes <= OFFSET_BYTES_KEPT;
+        const end = isUsual ? readWholeFrame(this.#bytes, this.#cursor, this.#limit, this.#limits, this.request) : -1;
+        if (end >= 0) {
+          this.#cursor = end;
+          return ParseStatus.command;
+        }
+      }
+      const status = isAtEnd ? ParseStatus.needMore : this.#advance();
       if (status !== ParseStatus.needMore) return status;
       if (!this.#refill()) return ParseStatus.needMore;
     }

@@ -100,7 +100,9 @@ export class RespWriter {
   }
 
   ok(): void {
-    this.encoded(OK_LINE);
+    this.reserve(OK_LINE.length);
+    // For so few bytes a loop is faster than `set`.
+    for (let i = 0; i < OK_LINE.length; i++) this.bytes[this.length++] = OK_LINE[i]!;
   }
 
   nil(): void {
@@ -135,8 +137,7 @@ export class RespWriter {
   /** The same for bytes within a larger array. */
   bulkRange(bytes: Uint8Array, start: number, end: number): void {
     const byteCount = end - start;
-    this.#number(DOLLAR, byteCount);
-    this.reserve(byteCount + 2);
+    this.#number(DOLLAR, byteCount, byteCount + 2);
     copyBytes(bytes, start, end, this.bytes, this.length);
     this.length += byteCount;
     this.#lineEnd();
@@ -188,27 +189,18 @@ export class RespWriter {
     this.#lineEnd();
   }
 
-  #number(kind: number, value: number | bigint): void {
-    this.reserve(NUMBER_LINE_BYTES_MAX);
-    this.bytes[this.length++] = kind;
-    if (typeof value === "number" && value >= 0 && value < 1_000_000) this.#smallNumber(value);
-    else {
-      const digits = String(value);
-      for (let i = 0; i < digits.length; i++) this.bytes[this.length++] = digits.charCodeAt(i);
-    }
-    this.#lineEnd();
-  }
-
-  #smallNumber(value: number): void {
-    let digits = 1;
-    for (let bound = 10; value >= bound; bound *= 10) digits += 1;
-    let rest = value | 0;
-    for (let at = this.length + digits - 1; at >= this.length; at--) {
-      const tenth = (rest / 10) | 0;
-      this.bytes[at] = ZERO + (rest - tenth * 10);
-      rest = tenth;
-    }
-    this.length += digits;
+  /** Writes a line with a number, and makes room for `moreBytes` after it. */
+  #number(kind: number, value: number | bigint, moreBytes = 0): void {
+    this.reserve(NUMBER_LINE_BYTES_MAX + moreBytes);
+    if (typeof value !== "number" || value < 0 || value >= 1_000_000) return this.#line(kind, String(value));
+    const { bytes, length } = this;
+    let end = length + 2;
+    for (let bound = 10; value >= bound; bound *= 10) end += 1;
+    bytes[length] = kind;
+    for (let at = end - 1, rest = value | 0; at > length; at--, rest = (rest / 10) | 0) bytes[at] = ZERO + (rest % 10);
+    bytes[end] = CR;
+    bytes[end + 1] = LF;
+    this.length = end + 2;
   }
 
   #lineEnd(): void {

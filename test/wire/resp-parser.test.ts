@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes.ts";
 import { Random } from "../../src/core/random.ts";
-import { ParseStatus, RespParser, type RespLimits } from "../../src/wire/resp-parser.ts";
+import type { RespLimits } from "../../src/wire/resp-frame.ts";
+import { ParseStatus, RespParser } from "../../src/wire/resp-parser.ts";
 
 const LIMITS: RespLimits = { valueBytesMax: 1000, argumentsMax: 8, lineBytesMax: 200, frameBytesMax: 3000 };
 

@@ -23,7 +23,7 @@ import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-client.ts";
 import type { ConnectionPort } from "../connection-port.ts";
 import { errorReply } from "../error-reply.ts";
-import { PortConnection, type SendOutcome } from "../port-connection.ts";
+import { type OwedReplies, PortConnection, type SendOutcome } from "../port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
@@ -45,11 +45,12 @@ export interface BinaryPort extends ConnectionPort {
 /** One for the thread: a body is decoded before the next is looked at. */
 const BODY = new PackReader();
 
-export class BinaryConnection extends PortConnection implements ReplySink {
+export class BinaryConnection extends PortConnection implements OwedReplies, ReplySink {
   declare readonly port: BinaryPort;
   /** Requests, those that mean nothing included. */
   commandCount = 0;
   readonly session: BinarySession;
+  protected readonly replies = this;
   readonly #frames = new BinaryFrameReader(crc32Range);
   readonly #output: FrameOutput;
   #compression: CompressionName | null = null;
@@ -99,11 +100,11 @@ export class BinaryConnection extends PortConnection implements ReplySink {
     super.finish();
   }
 
-  protected get openCount(): number {
+  get openCount(): number {
     return this.session.openCount;
   }
 
-  protected get expectedBytes(): number {
+  get expectedBytes(): number {
     return this.#output.unsentBytes + this.session.keys.expectedBytes;
   }
 

@@ -118,7 +118,7 @@ export class ClientTransactions implements TransactionState {
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes: number): void {
     const run = this.#runOf(tag);
-    run?.replies.settle(tag - WITHIN_TRANSACTION, write, readBytes);
+    run?.replies.answer(tag - WITHIN_TRANSACTION, write, readBytes);
     run?.finishIfDone();
   }
 
@@ -134,7 +134,7 @@ export class ClientTransactions implements TransactionState {
     const { openCount, unsentBytes } = run.replies;
     this.#client.runInner(request);
     if (run.replies.openCount === openCount && run.replies.unsentBytes === unsentBytes) {
-      run.replies.begin(this.#client.session.version, false).nil();
+      run.replies.begin({ version: this.#client.session.version, replies: "on" }).nil();
       run.replies.end();
     }
     run.replied();

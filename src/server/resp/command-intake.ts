@@ -75,9 +75,25 @@ export class CommandIntake {
     }
     this.#exclusive = false;
     const status = this.parser.next();
-    if (status === ParseStatus.needMore) return false;
-    this.#accept(status);
-    return true;
+    switch (status) {
+      case ParseStatus.needMore:
+        return false;
+      case ParseStatus.command:
+        this.#execute(this.parser.request);
+        return true;
+      case ParseStatus.refused:
+        this.commandCount += 1;
+        this.#client.share.command(0, 0);
+        this.#refuse(this.parser.errorText);
+        return true;
+      case ParseStatus.broken:
+        this.#client.session.replies = "on";
+        this.#client.replyError(this.parser.errorText);
+        this.#client.finish();
+        return true;
+      default:
+        return unreachable(status);
+    }
   }
 
   /** Runs a command that another one contains, in its place. */
@@ -87,28 +103,6 @@ export class CommandIntake {
     if (!this.#isAcceptable(entry, request)) return;
     if (this.#isRecorded(entry, request)) this.#client.replyError(ACT_INSIDE);
     else entry.handler(this.#client, request);
-  }
-
-  #accept(status: ParseStatus): void {
-    switch (status) {
-      case ParseStatus.command:
-        this.#execute(this.parser.request);
-        return;
-      case ParseStatus.refused:
-        this.commandCount += 1;
-        this.#client.share.command(0, 0);
-        this.#refuse(this.parser.errorText);
-        return;
-      case ParseStatus.broken:
-        this.#client.session.replies = "on";
-        this.#client.replyError(this.parser.errorText);
-        this.#client.finish();
-        return;
-      case ParseStatus.needMore:
-        return;
-      default:
-        unreachable(status);
-    }
   }
 
   #execute(request: RequestArguments): void {
@@ -136,7 +130,7 @@ export class CommandIntake {
     else this.#run(entry, request);
   }
 
-  /** Answers what comes to nothing. */
+  /** Rejects a command with an error. */
   #refuse(text: string): void {
     this.#client.transactions.spoilQueue();
     this.#client.replyError(text);
@@ -191,6 +185,8 @@ export class CommandIntake {
     if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return false;
     if (entry.keys[0] === 0) return true;
     const { keyBytesMax } = this.#client.port.settings;
+    // No key is longer than the request.
+    if (request.ends[request.count - 1]! - request.starts[0]! <= keyBytesMax) return true;
     const byteCount = longKey(entry, request, keyBytesMax);
     if (byteCount === 0) return true;
     this.#client.replyError(`ERR key of ${byteCount} bytes is too large, the limit is ${keyBytesMax}`);
@@ -215,7 +211,7 @@ export class CommandIntake {
     // Its keys may be handed on in portions (gather.ts), and they lie in the parser.
     this.#exclusive = entry.exclusive || request.count > ARGUMENTS_AT_ONCE;
     entry.handler(this.#client, request);
-    this.#afterSilence();
+    if (this.#client.session.replies !== "on") this.#afterSilence();
   }
 
   #wait(entry: CommandEntry): void {
@@ -232,7 +228,6 @@ export class CommandIntake {
 
   #afterSilence(): void {
     const { session } = this.#client;
-    if (session.replies === "on") return;
     if (session.replies === "skip") session.replies = "on";
     else if (session.replies === "skipNext") session.replies = "skip";
   }

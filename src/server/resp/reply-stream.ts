@@ -11,10 +11,11 @@ import { EMPTY_BYTES, text, utf8 } from "../../core/bytes.ts";
 import type { Connection } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
-import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
+import { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "../error-reply.ts";
 import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
 import { isNoError, ReplyShape, writeResult } from "../reply-shape.ts";
+import type { Session } from "../session.ts";
 import type { Traffic } from "../traffic.ts";
 import { SlotRing } from "./slot-ring.ts";
 
@@ -30,6 +31,8 @@ const SHAPE_VALUE = 0x20;
 const SHAPE_SILENT = 0x40;
 const SHAPE_RESP3 = 0x80;
 
+type ReplyChoices = Pick<Session, "version" | "replies">;
+
 export class ReplyStream {
   readonly #slots = new SlotRing();
   readonly #output: RespWriter;
@@ -43,7 +46,7 @@ export class ReplyStream {
   /** Where `begin` put the reply that `end` completes. */
   #replying: "output" | "slot" | "nowhere" = "nowhere";
   #begunAt = 0;
-  /** Hears how one reply turns out. Its slot; NO_SLOT: it has none yet. */
+  /** Gets the outcome of one reply, whose slot is `#listenedTag`, or NO_SLOT while it has none. */
   #listener: ((error: string | null) => void) | null = null;
   #listenedTag = NO_SLOT;
 
@@ -80,18 +83,18 @@ export class ReplyStream {
 
   /** Unsent bytes and those that open reads are expected to bring. */
   get expectedBytes(): number {
-    return this.unsentBytes + this.openReadBytes;
+    return this.#output.length - this.#sent + this.#slots.waitingBytes + this.#reads.bytes;
   }
 
-  /** Takes the next slot; its tag names it to `resolve` or `settle`. */
-  open(shape: ReplyShape, isValue: boolean, version: RespVersion, silent: boolean): number {
+  /** Takes the next slot; its tag names it to `resolve` or `answer`. */
+  open(shape: ReplyShape, isValue: boolean, { version, replies }: ReplyChoices): number {
     let full: number = shape;
     if (isValue) {
       full |= SHAPE_VALUE;
       this.#reads.opened();
     }
     if (version === 3) full |= SHAPE_RESP3;
-    if (silent) full |= SHAPE_SILENT;
+    if (replies === "off" || replies === "skip") full |= SHAPE_SILENT;
     const tag = this.#slots.open(full);
     if (this.#listener !== null && this.#listenedTag === NO_SLOT) this.#listenedTag = tag;
     return tag;
@@ -115,12 +118,11 @@ export class ReplyStream {
       return;
     }
     if ((shape & SHAPE_SILENT) === 0) this.#word(this.#output, shape, result);
-    slots.pop();
-    this.#releaseReady();
+    this.#advance();
   }
 
   /** Answers an open slot with whatever `write` writes; `readBytes`: what a read has brought for that. */
-  settle(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
+  answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
     const slots = this.#slots;
     const shape = slots.shapeOf(tag);
     const isHead = tag === slots.head;
@@ -136,12 +138,11 @@ export class ReplyStream {
       slots.keep(tag, writer.bytes.slice(0, writer.length));
       return;
     }
-    slots.pop();
-    this.#releaseReady();
+    this.#advance();
   }
 
-  /** As `settle`, when the client has gone: only a listener wants to know. */
-  settleUnsent(tag: number, write: (reply: RespWriter) => void): void {
+  /** As `answer`, when the client has gone: only a listener wants to know. */
+  answerUnsent(tag: number, write: (reply: RespWriter) => void): void {
     if (tag !== this.#listenedTag) return;
     const writer = this.#emptyScratch();
     write(writer);
@@ -149,8 +150,9 @@ export class ReplyStream {
   }
 
   /** A writer for a reply that is known now and takes the next place; `end` completes it. */
-  begin(version: RespVersion, silent: boolean): RespWriter {
-    this.#replying = silent ? "nowhere" : this.#slots.count === 0 ? "output" : "slot";
+  begin({ version, replies }: ReplyChoices): RespWriter {
+    const isSilent = replies === "off" || replies === "skip";
+    this.#replying = isSilent ? "nowhere" : this.#slots.count === 0 ? "output" : "slot";
     const writer = this.#replying === "output" ? this.#output : this.#emptyScratch();
     writer.version = version;
     this.#begunAt = writer.length;
@@ -216,7 +218,7 @@ export class ReplyStream {
     this.#traffic.noteError(text(bytes.subarray(start + 1, Math.min(length, start + ERROR_BYTES_NOTED))).trimEnd());
   }
 
-  /** The same place. */
+  /** Passes the outcome of the reply that begins at `start` to the listener. */
   #tell({ bytes, length }: RespWriter, start: number): void {
     const tell = this.#listener;
     this.#listener = null;
@@ -245,11 +247,8 @@ export class ReplyStream {
     }
   }
 
-  /** Moves answers that waited for the one just written behind it. */
-  #releaseReady(): void {
-    for (let answer = this.#slots.ready(); answer !== null; answer = this.#slots.ready()) {
-      this.#output.encoded(answer);
-      this.#slots.pop();
-    }
+  /** The head is written: writes the answers that have waited for it. */
+  #advance(): void {
+    for (let answer = this.#slots.pop(); answer !== null; answer = this.#slots.pop()) this.#output.encoded(answer);
   }
 }

@@ -49,15 +49,15 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   readonly session: Session;
   readonly transactions: ClientTransactions;
   readonly #intake: CommandIntake;
-  readonly #replies: ReplyStream;
+  protected readonly replies: ReplyStream;
   #isGreeted = false;
 
   constructor(id: number, port: RespPort, connection: Connection) {
     super(id, port, connection);
     this.coordinator = port.coordinator;
-    this.#replies = this.#newReplies();
+    this.replies = this.#newReplies();
     this.transactions = new ClientTransactions(this, () => this.#newReplies());
-    this.#intake = new CommandIntake(this, this.#replies);
+    this.#intake = new CommandIntake(this, this.replies);
     this.session = {
       bucket: port.coordinator.bucket(FIRST_BUCKET),
       read: LINEARIZABLE,
@@ -88,7 +88,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected sendReplies(bytesMax: number): SendOutcome {
-    return this.#replies.send(this.connection, bytesMax);
+    return this.replies.send(this.connection, bytesMax);
   }
 
   protected repliesLeft(): void {}
@@ -97,11 +97,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   protected giveBack(): void {
     this.#intake.parser.giveBack();
-    this.#replies.giveBack();
+    this.replies.giveBack();
   }
 
   protected release(): void {
-    this.#replies.release();
+    this.replies.release();
     this.transactions.drop();
     this.coordinator.endOrdering(this.session.ordering);
   }
@@ -124,23 +124,15 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   get heldBytes(): number {
-    return this.keptBytes + this.#replies.heldBytes + this.transactions.heldBytes;
+    return this.#intake.parser.heldBytes + this.replies.heldBytes + this.transactions.heldBytes;
   }
 
   get unsentBytes(): number {
-    return this.#replies.unsentBytes;
+    return this.replies.unsentBytes;
   }
 
   get unansweredCount(): number {
-    return this.#replies.openCount;
-  }
-
-  protected get openCount(): number {
-    return this.#replies.openCount;
-  }
-
-  protected get expectedBytes(): number {
-    return this.#replies.expectedBytes;
+    return this.replies.openCount;
   }
 
   protected get keptBytes(): number {
@@ -175,7 +167,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   resolve(tag: number, result: Result): void {
     if (this.isGone) return;
     if (result.kind === "version") this.share.hasRead(result.valueBytes);
-    if (tag < WITHIN_TRANSACTION) this.#replies.resolve(tag, result);
+    if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
     this.touch();
   }
@@ -213,7 +205,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   /** A writer for the reply of the command being executed, which `end` completes. */
   begin(): RespWriter {
-    return this.#stream.begin(this.session.version, this.#isSilent());
+    return this.#stream.begin(this.session);
   }
 
   end(): void {
@@ -242,8 +234,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
-    if (this.isGone) return this.#replies.settleUnsent(tag, write);
-    if (tag < WITHIN_TRANSACTION) this.#replies.settle(tag, write, readBytes);
+    if (this.isGone) return this.replies.answerUnsent(tag, write);
+    if (tag < WITHIN_TRANSACTION) this.replies.answer(tag, write, readBytes);
     else this.transactions.answer(tag, write, readBytes);
     this.touch();
   }
@@ -266,7 +258,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(shape, isValue);
     if (isValue) this.share.willRead();
     this.readFor(request, keyIndex, !isValue, this, tag);
-    if (this.#replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
   }
 
   /** Reads a value that the reply is made of. */
@@ -274,7 +266,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
     this.readFor(request, keyIndex, false, new ValueReply(this, write), tag);
-    if (this.#replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
   }
 
   /** Proposes a command; its result is the reply. `valueIndex` 0: no value. */
@@ -346,15 +338,12 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   get #stream(): ReplyStream {
-    return this.transactions.gathering?.replies ?? this.#replies;
+    return this.transactions.gathering?.replies ?? this.replies;
   }
 
   #open(shape: ReplyShape, isValue: boolean): number {
-    const tag = this.#stream.open(shape, isValue, this.session.version, this.#isSilent());
-    return this.transactions.gathering === null ? tag : tag + WITHIN_TRANSACTION;
-  }
-
-  #isSilent(): boolean {
-    return this.session.replies === "off" || this.session.replies === "skip";
+    const { gathering } = this.transactions;
+    if (gathering === null) return this.replies.open(shape, isValue, this.session);
+    return gathering.replies.open(shape, isValue, this.session) + WITHIN_TRANSACTION;
   }
 }

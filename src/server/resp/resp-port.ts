@@ -2,7 +2,7 @@
 import type { RefusalLog } from "../../cluster/refusal-log.ts";
 import type { Connection } from "../../env/network.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
-import type { RespLimits } from "../../wire/resp-parser.ts";
+import type { RespLimits } from "../../wire/resp-frame.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandPort } from "../command-client.ts";
 import type { CommandTable } from "../command-table.ts";

@@ -20,16 +20,13 @@ const READY = 1;
 export class SlotRing {
   head = 0;
   tail = 0;
+  count = 0;
   /** Bytes of answers that wait for an earlier one. */
   waitingBytes = 0;
   #mask = CAPACITY_AT_FIRST - 1;
   #states = new Uint8Array(CAPACITY_AT_FIRST);
   #shapes = new Uint8Array(CAPACITY_AT_FIRST);
   #answers: (Uint8Array | null)[] = new Array<Uint8Array | null>(CAPACITY_AT_FIRST).fill(null);
-
-  get count(): number {
-    return (this.tail - this.head) & TAG_MASK;
-  }
 
   /** Takes the next slot. `shape` is stored for the conversion of the answer. */
   open(shape: number): number {
@@ -39,6 +36,7 @@ export class SlotRing {
     this.#states[place] = PENDING;
     this.#shapes[place] = shape;
     this.tail = (tag + 1) & TAG_MASK;
+    this.count += 1;
     return tag;
   }
 
@@ -51,6 +49,7 @@ export class SlotRing {
   clear(): void {
     this.#answers.fill(null);
     this.head = this.tail;
+    this.count = 0;
     this.waitingBytes = 0;
   }
 
@@ -68,8 +67,8 @@ export class SlotRing {
     return this.#shapes[tag & this.#mask]!;
   }
 
-  /** Removes the answered head. */
-  pop(): void {
+  /** Removes the answered head. Returns the stored answer of the next one; null if that is pending or does not exist. */
+  pop(): Uint8Array | null {
     const place = this.head & this.#mask;
     const answer = this.#answers[place]!;
     if (answer !== null) {
@@ -77,6 +76,8 @@ export class SlotRing {
       this.#answers[place] = null;
     }
     this.head = (this.head + 1) & TAG_MASK;
+    this.count -= 1;
+    return this.#answers[this.head & this.#mask]!;
   }
 
   /** Stores the answer of a slot that is not the head. `answer` may be shared or empty. */
@@ -86,12 +87,6 @@ export class SlotRing {
     this.#states[place] = READY;
     this.#answers[place] = answer;
     this.waitingBytes += answer.length;
-  }
-
-  /** The stored answer of the head; null if it is pending or does not exist. */
-  ready(): Uint8Array | null {
-    if (this.head === this.tail) return null;
-    return this.#answers[this.head & this.#mask]!;
   }
 
   #grow(): void {

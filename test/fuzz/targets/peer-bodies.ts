@@ -1,4 +1,5 @@
 /** What nodes say to each other: for each type of frame how a body is made, and what takes it. */
+import { Write } from "../../../src/cluster/write.ts";
 import { ByteReader } from "../../../src/core/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/byte-writer.ts";
 import { logIndex, term } from "../../../src/core/ids.ts";
@@ -68,6 +69,12 @@ const COMMAND = new CommandReader();
 
 function readerOf(body: Uint8Array): ByteReader {
   return new ByteReader("PROTOCOL", "a body").over(body);
+}
+
+function writeOf(command: Uint8Array, isVersioned = false): Write {
+  const reader = new CommandReader().over(command);
+  reader.read(0, command.length);
+  return Write.of(reader.command(), isVersioned);
 }
 
 function written(write: (writer: ByteWriter) => void): Uint8Array {
@@ -180,7 +187,7 @@ function anyForward(random: Random): Uint8Array {
       } as const),
       ...{ keysOnly: false, entriesMax: anySize(random) >>> 0, bytesMax: random.u32(), asOf: { high: 1, low: 2 } },
     };
-    const write = { kind: "write", command: anyCommand(random) } as const;
+    const write = writeOf(anyCommand(random)) as const;
     const works = [
       write,
       write,

@@ -4,7 +4,8 @@ import { EnvelopeError } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { splitInline } from "../../../src/wire/inline.ts";
 import { RequestArguments } from "../../../src/wire/request-arguments.ts";
-import { ParseStatus, type RespLimits, RespParser } from "../../../src/wire/resp-parser.ts";
+import type { RespLimits } from "../../../src/wire/resp-frame.ts";
+import { ParseStatus, RespParser } from "../../../src/wire/resp-parser.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly, readTwice } from "../target.ts";
 
