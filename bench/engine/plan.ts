@@ -89,7 +89,7 @@ export function measuresOf(sizes: Sizes): Measure[] {
 function writes({ writeKeys }: Sizes): Measure[] {
   const fill = { type: "fill", keyCount: writeKeys, opCount: writeKeys, flushes: false } as const;
   const measure = (name: string, job: PlannedJob, source: Source, prepare: PlannedJob | null): Measure => {
-    return { name, source, prepare, job, engines: ALL, isShort: false, isLimited: false };
+    return { name, source, prepare, job, engines: READERS, isShort: false, isLimited: false };
   };
   const random = { ...fill, order: "random", isFresh: true } as const;
   return [

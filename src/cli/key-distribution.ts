@@ -11,20 +11,23 @@ export type Distribution = "uniform" | "zipfian";
 
 /** Returns a function that returns the next key number in [0, keyCount). */
 export function keyDistribution(kind: Distribution, keyCount: number, random: Random): () => number {
-  return kind === "uniform" ? () => random.below(keyCount) : zipfian(keyCount, random);
+  if (kind === "uniform") return () => random.below(keyCount);
+  const nextRank = zipfianRanks(keyCount, random);
+  return () => (Math.imul(nextRank(), SPREAD) >>> 0) % keyCount;
 }
 
-function zipfian(keyCount: number, random: Random): () => number {
+/** Rank 0 is the most frequent. */
+export function zipfianRanks(keyCount: number, random: Random): () => number {
   let zeta = 0;
   for (let rank = 1; rank <= keyCount; rank++) zeta += 1 / rank ** THETA;
   const zetaOfTwo = 1 + 0.5 ** THETA;
   const alpha = 1 / (1 - THETA);
   const eta = (1 - (2 / keyCount) ** (1 - THETA)) / (1 - zetaOfTwo / zeta);
-  const rankOf = (fraction: number): number => {
+  return () => {
+    const fraction = random.fraction();
     const scaled = fraction * zeta;
     if (scaled < 1) return 0;
     if (scaled < zetaOfTwo) return 1;
     return Math.min(keyCount - 1, Math.floor(keyCount * (eta * fraction - eta + 1) ** alpha));
   };
-  return () => (Math.imul(rankOf(random.fraction()), SPREAD) >>> 0) % keyCount;
 }

@@ -161,6 +161,11 @@ interface BenchFlags
   readonly serverPid: readonly number[];
 }
 
+const BENCH_PROGRAMS = {
+  compare: "library, server and cluster beside other databases",
+  engine: "one shard's engine beside other storage engines, without a server",
+};
+
 function addBench(parent: Command): void {
   const bench = addTargetOptions(parent.command("bench")).enablePositionalOptions();
   bench
@@ -194,16 +199,18 @@ function addBench(parent: Command): void {
         serverPids: serverPid,
       });
     });
-  bench
-    .command("engine")
-    .description("one shard's engine beside other storage engines, without a server (in the source repository only)")
-    .argument("[arguments...]")
-    .allowUnknownOption()
-    .helpOption(false)
-    .action(async (args: string[]) => {
-      const { runEngineBench } = await import("./bench-engine.ts");
-      exitCode = await runEngineBench(args);
-    });
+  for (const [name, description] of Object.entries(BENCH_PROGRAMS)) {
+    bench
+      .command(name)
+      .description(`${description} (in the source repository only)`)
+      .argument("[arguments...]")
+      .allowUnknownOption()
+      .helpOption(false)
+      .action(async (args: string[]) => {
+        const { runBenchProgram } = await import("./bench-programs.ts");
+        exitCode = await runBenchProgram(name, args);
+      });
+  }
 }
 
 function addInspect(parent: Command): void {

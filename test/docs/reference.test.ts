@@ -146,7 +146,9 @@ test("commands in examples have the options that they are given", async () => {
     (line) => /^\s*(?:npx )?(?:envelopedb|bunx envelopedb|bun run) ([a-z]+.*)/.exec(line)?.[1] ?? [],
   );
   const names = await offered([], "");
-  const own = started.filter((line) => names.includes(line.split(" ")[0] ?? "") && !line.startsWith("bench engine"));
+  const own = started.filter(
+    (line) => names.includes(line.split(" ")[0] ?? "") && !/^bench (engine|compare|micro)/.test(line),
+  );
   expect(own.length).toBeGreaterThan(20);
   for (const line of own) {
     const [name = "", sub = ""] = line.split(" ");

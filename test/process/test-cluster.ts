@@ -51,7 +51,8 @@ export interface ClusterShape {
   /** Number of founding nodes; the others join when they are started. Default: all. */
   readonly founders?: number;
   readonly shards: number;
-  readonly workers: number;
+  /** Default: the choice of the node. */
+  readonly workers?: number;
   /** More flags for every node. */
   readonly flags?: readonly string[];
   /** More flags, node by node. */
@@ -286,7 +287,8 @@ export class TestCluster {
     return [
       ...["--id", `n${node + 1}`, "--data", this.dataOf(node), ...this.#membershipOf(node)],
       ...["--client", `127.0.0.1:${this.clientPorts[node]}`, "--http", `127.0.0.1:${this.#httpPorts[node]}`],
-      ...["--shards", String(this.#shape.shards), "--workers", String(this.#shape.workers)],
+      ...["--shards", String(this.#shape.shards)],
+      ...(this.#shape.workers === undefined ? [] : ["--workers", String(this.#shape.workers)]),
       ...["--heartbeat-ms", String(HEARTBEAT_MS), "--election-ms", String(ELECTION_MS), "--log-level", "warn"],
       ...(this.#shape.flags ?? []),
       ...(this.#shape.flagsOf?.(node) ?? []),
@@ -342,7 +344,7 @@ async function firstLine(stream: ReadableStream<Uint8Array>, msMax: number): Pro
 }
 
 /** Ports that were free a moment ago. */
-async function freePorts(count: number): Promise<number[]> {
+export async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from(
       { length: count },

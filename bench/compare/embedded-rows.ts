@@ -1,0 +1,90 @@
+/** The rows of the embedded database, beside classic-level, lmdb and bun:sqlite. Each store has a process of its own. */
+import { join } from "node:path";
+import { scratchDirectory } from "../support/processes.ts";
+import { type Remote, startRemote } from "../support/remote.ts";
+import { takeTurns } from "../support/turns.ts";
+import { type Row, type Suite, scaled } from "./row.ts";
+import type { StoreData, StoreFunctions, StoreLoad } from "./store-process.ts";
+import type { StoreName } from "./stores.ts";
+import { MIXES } from "./workload.ts";
+
+interface StoreRow extends Row {
+  readonly load: StoreLoad;
+}
+
+const ALL_PEERS: readonly StoreName[] = ["classic-level", "lmdb", "sqlite"];
+const IN_MEMORY: StoreData = { keys: 100_000, valueBytes: 100, isSynced: false, isFlushed: false };
+const IN_TABLES: StoreData = { ...IN_MEMORY, keys: 1_000_000, isFlushed: true };
+/** The workloads that insert come last, as YCSB recommends. */
+const YCSB_ORDER = ["a", "b", "c", "f", "d", "e"] as const;
+
+export const EMBEDDED: readonly Suite[] = [
+  suite(
+    IN_MEMORY,
+    ["classic-level"],
+    [
+      row("embedded-overwrite", "`putMany` of 100, `os`", 2, { type: "batch", operation: "update" }),
+      row("embedded-insert", "the same, new keys", 1, { type: "batch", operation: "insert" }),
+    ],
+  ),
+  suite(
+    IN_MEMORY,
+    ["lmdb"],
+    [
+      row("embedded-get", "`await get`", 1.5, { type: "get", isAwaited: true }),
+      row("embedded-getsync", "`getSync`", 2.5, { type: "get", isAwaited: false }),
+      row("embedded-scan", "`scan` of 100", 0.8, { type: "scan", isAwaited: true }),
+      row("embedded-scansync", "`scanSync` of 100", 0.8, { type: "scan", isAwaited: false }),
+    ],
+  ),
+  suite(
+    IN_TABLES,
+    ["lmdb"],
+    [
+      row("embedded-tables-get", "`getSync`, 1 M keys in tables", 0.9, { type: "get", isAwaited: false }),
+      row("embedded-tables-scan", "`scanSync` of 100 there", 0.8, { type: "scan", isAwaited: false }),
+    ],
+  ),
+  suite(
+    { ...IN_MEMORY, valueBytes: 1_000, isSynced: true },
+    ALL_PEERS,
+    YCSB_ORDER.map((mix) => row(`ycsb-${mix}`, MIXES[mix].text, 1, { type: "ycsb", mix, callers: 50 })),
+  ),
+];
+
+export function embeddedMatrix(size: string, valueBytes: number, keys: number): Suite {
+  const rows = YCSB_ORDER.flatMap((mix) =>
+    [50, 500].map((callers): StoreRow => {
+      const name = `matrix-embedded-${mix}-${size}-${callers}`;
+      return { name, work: MIXES[mix].text, unit: "/s", load: { type: "ycsb", mix, callers } };
+    }),
+  );
+  return suite({ keys, valueBytes, isSynced: true, isFlushed: false }, ALL_PEERS, rows);
+}
+
+function row(name: string, work: string, goal: number, load: StoreLoad): StoreRow {
+  return { name, work, unit: "/s", goal, load };
+}
+
+function suite(data: StoreData, peers: readonly StoreName[], rows: readonly StoreRow[]): Suite<StoreRow> {
+  return {
+    rows,
+    async *run(selected, plan) {
+      using started = new DisposableStack();
+      const names: StoreName[] = ["EnvelopeDB", ...peers.filter((peer) => plan.peers.has(peer))];
+      const stores: Remote<StoreFunctions>[] = [];
+      for (const name of names) {
+        const { path } = started.use(scratchDirectory());
+        const store = started.use(startRemote<StoreFunctions>(join(import.meta.dir, "store-process.ts")));
+        await store.call("open", { ...data, keys: scaled(data.keys, plan), name, path });
+        stores.push(store);
+      }
+      for (const row of selected) {
+        const turn = { load: row.load, seconds: plan.seconds };
+        for (const store of stores) await store.call("run", { ...turn, seconds: plan.seconds / 2 });
+        const rates = await takeTurns(stores, plan.rounds, (store) => store.call("run", turn));
+        yield { row, figures: names.map((contestant, i) => ({ contestant, values: rates[i]! })) };
+      }
+    },
+  };
+}

@@ -1,0 +1,136 @@
+/** EnvelopeDB beside the installed peers, with the same durability and load, in alternating rounds: bun run bench compare --help */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { realNumber, wholeNumber } from "../../src/cli/options.ts";
+import { selectionFrom } from "../support/selection.ts";
+import { printTable } from "../support/table.ts";
+import { chartOf } from "./chart.ts";
+import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
+import { ENGINE } from "./engine-rows.ts";
+import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
+import type { Plan, Result } from "./row.ts";
+import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
+
+const DOCS = join(import.meta.dir, "../../docs");
+const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
+  suite("100b", 100, 100_000),
+  suite("1k", 1_000, 100_000),
+  suite("64k", 65_536, 2_000),
+]);
+const SUITES = [...EMBEDDED, ...SERVERS, ...ENGINE, MEMORY, ...MATRIX];
+const ROWS = SUITES.flatMap(({ rows }) => rows);
+const NAMES = ROWS.map(({ name }) => name);
+
+/** For each peer: what is missing, or null. */
+const PEERS: Readonly<Record<string, string | null>> = {
+  valkey: missingProgram("valkey-server"),
+  redis: missingProgram("redis-server"),
+  memcached: missingProgram("memcached"),
+  etcd: missingProgram("etcd"),
+  rocksdb: missingProgram("db_bench"),
+  lmdb: missingPackage("lmdb"),
+  "classic-level": missingPackage("classic-level"),
+  sqlite: null,
+};
+
+interface Flags extends Pick<Plan, "rounds" | "seconds" | "scale"> {
+  readonly only?: string[];
+  readonly peers?: string[];
+  readonly nodeFlags?: string[];
+  readonly list?: true;
+  readonly write?: true;
+}
+
+const flags = new Command("bench compare")
+  .description("EnvelopeDB beside the installed peers. Data goes under TMPDIR and is removed.")
+  .option(
+    "--only <rows>",
+    "names, beginnings or globs, by commas: ycsb,server-set-1 (default: all but matrix)",
+    selectionFrom(NAMES),
+  )
+  .option("--list", "print the rows and measure nothing")
+  .option("--peers <names>", `by commas, or none: ${Object.keys(PEERS).join(",")}`, peerList)
+  .option("--rounds <count>", "turns of each contestant; the median counts", wholeNumber(1, 99), 3)
+  .option("--seconds <seconds>", "length of a turn", realNumber(0.01, 600), 1)
+  .option("--scale <factor>", "on all numbers of keys", realNumber(0.0001, 1), 1)
+  .addOption(new Option("--short", "a quick look: --seconds 0.3 --scale 0.1").implies({ seconds: 0.3, scale: 0.1 }))
+  .option("--node-flags <flags>", 'settings of the nodes: "--workers 1"', (text) => text.trim().split(/\s+/))
+  .addOption(
+    new Option("--write", "replace the measured rows in docs/benchmarks.md and draw its chart").conflicts([
+      "short",
+      "scale",
+      "nodeFlags",
+      "peers",
+    ]),
+  )
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
+  .parse()
+  .opts<Flags>();
+
+if (flags.list) {
+  for (const { name, work } of ROWS) if (flags.only?.includes(name) ?? true) console.log(name.padEnd(32) + work);
+} else {
+  // Not awaited: during a top-level await, Bun continues after an uncaught exception.
+  void compare(flags.only ?? NAMES.filter((name) => !name.startsWith("matrix-"))).then(() => process.exit());
+}
+
+async function compare(names: readonly string[]): Promise<void> {
+  const wanted = flags.peers ?? Object.keys(PEERS);
+  for (const peer of wanted) if (PEERS[peer] !== null) console.error(`Without ${peer}: ${PEERS[peer]}.`);
+  const peers = new Set(wanted.filter((peer) => PEERS[peer] === null));
+  const plan: Plan = { ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
+  const first = "row".padEnd(Math.max(...names.map((name) => name.length)));
+  const print = printTable(
+    first,
+    "EnvelopeDB",
+    "best peer".padEnd(25),
+    "ratio (rounds)",
+    "goal".padEnd(13),
+    "generator",
+    "remarks",
+  );
+  for (const suite of SUITES) {
+    const left = suite.rows.filter(({ name }) => names.includes(name));
+    // After a failure the remaining rows get new processes.
+    while (left.length > 0) {
+      try {
+        for await (const result of suite.run([...left], plan)) {
+          print(result.row.name, ...cellsOf(result), remarksOf(result));
+          if (flags.write) publish(result);
+          left.shift();
+        }
+      } catch (cause) {
+        console.error(`${left.shift()?.name ?? "Cleaning up"} failed: ${(cause as Error).message}`);
+        process.exitCode = 1;
+      }
+    }
+  }
+}
+
+function publish(result: Result): void {
+  if (result.figures.length === 1 && result.row.limit === undefined) {
+    console.error(`${result.row.name} is not written: it had no peer.`);
+    return;
+  }
+  const path = join(DOCS, "benchmarks.md");
+  const page = withResult(readFileSync(path, "utf8"), result, NAMES);
+  writeFileSync(path, page);
+  writeFileSync(join(DOCS, "benchmarks.svg"), chartOf(barsIn(page)));
+}
+
+function peerList(text: string): string[] {
+  const names = text === "none" ? [] : text.split(",");
+  if (names.every((name) => Object.hasOwn(PEERS, name))) return names;
+  throw new InvalidArgumentError(`The peers are ${Object.keys(PEERS).join(", ")}.`);
+}
+
+function missingProgram(name: string): string | null {
+  return Bun.which(name) === null ? `${name} is not on the PATH` : null;
+}
+
+function missingPackage(name: string): string | null {
+  return existsSync(join(import.meta.dir, "../engine/node_modules", name))
+    ? null
+    : "run `bun install --cwd bench/engine`";
+}

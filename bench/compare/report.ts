@@ -1,0 +1,79 @@
+/**
+ * Results as text. The table in docs/benchmarks.md is the only store of published figures: a run replaces its own rows there, and
+ * the chart is drawn from the whole table.
+ */
+import { figure } from "../support/table.ts";
+import { median } from "../support/turns.ts";
+import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
+
+const HEAD =
+  "| row | work | EnvelopeDB | best peer | ratio (rounds) | goal | generator |\n|---|---|---|---|---|---|---|\n";
+
+/** The cells from "EnvelopeDB" on. */
+export function cellsOf(result: Result): string[] {
+  const { row } = result;
+  const own = result.figures[0]!;
+  const [best] = ratiosOf(result);
+  const compared = best === undefined ? [own] : [own, best.peer];
+  const shares = compared.flatMap(({ generatorShare: share }) => (share === undefined ? [] : Math.round(share * 100)));
+  const generator = shares.length === 0 ? "" : `${shares.join(", ")} %`;
+  if (best === undefined) {
+    const goal = row.limit === undefined ? "" : verdict(`≤ ${row.limit}`, median(own.values) <= row.limit);
+    return [amount(row, own), "", "", goal, generator];
+  }
+  const { peer, ratio, byRound } = best;
+  const range = `${Math.min(...byRound).toFixed(1)}–${Math.max(...byRound).toFixed(1)}`;
+  const goal = row.goal === undefined ? "" : verdict(String(row.goal), ratio >= row.goal);
+  return [amount(row, own), named(row, peer), `${ratio.toFixed(2)} (${range})`, goal, generator];
+}
+
+/** For the terminal only: the slower peers, and the servers' processor time. */
+export function remarksOf(result: Result): string {
+  const peers = ratiosOf(result).map(({ peer }) => peer);
+  const remarks = peers.slice(1).map((peer) => named(result.row, peer));
+  const micros = [result.figures[0]!, ...peers].flatMap(({ serverMicros }) => serverMicros ?? []);
+  if (micros.length > 0) remarks.push(`processor ${micros.map(figure).join(", ")} µs`);
+  return remarks.join("; ");
+}
+
+/** The page with this result in its table. `order` has the names of all rows. */
+export function withResult(page: string, result: Result, order: readonly string[]): string {
+  const { start, end, lines } = tableIn(page);
+  const { name, work } = result.row;
+  lines.set(name, `| ${[name, work, ...cellsOf(result)].join(" | ")} |\n`);
+  return page.slice(0, start) + order.map((each) => lines.get(each) ?? "").join("") + page.slice(end);
+}
+
+export interface Bar {
+  readonly name: string;
+  readonly peer: string;
+  readonly ratio: number;
+}
+
+/** The rows of the page's table that have a ratio. */
+export function barsIn(page: string): Bar[] {
+  return [...tableIn(page).lines].flatMap(([name, line]) => {
+    const [, , , peer = "", ratio = ""] = line.split(" | ");
+    return ratio === "" ? [] : { name, peer: peer.split(":")[0]!, ratio: Number.parseFloat(ratio) };
+  });
+}
+
+function tableIn(page: string): { start: number; end: number; lines: Map<string, string> } {
+  if (!page.includes(HEAD)) throw new Error(`the page has no table that begins with\n${HEAD}`);
+  const start = page.indexOf(HEAD) + HEAD.length;
+  const lines = page.slice(start).match(/\|.*\n/gy) ?? [];
+  const end = start + lines.join("").length;
+  return { start, end, lines: new Map(lines.map((line) => [line.split(" ")[1]!, line])) };
+}
+
+function named(row: Row, figures: Figures): string {
+  return `${figures.contestant}: ${amount(row, figures)}`;
+}
+
+function amount({ unit }: Row, { values }: Figures): string {
+  return unit === "/s" ? `${figure(median(values) / 1000)} k/s` : figure(median(values)) + unit;
+}
+
+function verdict(goal: string, isMet: boolean): string {
+  return isMet ? goal : `${goal}, missed`;
+}

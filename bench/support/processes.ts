@@ -1,0 +1,80 @@
+/** Processes and temporary directories of a benchmark. None outlives it, whether it ends by itself, an error or a signal. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+const MICROS_PER_TICK = 10_000;
+const IDLE_LOOK_MS = 100;
+const IDLE_MICROS_MAX = 20_000;
+const IDLE_WAIT_MS_MAX = 60_000;
+
+const cleanups = new Set<() => void>();
+process.on("exit", () => {
+  for (const cleanup of [...cleanups].reverse()) cleanup();
+});
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
+
+/** Runs `cleanup` once: at disposal, or when this process ends. */
+export function cleanedUp(cleanup: () => void): Disposable {
+  cleanups.add(cleanup);
+  return {
+    [Symbol.dispose]() {
+      if (cleanups.delete(cleanup)) cleanup();
+    },
+  };
+}
+
+/** A new directory under TMPDIR. */
+export function scratchDirectory(): { readonly path: string } & Disposable {
+  const path = mkdtempSync(join(tmpdir(), "edb-bench-"));
+  return { path, ...cleanedUp(() => rmSync(path, { recursive: true, force: true, maxRetries: 5 })) };
+}
+
+/** Runs a program to its end and returns its standard output. Throws if it fails. */
+export async function outputOf(command: readonly string[]): Promise<string> {
+  const child = Bun.spawn([...command], { stdout: "pipe", stderr: "pipe" });
+  using _ = cleanedUp(() => child.kill());
+  const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  if (code !== 0) throw new Error(`${command.join(" ")} ended with ${code}: ${errors}`);
+  return output;
+}
+
+/** User and system time of processes and of their children, such as the one in which Redis rewrites its log. */
+export function processorMicros(pids: readonly number[]): number {
+  let micros = 0;
+  for (const pid of pids) {
+    // After the name: utime, stime, cutime and cstime are fields 11 to 14.
+    const fields = procFile(pid, "stat").split(") ").at(-1)!.split(" ");
+    for (const ticks of fields.slice(11, 15)) micros += Number(ticks) * MICROS_PER_TICK;
+    micros += processorMicros(childrenOf(pid));
+  }
+  return micros;
+}
+
+function childrenOf(pid: number): number[] {
+  return procFile(pid, `task/${pid}/children`).match(/\d+/g)?.map(Number) ?? [];
+}
+
+export function memoryBytes(pid: number, kind: "VmRSS" | "RssAnon"): number {
+  return Number(new RegExp(`${kind}:\\s+(\\d+) kB`).exec(procFile(pid, "status"))?.[1]) * 1024;
+}
+
+/** Waits for the end of background work, which would otherwise slow down the next contestant. */
+export async function untilIdle(pids: readonly number[]): Promise<void> {
+  for (let waitedMs = 0; waitedMs < IDLE_WAIT_MS_MAX; waitedMs += IDLE_LOOK_MS) {
+    const before = processorMicros(pids);
+    await Bun.sleep(IDLE_LOOK_MS);
+    if (processorMicros(pids) - before <= IDLE_MICROS_MAX) return;
+  }
+  throw new Error(`processes ${pids.join(", ")} are still busy ${IDLE_WAIT_MS_MAX} ms after their load`);
+}
+
+/** Empty if the process has ended. */
+function procFile(pid: number, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, "latin1");
+  } catch (cause) {
+    if (["ENOENT", "ESRCH"].includes((cause as NodeJS.ErrnoException).code ?? "")) return "";
+    throw cause;
+  }
+}

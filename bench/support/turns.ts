@@ -1,0 +1,29 @@
+/** Measures contestants in alternating rounds, so that a drift of the machine's speed affects all alike. */
+
+/** Returns the samples of each contestant. Every round begins with another one. */
+export async function takeTurns<Contestant, Sample>(
+  contestants: readonly Contestant[],
+  rounds: number,
+  measure: (contestant: Contestant) => Promise<Sample>,
+): Promise<Sample[][]> {
+  const samples = contestants.map((): Sample[] => []);
+  for (let round = 0; round < rounds; round++) {
+    for (let turn = 0; turn < contestants.length; turn++) {
+      const index = (round + turn) % contestants.length;
+      samples[index]!.push(await measure(contestants[index]!));
+    }
+  }
+  return samples;
+}
+
+export function median(figures: readonly number[]): number {
+  const sorted = figures.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
+}
+
+/** The median of each field. */
+export function medians<Field extends string>(samples: readonly Record<Field, number>[]): Record<Field, number> {
+  const fields = Object.keys(samples[0]!) as Field[];
+  const entries = fields.map((field) => [field, median(samples.map((sample) => sample[field]))]);
+  return Object.fromEntries(entries);
+}
