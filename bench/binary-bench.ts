@@ -1,7 +1,7 @@
 /**
- * Compares the binary protocol with Redis's on a running node, and measures the encoding of its messages alone.
+ * Compares the binary protocol with Redis's on one node.
  *
- *   bun bench/binary-bench.ts [host:port] [seconds]
+ *   bun bench/binary-bench.ts [host:port] [seconds]        without an address it starts a node
  *
  * Each of 50 connections sends a prepared round of requests, and the next when all its replies have arrived. Replies are counted
  * by their bytes, so the client costs little, and the same for both protocols.
@@ -11,9 +11,10 @@ import { crc32Range } from "../src/core/crc32.ts";
 import { utf8 } from "../src/core/bytes.ts";
 import { BINARY_MAGIC, beginBinaryFrame, endBinaryFrame, RequestType } from "../src/wire/binary-format.ts";
 import type { BinaryRequest, KeyOperation } from "../src/wire/binary-messages.ts";
-import { decodeRequest, encodeRequest } from "../src/wire/binary-request-format.ts";
-import { encodeReply } from "../src/wire/binary-reply-format.ts";
-import { PackReader } from "../src/wire/message-pack.ts";
+import { encodeRequest } from "../src/wire/binary-request-format.ts";
+import { startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
+import { median, takeTurns } from "./support/turns.ts";
 
 const CONNECTIONS = 50;
 const KEYS = 10_000;
@@ -127,45 +128,11 @@ async function run(address: string, load: Load, depth: number, seconds: number):
   return counts.reduce((sum, count) => sum + count, 0) / seconds;
 }
 
-function nanosecondsEach(work: () => void): number {
-  const count = 300_000;
-  for (let i = 0; i < count; i++) work();
-  const start = performance.now();
-  for (let i = 0; i < count; i++) work();
-  return ((performance.now() - start) * 1e6) / count;
-}
-
-function codecs(): void {
-  const writer = new ByteWriter();
-  const reader = new PackReader();
-  const put = operation({ type: "put", key: utf8("key:1234"), value: VALUE, ...ANY });
-  encodeRequest(put, writer);
-  const body = writer.copy();
-  const value = { type: "value", value: VALUE, expiryMs: 0, version: 0n } as const;
-  const table = {
-    "encode a put": () => {
-      writer.reset();
-      encodeRequest(put, writer);
-    },
-    "decode a put": () => {
-      decodeRequest(RequestType.operation, reader.over(body), 1000);
-    },
-    "a value reply, framed": () => {
-      writer.reset();
-      const start = beginBinaryFrame(writer, 133, 1);
-      encodeReply(value, writer);
-      endBinaryFrame(writer, start, crc32Range);
-    },
-  };
-  for (const [name, work] of Object.entries(table))
-    console.log(`${name.padEnd(24)} ${nanosecondsEach(work).toFixed(0)} ns`);
-}
-
-const [address = "127.0.0.1:9001", secondsText = "3"] = process.argv.slice(2);
-codecs();
+const [given, seconds = "2"] = process.argv.slice(2);
+using node = given ? null : await startNodes();
+const address = node?.cluster.targets ?? given!;
+const print = printTable("request".padEnd(10), "deep", "ops/s");
 for (const depth of [1, 16]) {
-  for (const load of [...LOADS, ...LOADS]) {
-    const rate = await run(address, load, depth, Number(secondsText));
-    console.log(`${load.name} ${String(depth).padStart(3)} deep ${Math.round(rate).toLocaleString("en")} a second`);
-  }
+  const rates = await takeTurns(LOADS, 3, (load) => run(address, load, depth, Number(seconds)));
+  for (const [i, { name }] of LOADS.entries()) print(name, depth, median(rates[i]!));
 }

@@ -9,11 +9,12 @@
  * idle ones and pings one at a time. Memory is that of the process (VmRSS) and of its heap (INFO), after all work has ended,
  * without the kernel's memory for sockets.
  */
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { build } from "hdr-histogram-js";
-import { replyText } from "../src/client/reply.ts";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import { memoryBytes } from "./support/processes.ts";
+import { redisBenchmark } from "./support/redis-benchmark.ts";
+import { startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
 
 const OPENED_AT_ONCE = 200;
 const REST_MS = 5_000;
@@ -32,27 +33,23 @@ const { values } = parseArgs({
 });
 const idleCount = Number(values.idle);
 const flags = ["--connections-max", String(idleCount + Number(values.active) + 100), "--compactors", "0"];
-const shape = { nodes: 1, shards: Number(values.shards), workers: Number(values.workers), flags };
+const shape = { shards: Number(values.shards), workers: Number(values.workers), flags };
 
 interface Idle {
   readonly socket: Bun.Socket<undefined>;
   answered: (() => void) | null;
 }
 
-const cluster = await TestCluster.start(shape);
-const port = cluster.clientPorts[0]!;
-try {
-  await costs();
-  await load();
-  console.log("idle       SET/s  p50 ms  p99 ms      GET/s  p50 ms  p99 ms   PING p50 ms  p99 ms");
-  for (let round = 0; round < Number(values.rounds); round++) {
-    await measure([]);
-    const idle = await open();
-    await measure(idle);
-    close(idle);
-  }
-} finally {
-  await cluster.stop();
+using node = await startNodes(shape);
+const port = node.ports[0]!;
+await costs();
+await load();
+const print = printTable("idle", "SET/s", "p50 ms", "p99 ms", "GET/s", "p50 ms", "p99 ms", "PING p50 ms", "p99 ms");
+for (let round = 0; round < Number(values.rounds); round++) {
+  await measure([]);
+  const idle = await open();
+  await measure(idle);
+  close(idle);
 }
 
 /** Memory of an idle connection, before and after its first SET and GET, in a node without other work. */
@@ -91,22 +88,16 @@ async function measure(idle: readonly Idle[]): Promise<void> {
     histogram.recordValue(Math.round((performance.now() - startedMs) * 1000));
     await Bun.sleep(PING_PAUSE_MS);
   }
-  const pings = [50, 99].map((share) => (histogram.getValueAtPercentile(share) / 1000).toFixed(2).padStart(8));
-  const shown = (await loaded).map(
-    ({ rate, p50, p99 }) => `${rate.padStart(10)} ${p50.padStart(7)} ${p99.padStart(7)}`,
-  );
-  console.log(`${String(idle.length).padStart(6)} ${shown.join(" ")}      ${idle.length > 0 ? pings.join("") : ""}`);
+  const pings = idle.length === 0 ? [] : [50, 99].map((share) => histogram.getValueAtPercentile(share) / 1000);
+  print(idle.length, ...(await loaded), ...pings);
 }
 
-async function load(): Promise<{ rate: string; p50: string; p99: string }[]> {
-  const sizes = ["-c", values.active, "-n", values.requests, "-d", "100", "-r", "100000"];
-  const command = ["redis-benchmark", "-p", String(port), ...sizes, "-t", "set,get", "--csv"];
-  const child = Bun.spawn(command, { stdout: "pipe", stderr: "ignore" });
-  const lines = (await new Response(child.stdout).text()).trim().split("\n").slice(1);
-  return lines.map((line) => {
-    const fields = line.split(",").map((field) => field.replaceAll('"', ""));
-    return { rate: fields[1]!, p50: fields[4]!, p99: fields[6]! };
-  });
+/** Rate, p50 and p99 of SETs, then of GETs. */
+async function load(): Promise<number[]> {
+  const sizes = { clients: Number(values.active), requests: Number(values.requests), depth: 1 };
+  const set = await redisBenchmark(node, { ...sizes, command: "set" });
+  const get = await redisBenchmark(node, { ...sizes, command: "get" });
+  return [set, get].flatMap(({ rate, p50Ms, p99Ms }) => [rate, p50Ms, p99Ms]);
 }
 
 async function open(): Promise<Idle[]> {
@@ -144,13 +135,9 @@ function ask(idle: Idle, request: string): Promise<void> {
 }
 
 async function memory(): Promise<{ rss: number; heap: number }> {
-  const client = await cluster.client([0]);
-  const reply = await client.command("INFO", "memory");
-  client.close();
-  const text = replyText(reply) ?? "";
-  const status = readFileSync(`/proc/${cluster.pid(0)}/status`, "latin1");
+  const text = await node.command(["INFO", "memory"]);
   return {
-    rss: Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024,
+    rss: memoryBytes(node.pids[0]!, "VmRSS"),
     heap: Number(/used_memory_heap:(\d+)/.exec(text)?.[1]),
   };
 }

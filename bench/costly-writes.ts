@@ -6,7 +6,9 @@
  *   bun bench/costly-writes.ts [--only setbit,copy] [--rounds 3] [--workers 1]
  */
 import { parseArgs } from "node:util";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import type { TestCluster } from "../test/process/test-cluster.ts";
+import { startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
 
 type Client = Awaited<ReturnType<TestCluster["client"]>>;
 type Command = readonly string[];
@@ -55,16 +57,12 @@ const LOADS: Readonly<Record<string, Load>> = {
 };
 
 const names = values.only === "" ? Object.keys(LOADS) : values.only.split(",");
-console.log("load           took ms   small commands: count   p99 ms   longest ms");
+const print = printTable("load", "took ms", "small commands", "p99 ms", "longest ms");
 for (const name of names) {
   const { under } = values;
   const place = under === undefined ? {} : { under };
-  const cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: Number(values.workers), ...place });
-  try {
-    for (let round = 0; round < Number(values.rounds); round++) await measure(cluster, name, LOADS[name]!);
-  } finally {
-    await cluster.stop();
-  }
+  using node = await startNodes({ workers: Number(values.workers), ...place });
+  for (let round = 0; round < Number(values.rounds); round++) await measure(node.cluster, name, LOADS[name]!);
 }
 
 async function measure(cluster: TestCluster, name: string, load: Load): Promise<void> {
@@ -95,9 +93,7 @@ async function measure(cluster: TestCluster, name: string, load: Load): Promise<
   waits.sort((a, b) => b.ms - a.ms);
   const longest = waits.slice(0, 5).map(({ ms, at, what }) => `${ms.toFixed(0)} (${what} at ${at.toFixed(0)})`);
   const p99 = waits[Math.floor(waits.length / 100)]?.ms ?? 0;
-  console.log(
-    `${name.padEnd(12)} ${tookMs.toFixed(0).padStart(9)} ${String(waits.length).padStart(23)} ${p99.toFixed(1).padStart(8)}   ${longest.join(", ")}`,
-  );
+  print(name, tookMs, waits.length, p99, longest.join(", "));
   const errors = replies.filter((reply) => reply instanceof Error);
   if (errors.length > 0) console.log(`  ${errors.length} errors: ${String(errors[0])}`);
   busy.close();

@@ -10,9 +10,11 @@
 import { parseArgs } from "node:util";
 import { isMisfortune, MISFORTUNES, type Misfortune } from "../test/process/misfortune.ts";
 import { RecordedClients } from "../test/process/recorded-clients.ts";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import { Gap } from "./support/gap.ts";
+import { startNodes } from "./support/servers.ts";
+import { type Cell, printTable } from "./support/table.ts";
+import { median } from "./support/turns.ts";
 
-const TIMEOUTS = ["--heartbeat-ms", "150", "--election-ms", "300"];
 const FAULT_MS = 3_000;
 const AFTER_MS = 2_000;
 /** Of a stopped node's clients. */
@@ -42,8 +44,9 @@ const names = values.faults.split(",").map((name) => {
 const roundCount = Number(values.rounds);
 const clientCount = Number(values.clients);
 
-const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags: TIMEOUTS, linked: true });
-const lines: string[] = [];
+using nodes = await startNodes({ nodes: 3, workers: 1, linked: true });
+const { cluster } = nodes;
+const lines: Cell[][] = [];
 let wrongCount = 0;
 for (const name of names) {
   const rounds: Round[] = [];
@@ -56,10 +59,9 @@ for (const name of names) {
   wrongCount += rounds.reduce((sum, { wrong }) => sum + wrong.length, 0);
   lines.push(lineOf(name, rounds));
 }
-await cluster.stop();
-console.log("\n| fault | rounds | gap, median | worst | when over, median | worst | writes | keys wrong | undecided |");
-console.log("|---|---|---|---|---|---|---|---|---|");
-for (const line of lines) console.log(line);
+const gaps = ["gap ms, median", "worst", "when over, median", "worst"];
+const print = printTable("fault", "rounds", ...gaps, "writes", "keys wrong", "undecided");
+for (const line of lines) print(...line);
 process.exitCode = wrongCount > 0 ? 1 : 0;
 
 async function play(fault: Misfortune, keyPrefix: string, seed: number): Promise<Round> {
@@ -91,33 +93,11 @@ async function play(fault: Misfortune, keyPrefix: string, seed: number): Promise
   return { gapMs, gapAfterMs, writes: clients.writtenCount, wrong, undecidedCount };
 }
 
-/** The longest time between two writes, or between the restart and the first one. */
-class Gap {
-  longestMs = 0;
-  #lastAt = performance.now();
-
-  note(): void {
-    const now = performance.now();
-    this.longestMs = Math.max(this.longestMs, now - this.#lastAt);
-    this.#lastAt = now;
-  }
-
-  restart(): void {
-    this.longestMs = 0;
-    this.#lastAt = performance.now();
-  }
-}
-
-function lineOf(name: string, rounds: readonly Round[]): string {
+function lineOf(name: string, rounds: readonly Round[]): Cell[] {
   const sum = (of: (round: Round) => number): number => rounds.reduce((total, round) => total + of(round), 0);
   const gaps = rounds.map(({ gapMs }) => gapMs);
   const gapsAfter = rounds.map(({ gapAfterMs }) => gapAfterMs);
   const times = [median(gaps), Math.max(...gaps), median(gapsAfter), Math.max(...gapsAfter)];
   const counts = [sum(({ writes }) => writes), sum(({ wrong }) => wrong.length), sum((one) => one.undecidedCount)];
-  return `| ${[name, rounds.length, ...times.map((ms) => `${ms.toFixed(0)} ms`), ...counts].join(" | ")} |`;
-}
-
-function median(figures: readonly number[]): number {
-  const sorted = figures.toSorted((a, b) => a - b);
-  return (sorted[Math.floor((sorted.length - 1) / 2)]! + sorted[Math.ceil((sorted.length - 1) / 2)]!) / 2;
+  return [name, rounds.length, ...times, ...counts];
 }

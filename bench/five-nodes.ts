@@ -5,13 +5,14 @@
  *
  *   bun bench/five-nodes.ts [--shards 15] [--keys 200000] [--requests 400000] [--clients 50]
  */
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { RecordedClients } from "../test/process/recorded-clients.ts";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import { Gap } from "./support/gap.ts";
+import { outputOf } from "./support/processes.ts";
+import { redisBenchmark } from "./support/redis-benchmark.ts";
+import { startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
 
-const TIMEOUTS = ["--heartbeat-ms", "150", "--election-ms", "300", "--compactors", "0"];
-const TICKS_PER_SECOND = 100;
 /** Several rounds of the leaders' spreading. */
 const SPREAD_MS_MAX = 120_000;
 const WRITES = 2_000;
@@ -29,60 +30,44 @@ const { values } = parseArgs({
 });
 
 const shards = Number(values.shards);
-const cluster = await TestCluster.start({ nodes: 6, founders: 5, shards, workers: 0, flags: TIMEOUTS });
-try {
-  await settled(FOUNDERS);
-  for (const command of ["set", "get"]) {
-    const before = ticks();
-    const port = String(cluster.clientPorts[0]);
-    const load = ["-p", port, "-c", values.clients, "-d", "100", "-r", values.keys, "-n", values.requests, "-P", "16"];
-    const rate = run("redis-benchmark", ...load, "-t", command, "--csv")
-      .trimEnd()
-      .split("\n")
-      .at(-1)
-      ?.split(",")[1];
-    const micros = ((ticks() - before) / TICKS_PER_SECOND / Number(values.requests)) * 1e6;
-    console.log(
-      `${command}: ${rate?.replaceAll('"', "")}/s by one node, ${micros.toFixed(1)} µs of processor an operation`,
-    );
-  }
-  for (const node of FOUNDERS) run("redis-cli", "-p", String(cluster.clientPorts[node]), "FLUSH");
-  await showSpread(FOUNDERS);
-
-  let longestMs = 0;
-  let lastAt = performance.now();
-  const clients = new RecordedClients(cluster, {
-    clients: Number(values.clients),
-    keyPrefix: "five:",
-    registers: 60,
-    counters: 20,
-    seed: 1,
-    thinkMsMax: 0,
-    replyTimeoutMs: 2_000,
-    onWritten: () => {
-      const now = performance.now();
-      longestMs = Math.max(longestMs, now - lastAt);
-      lastAt = now;
-    },
-  });
-  await clients.written(WRITES);
-  longestMs = 0;
-  const startedAt = performance.now();
-  await cluster.kill(LOST);
-  run("redis-cli", "-p", String(cluster.clientPorts[0]), "MEMBER", "REMOVE", `n${LOST + 1}`);
-  await cluster.restart(REPLACEMENT);
-  const nodes = [...FOUNDERS.filter((node) => node !== LOST), REPLACEMENT];
-  await settled(nodes);
-  const seconds = (performance.now() - startedAt) / 1000;
-  await clients.written(WRITES);
-  const { wrong, undecidedCount } = await clients.verdict(nodes);
-  console.log(`replaced in ${seconds.toFixed(1)} s, longest time between two writes ${longestMs.toFixed(0)} ms`);
-  console.log(`${clients.writtenCount} writes, ${wrong.length} keys wrong, ${undecidedCount} undecided`);
-  await showSpread(nodes);
-  process.exitCode = wrong.length > 0 ? 1 : 0;
-} finally {
-  await cluster.stop();
+using servers = await startNodes({ nodes: 6, founders: 5, shards, workers: 0, flags: ["--compactors", "0"] });
+const { cluster } = servers;
+await settled(FOUNDERS);
+const load = { clients: Number(values.clients), keys: Number(values.keys), requests: Number(values.requests) };
+const printRate = printTable("through one node", "ops/s", "processor, µs");
+for (const command of ["set", "get"]) {
+  const { rate, micros } = await redisBenchmark(servers, { ...load, command, depth: 16 });
+  printRate(command, rate, micros);
 }
+for (const node of FOUNDERS) await servers.command(["FLUSH"], node);
+await showSpread(FOUNDERS);
+
+const gap = new Gap();
+const clients = new RecordedClients(cluster, {
+  clients: Number(values.clients),
+  keyPrefix: "five:",
+  registers: 60,
+  counters: 20,
+  seed: 1,
+  thinkMsMax: 0,
+  replyTimeoutMs: 2_000,
+  onWritten: () => gap.note(),
+});
+await clients.written(WRITES);
+gap.restart();
+const startedAt = performance.now();
+await cluster.kill(LOST);
+await servers.command(["MEMBER", "REMOVE", `n${LOST + 1}`]);
+await cluster.restart(REPLACEMENT);
+const nodes = [...FOUNDERS.filter((node) => node !== LOST), REPLACEMENT];
+await settled(nodes);
+const seconds = (performance.now() - startedAt) / 1000;
+await clients.written(WRITES);
+const { wrong, undecidedCount } = await clients.verdict(nodes);
+console.log(`replaced in ${seconds.toFixed(1)} s, longest time between two writes ${gap.longestMs.toFixed(0)} ms`);
+console.log(`${clients.writtenCount} writes, ${wrong.length} keys wrong, ${undecidedCount} undecided`);
+await showSpread(nodes);
+process.exitCode = wrong.length > 0 ? 1 : 0;
 
 /** Until these nodes hold three replicas of every shard, as many each, and lead as many each. */
 async function settled(nodes: readonly number[]): Promise<void> {
@@ -109,24 +94,11 @@ async function spreadOf(nodes: readonly number[]): Promise<{ leads: number; repl
 }
 
 async function showSpread(nodes: readonly number[]): Promise<void> {
+  const print = printTable("node", "leads", "replicas", "tables, MB");
   for (const [i, { leads, replicas }] of (await spreadOf(nodes)).entries()) {
     const node = nodes[i]!;
-    const tables = run("sh", "-c", `find ${cluster.dataOf(node)} -name '*.sst' -printf '%s\\n'`);
+    const tables = await outputOf(["find", cluster.dataOf(node), "-name", "*.sst", "-printf", "%s\n"]);
     const bytes = tables.split("\n").reduce((sum, size) => sum + Number(size), 0);
-    console.log(`n${node + 1}: leads ${leads}, ${replicas} replicas, ${(bytes / 1e6).toFixed(1)} MB of tables`);
+    print(`n${node + 1}`, leads, replicas, bytes / 1e6);
   }
-}
-
-/** Processor time that all nodes have used. */
-function ticks(): number {
-  return FOUNDERS.reduce((sum, node) => {
-    const fields = readFileSync(`/proc/${cluster.pid(node)}/stat`, "utf8").split(" ");
-    return sum + Number(fields[13]) + Number(fields[14]);
-  }, 0);
-}
-
-function run(...command: string[]): string {
-  const { stdout, stderr, exitCode } = Bun.spawnSync(command);
-  if (exitCode !== 0) throw new Error(`${command.join(" ")}: ${stderr.toString()}`);
-  return stdout.toString();
 }

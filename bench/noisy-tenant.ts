@@ -10,7 +10,10 @@
  */
 import { parseArgs } from "node:util";
 import { build } from "hdr-histogram-js";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import { cleanedUp } from "./support/processes.ts";
+import { type Nodes, startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
+import { medians, takeTurns } from "./support/turns.ts";
 
 const PAUSE_MS = 1;
 /** After this time the noise has begun. */
@@ -34,32 +37,19 @@ const NOISES: readonly (readonly [string, readonly string[]])[] = [
 ];
 
 const shape = {
-  nodes: 1,
   shards: Number(values.shards),
   workers: Number(values.workers),
   flags: ["--compactors", "0"],
 };
-const [cluster, other] = [await TestCluster.start(shape), await TestCluster.start(shape)];
-try {
-  for (const one of [cluster, other]) await fill(one);
-  console.log(
-    "quiet tenant beside                     alone: p50 ms    p99   beside: p50    p99   elsewhere: p50    p99",
+using own = await startNodes(shape);
+using other = await startNodes(shape);
+for (const node of [own, other]) await fill(node);
+const print = printTable("noise".padEnd(27), "alone: p50 ms", "p99", "same node: p50", "p99", "other node: p50", "p99");
+for (const [name, noise] of NOISES) {
+  const samples = await takeTurns([null, own, other], Number(values.rounds), (noisy) =>
+    noisy === null ? quiet() : during(noisy, noise),
   );
-  for (const [name, noise] of NOISES) {
-    const [alone, beside, elsewhere]: Figures[][] = [[], [], []];
-    for (let round = 0; round < Number(values.rounds); round++) {
-      alone!.push(await quiet());
-      beside!.push(await during(cluster, noise));
-      elsewhere!.push(await during(other, noise));
-    }
-    const shown = [median(alone!), median(beside!), median(elsewhere!)].map(
-      ({ p50, p99 }) => `${p50.toFixed(2).padStart(14)} ${p99.toFixed(2).padStart(6)}`,
-    );
-    console.log(`${name.padEnd(36)} ${shown.join("")}`);
-  }
-} finally {
-  await cluster.stop();
-  await other.stop();
+  print(name, ...samples.map(medians).flatMap(({ p50, p99 }) => [p50, p99]));
 }
 
 interface Figures {
@@ -67,19 +57,17 @@ interface Figures {
   readonly p99: number;
 }
 
-async function during(noisy: TestCluster, noise: readonly string[]): Promise<Figures> {
-  const command = ["redis-benchmark", "-p", String(noisy.clientPorts[0]), "--dbnum", "1", "-l", ...noise];
+async function during(noisy: Nodes, noise: readonly string[]): Promise<Figures> {
+  const command = ["redis-benchmark", "-p", String(noisy.ports[0]), "--dbnum", "1", "-l", ...noise];
   const child = Bun.spawn(command, { stdout: "ignore", stderr: "ignore" });
+  using _ = cleanedUp(() => child.kill());
   await Bun.sleep(BEGIN_MS);
-  const figures = await quiet();
-  child.kill();
-  await child.exited;
-  return figures;
+  return await quiet();
 }
 
 /** Alternating SETs and GETs. Returns their durations. */
 async function quiet(): Promise<Figures> {
-  const client = await cluster.client([0]);
+  const client = await own.cluster.client([0]);
   await client.command("SELECT", "2");
   const histogram = build();
   const endMs = performance.now() + Number(values.seconds) * 1000;
@@ -94,8 +82,8 @@ async function quiet(): Promise<Figures> {
   return { p50: histogram.getValueAtPercentile(50) / 1000, p99: histogram.getValueAtPercentile(99) / 1000 };
 }
 
-async function fill(one: TestCluster): Promise<void> {
-  const client = await one.client([0]);
+async function fill(one: Nodes): Promise<void> {
+  const client = await one.cluster.client([0]);
   await client.command("SELECT", "1");
   await client.command("SET", "large", "v".repeat(1_000_000));
   for (let from = 0; from < Number(values.keys); from += 500) {
@@ -103,10 +91,4 @@ async function fill(one: TestCluster): Promise<void> {
     await client.command("MSET", ...pairs.flat());
   }
   client.close();
-}
-
-function median(figures: readonly Figures[]): Figures {
-  const middle = (of: (one: Figures) => number): number =>
-    figures.map(of).sort((a, b) => a - b)[Math.floor(figures.length / 2)]!;
-  return { p50: middle(({ p50 }) => p50), p99: middle(({ p99 }) => p99) };
 }

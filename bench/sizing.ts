@@ -7,11 +7,13 @@
  * Keys have 16 bytes. Half of each value is random, so that it can be compressed. "Anonymous" is memory that the system cannot
  * reclaim; the rest of "resident" is mapped files. Sizes on disk are allocated blocks.
  */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { bytes, connect } from "../src/client.ts";
-import { TestCluster } from "../test/process/test-cluster.ts";
+import { memoryBytes } from "./support/processes.ts";
+import { startNodes } from "./support/servers.ts";
+import { printTable } from "./support/table.ts";
 
 const MIB = 1024 * 1024;
 const BLOCK_BYTES = 512;
@@ -30,21 +32,18 @@ const keyCount = Number(values.keys);
 const valueBytes = Number(values["value-bytes"]);
 
 const flags = ["--compression", values.compression];
-const cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 1, flags });
-try {
-  console.log("                 log MiB  tables MiB  resident MiB  anonymous MiB");
-  report("started");
-  await load();
-  report("written");
-  await maintain("FLUSH");
-  await maintain("MERGE");
-  report("compacted");
-  await cluster.end(0, "SIGTERM");
-  await cluster.restart(0);
-  report("restarted");
-} finally {
-  await cluster.stop();
-}
+using node = await startNodes({ workers: 1, flags });
+const { cluster } = node;
+const print = printTable("", "log MiB", "tables MiB", "resident MiB", "anonymous MiB");
+report("started");
+await load();
+report("written");
+await node.command(["FLUSH"]);
+await node.command(["MERGE"]);
+report("compacted");
+await cluster.end(0, "SIGTERM");
+await cluster.restart(0);
+report("restarted");
 
 async function load(): Promise<void> {
   const database = await connect({ nodes: [cluster.targets] });
@@ -63,20 +62,12 @@ function value(): Uint8Array {
   return made;
 }
 
-async function maintain(command: string): Promise<void> {
-  const client = await cluster.client([0], 600_000);
-  await client.command(command);
-  client.close();
-}
-
 function report(when: string): void {
   const files = filesUnder(cluster.dataOf(0));
   const log = sizeOf(files.filter((path) => /\.(evp|hint)$/.test(path)));
   const tables = sizeOf(files.filter((path) => path.endsWith(".sst")));
-  const status = readFileSync(`/proc/${cluster.pid(0)}/status`, "utf8");
-  const memory = ["VmRSS", "RssAnon"].map((name) => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1]) / 1024);
-  const cells = [log / MIB, tables / MIB, ...memory].map((cell) => cell.toFixed(0).padStart(12));
-  console.log(when.padEnd(12) + cells.join(""));
+  const memory = [memoryBytes(cluster.pid(0), "VmRSS"), memoryBytes(cluster.pid(0), "RssAnon")];
+  print(when, ...[log, tables, ...memory].map((size) => size / MIB));
 }
 
 function filesUnder(directory: string): string[] {

@@ -142,7 +142,7 @@ function oneNode(data: Data, hasMemcached: boolean, rows: readonly ServerRow[]):
       if (hasMemcached && plan.peers.has("memcached")) all.push(enter(await startMemcached()));
       await Promise.all(all.map((contestant) => contestant.fill()));
       if (data.isInTables === true) {
-        await node.command("FLUSH");
+        await node.command(["FLUSH"]);
         await untilIdle(node.pids);
         console.error("The tables are written.");
         // The first read of a block maps it and verifies its checksum. A long-running server has done that.

@@ -41,14 +41,17 @@ export async function outputOf(command: readonly string[]): Promise<string> {
 
 /** User and system time of processes and of their children, such as the one in which Redis rewrites its log. */
 export function processorMicros(pids: readonly number[]): number {
-  let micros = 0;
-  for (const pid of pids) {
-    // After the name: utime, stime, cutime and cstime are fields 11 to 14.
-    const fields = procFile(pid, "stat").split(") ").at(-1)!.split(" ");
-    for (const ticks of fields.slice(11, 15)) micros += Number(ticks) * MICROS_PER_TICK;
-    micros += processorMicros(childrenOf(pid));
-  }
-  return micros;
+  return pids.reduce((sum, pid) => sum + statMicros(pid, "stat") + processorMicros(childrenOf(pid)), 0);
+}
+
+export function mainThreadMicros(pid: number): number {
+  return statMicros(pid, `task/${pid}/stat`);
+}
+
+function statMicros(pid: number, name: string): number {
+  // After the name: utime, stime, cutime and cstime are fields 11 to 14.
+  const fields = procFile(pid, name).split(") ").at(-1)!.split(" ");
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * MICROS_PER_TICK, 0);
 }
 
 function childrenOf(pid: number): number[] {

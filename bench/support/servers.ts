@@ -1,5 +1,6 @@
 /** Starts nodes and other servers for a benchmark: on free ports of 127.0.0.1, with temporary directories. */
 import { join } from "node:path";
+import { replyText } from "../../src/client/reply.ts";
 import { type ClusterShape, freePorts, TestCluster } from "../../test/process/test-cluster.ts";
 import { cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
 
@@ -19,8 +20,8 @@ export interface Server extends Disposable {
 
 export interface Nodes extends Server {
   readonly cluster: TestCluster;
-  /** Sends one command to the first node. Throws if it fails. */
-  command(...words: string[]): Promise<void>;
+  /** Sends one command to a node, by default the first, and returns the text of its reply. Throws if it fails. */
+  command(words: readonly string[], node?: number): Promise<string>;
 }
 
 /** By default one node, with the settings that it chooses by itself. */
@@ -36,11 +37,12 @@ export async function startNodes(shape: Partial<ClusterShape> = {}): Promise<Nod
       return cluster.nodes.map((node) => cluster.pid(node)).filter((pid) => pid !== 0);
     },
     cluster,
-    async command(...words) {
-      const client = await cluster.client([0], COMMAND_MS_MAX);
+    async command(words, node = 0) {
+      const client = await cluster.client([node], COMMAND_MS_MAX);
       const reply = await client.command(...words);
       client.close();
       if (reply.kind === "error") throw new Error(`${words[0]} failed: ${JSON.stringify(reply)}`);
+      return replyText(reply) ?? "";
     },
     ...cleanedUp(() => {
       void cluster.stop();

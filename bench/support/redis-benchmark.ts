@@ -1,0 +1,31 @@
+/** Runs redis-benchmark (Debian: redis-tools) on a server, with values of 100 bytes. */
+import { outputOf, processorMicros } from "./processes.ts";
+import type { Server } from "./servers.ts";
+
+export interface RedisLoad {
+  /** `set`, `get`, or a whole command. */
+  readonly command: string;
+  readonly requests: number;
+  readonly depth: number;
+  readonly clients?: number;
+  readonly keys?: number;
+  /** The index of the node that gets the requests. */
+  readonly node?: number;
+}
+
+/** `micros` is the processor time of all the server's processes for one request. */
+export type RedisFigures = Record<"rate" | "p50Ms" | "p99Ms" | "micros", number>;
+
+export async function redisBenchmark({ ports, pids }: Server, load: RedisLoad): Promise<RedisFigures> {
+  const { command, requests, depth, clients = 50, keys = 100_000, node = 0 } = load;
+  const flags = `-p ${ports[node]} -c ${clients} -d 100 -r ${keys} -P ${depth} -n ${requests} --csv`;
+  const before = processorMicros(pids);
+  const output = await outputOf(`redis-benchmark ${flags} ${command.includes(" ") ? "" : "-t "}${command}`.split(" "));
+  const fields = output.trim().split("\n").at(-1)!.replaceAll('"', "").split(",").map(Number);
+  return {
+    rate: fields[1]!,
+    p50Ms: fields[4]!,
+    p99Ms: fields[6]!,
+    micros: (processorMicros(pids) - before) / requests,
+  };
+}
