@@ -164,6 +164,7 @@ interface BenchFlags
 const BENCH_PROGRAMS = {
   compare: "library, server and cluster beside other databases",
   engine: "one shard's engine beside other storage engines, without a server",
+  micro: "memtable, ring, tables, parser and codecs alone",
 };
 
 function addBench(parent: Command): void {
