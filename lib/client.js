@@ -2203,1026 +2203,6 @@ function isAddress(text) {
   return match !== null && Number(match[1]) <= PORT_MAX;
 }
 
-// src/client/keys.ts
-function keyBytes(key) {
-  return typeof key === "string" ? encodeText(key) : checkedBytes(key);
-}
-function optionalKey(key) {
-  return key === undefined ? EMPTY_BYTES : keyBytes(key);
-}
-function keyText(key) {
-  return text(key);
-}
-var MODES = new Set(["linearizable", "lease", "follower"]);
-function wireMode(mode) {
-  if (typeof mode !== "object" || mode === null) {
-    if (MODES.has(mode))
-      return { mode, staleMs: 0 };
-    throw new InvalidArgumentError(`read is linearizable, lease, follower or { stale: ms }, not ${String(mode)}`);
-  }
-  return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
-}
-function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
-  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
-  if (count > 1)
-    throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
-  if (ttlMs !== undefined)
-    return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
-  if (expiresAt !== undefined)
-    return { kind: "at", ms: instant(expiresAt) };
-  return keepTtl === undefined ? { kind: "none" } : { kind: "keep" };
-}
-function wireEnd(when) {
-  return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
-}
-function wireCondition(condition, encode) {
-  const { ifAbsent, ifPresent, ifVersion } = condition;
-  const isValue = condition.ifValue !== undefined;
-  const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
-  if (count > 1)
-    throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
-  if (ifAbsent === true)
-    return { kind: "absent" };
-  if (ifPresent === true)
-    return { kind: "present" };
-  if (ifVersion !== undefined)
-    return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined ? { kind: "always" } : { kind: "value", value: encode(condition.ifValue) };
-}
-function integer(value) {
-  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
-    throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
-  }
-  const whole = BigInt(value);
-  if (BigInt.asIntN(64, whole) === whole)
-    return whole;
-  throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
-}
-function checkedVersion(version) {
-  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
-    return version;
-  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
-}
-function checkedList(list, what) {
-  if (Array.isArray(list))
-    return list;
-  throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
-}
-function sumLike(by, sum) {
-  return typeof by === "bigint" ? sum : Number(sum);
-}
-function dateOf(expiryMs) {
-  return expiryMs === 0 ? null : new Date(expiryMs);
-}
-function milliseconds(value, name) {
-  if (!Number.isSafeInteger(value) || value < 1)
-    throw new InvalidArgumentError(`${name} is a whole number from 1`);
-  return value;
-}
-function instant(date) {
-  const ms = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
-  if (!Number.isSafeInteger(ms) || ms < 1)
-    throw new InvalidArgumentError("a Date after 1970 is needed");
-  return ms;
-}
-
-// src/client/conflicts.ts
-var LOOKED_AT_MAX = 64;
-var SHOWN_LENGTH_MAX = 100;
-function locatedConflict(cause, key, step) {
-  if (!(cause instanceof ConflictError))
-    return cause;
-  const text = keyText(key);
-  const shown = JSON.stringify(text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text);
-  const of = step === null ? "" : `of step ${step} `;
-  const message = `the condition ${of}on the key ${shown} does not hold; nothing was done`;
-  return new ConflictError(message, cause.retry, cause.cause, text, step);
-}
-async function locatedBatchConflict(cause, calls, operations, options) {
-  if (!(cause instanceof ConflictError))
-    return cause;
-  const guarded = operations.flatMap((operation, step) => ("condition" in operation) && operation.condition.kind !== "always" ? [{ key: operation.key, condition: operation.condition, step }] : []);
-  const found = guarded.length === 1 ? guarded[0] : await firstUnmet(calls, guarded.slice(0, LOOKED_AT_MAX), options);
-  return found === undefined ? cause : locatedConflict(cause, found.key, found.step);
-}
-async function firstUnmet(calls, guarded, options) {
-  const looks = guarded.map(({ key, condition }) => {
-    return { type: condition.kind === "value" ? "get" : "metadata", key, versioned: condition.kind === "version" };
-  });
-  try {
-    const replies = await calls.batch(looks, false, { ...options, read: "linearizable" });
-    return guarded.find(({ condition }, i) => !holds(condition, replies[i]));
-  } catch (cause) {
-    if (cause instanceof EnvelopeError)
-      return;
-    throw cause;
-  }
-}
-function holds(condition, found) {
-  if (found === undefined || found.type === "error")
-    return true;
-  switch (condition.kind) {
-    case "always":
-      return true;
-    case "absent":
-      return found.type === "absent";
-    case "present":
-      return found.type !== "absent";
-    case "version":
-      return found.type === "metadata" && found.version === condition.version;
-    case "value":
-      return found.type === "value" && compareBytes(found.value, condition.value) === 0;
-  }
-}
-
-// src/client/in-parallel.ts
-async function inParallel(items, most, run) {
-  const iterator = items[Symbol.iterator]();
-  const failures = [];
-  const lane = async () => {
-    while (failures.length === 0) {
-      const next = iterator.next();
-      if (next.done === true)
-        return;
-      try {
-        await run(next.value);
-      } catch (cause) {
-        failures.push(cause);
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: most }, lane));
-  if (failures.length > 0)
-    throw failures[0];
-}
-
-// src/client/known-options.ts
-var CALL = { timeoutMs: true, signal: true };
-var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
-var READ = { ...CALL, read: true };
-var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
-var SCAN = {
-  ...CALL,
-  prefix: true,
-  start: true,
-  end: true,
-  reverse: true,
-  limit: true,
-  keysOnly: true,
-  versions: true
-};
-var TLS = { ca: true, cert: true, key: true, serverName: true };
-var CONNECT = {
-  nodes: true,
-  user: true,
-  password: true,
-  token: true,
-  tls: true,
-  clientName: true,
-  timeoutMs: true,
-  connectTimeoutMs: true,
-  silenceMs: true,
-  connectionsPerNode: true,
-  compress: true,
-  read: true,
-  exactlyOnce: true,
-  sessionTtlMs: true,
-  pendingMax: true,
-  pendingBytesMax: true,
-  waitingMax: true
-};
-var OPTIONS = {
-  call: CALL,
-  read: READ,
-  put: PUT,
-  putMany: { ...CALL, ...EXPIRY },
-  delete: { ...CALL, ...CONDITION },
-  scan: SCAN,
-  "batch.put": { ...CONDITION, ...EXPIRY },
-  "batch.delete": CONDITION,
-  "batch.check": CONDITION,
-  commit: { ...CALL, atomic: true },
-  bucket: { codec: true, schema: true, read: true },
-  "buckets.create": { ...CALL, durability: true, ifAbsent: true },
-  connect: CONNECT,
-  tls: TLS
-};
-var WARNINGS_MAX = 100;
-var warned = new Set;
-function checkOptions(of, options) {
-  if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
-  }
-  const known = OPTIONS[of];
-  for (const name in options)
-    if (!Object.hasOwn(known, name))
-      warn(name, Object.keys(known));
-}
-function warn(name, known) {
-  if (warned.has(name) || warned.size >= WARNINGS_MAX)
-    return;
-  warned.add(name);
-  const text = `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`;
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(text);
-  else
-    console.warn(text);
-}
-
-// src/client/retry-policy.ts
-var FINAL = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
-var OF_COMMAND = new Set([
-  ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
-  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD"]
-]);
-var TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
-function judge(outcome, isRepeatable) {
-  if (outcome.kind === "lost")
-    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
-  const { reply } = outcome;
-  if (reply.type !== "error")
-    return { kind: "done", reply };
-  const error = errorFrom(reply);
-  const { code, retry } = error;
-  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
-    return { kind: "failed", error };
-  if (retry === "safe")
-    return { kind: "again", inDoubt: false, error };
-  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function judgeLoss(reason, wasSent, isRepeatable) {
-  if (!wasSent)
-    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
-  const error = new UnknownOutcomeError(`${reason}; it may have been executed`);
-  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
-}
-function errorFrom({ code, message, retry }) {
-  return errorOf(code, message, retry);
-}
-function lastError(error, doubt) {
-  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
-    return error;
-  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
-}
-function impatienceError(patience, inDoubt, last) {
-  const fate = inDoubt ? "it may have been executed" : "it was not executed";
-  const retry = inDoubt ? "unknown" : "safe";
-  if (patience.over === "abort") {
-    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
-  }
-  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
-  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
-}
-
-// src/client/batch.ts
-var PARALLEL_MAX = 256;
-
-class WriteBatch {
-  #calls;
-  #values;
-  #steps = [];
-  #isCommitted = false;
-  constructor(calls, values) {
-    this.#calls = calls;
-    this.#values = values;
-  }
-  get size() {
-    return this.#steps.length;
-  }
-  put(key, value, options = {}) {
-    checkOptions("batch.put", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
-    const known = {
-      type: "put",
-      key: keyBytes(key),
-      expiry: wireExpiry(options),
-      condition,
-      returnOld: false
-    };
-    return this.#add(async () => ({ ...known, value: await this.#values.encode(value) }));
-  }
-  delete(key, options = {}) {
-    checkOptions("batch.delete", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
-    const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false };
-    return this.#add(async () => operation);
-  }
-  increment(key, by = 1) {
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
-    return this.#add(async () => operation, by);
-  }
-  append(key, piece) {
-    const value = keyBytes(piece);
-    const operation = { type: "append", key: keyBytes(key), value };
-    return this.#add(async () => operation);
-  }
-  check(key, condition) {
-    checkOptions("batch.check", condition);
-    const wire = wireCondition(condition, (other) => this.#values.encodeUnchecked(other));
-    if (wire.kind === "always")
-      throw new InvalidArgumentError("a check needs a condition");
-    const operation = { type: "check", key: keyBytes(key), condition: wire };
-    return this.#add(async () => operation);
-  }
-  async commit(given = {}) {
-    checkOptions("commit", given);
-    const { atomic, ...options } = given;
-    if (this.#isCommitted)
-      throw new InvalidArgumentError("the batch has been committed");
-    this.#isCommitted = true;
-    const operations = await Promise.all(this.#steps.map((step) => step.operation()));
-    if (atomic === true) {
-      const replies = await this.#atomically(operations, options);
-      return replies.map((reply, place) => this.#resultOf(reply, place));
-    }
-    if (operations.some(({ type }) => type === "check")) {
-      throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
-    }
-    const results = [];
-    await inParallel(byKey(operations), PARALLEL_MAX, async (steps) => {
-      for (const { operation, place } of steps)
-        results[place] = await this.#alone(operation, place, options);
-    });
-    return results;
-  }
-  #add(operation, by = 0n) {
-    if (this.#isCommitted)
-      throw new InvalidArgumentError("the batch has been committed");
-    this.#steps.push({ operation, by });
-    return this;
-  }
-  async#atomically(operations, options) {
-    try {
-      return await this.#calls.batch(operations, true, options);
-    } catch (cause) {
-      throw await locatedBatchConflict(cause, this.#calls, operations, options);
-    }
-  }
-  async#alone(operation, place, options) {
-    try {
-      return this.#resultOf(await this.#calls.writeVersioned(operation, options, "done", "flag", "integer"), place);
-    } catch (cause) {
-      const error = locatedConflict(cause, operation.key, place);
-      if (error instanceof EnvelopeError)
-        return { kind: "failed", error };
-      throw error;
-    }
-  }
-  #resultOf(reply, place) {
-    switch (reply.type) {
-      case "done":
-        return withVersion({ kind: "done" }, reply.version);
-      case "flag":
-        return { kind: "deleted", existed: reply.value };
-      case "integer":
-        return withVersion({ kind: "number", value: sumLike(this.#steps[place]?.by ?? 0n, reply.value) }, reply.version);
-      case "error":
-        return { kind: "failed", error: errorFrom(reply) };
-      default:
-        throw new ProtocolError(`the node answers a write with ${reply.type}`);
-    }
-  }
-}
-function withVersion(result, version) {
-  return version === undefined ? result : Object.defineProperty(result, "version", { value: version });
-}
-function byKey(operations) {
-  const keys = new Map;
-  for (const [place, operation] of operations.entries()) {
-    const name = operation.key.join();
-    const known = keys.get(name);
-    if (known === undefined)
-      keys.set(name, [{ operation, place }]);
-    else
-      known.push({ operation, place });
-  }
-  return keys.values();
-}
-
-// src/client/read-many.ts
-var PARALLEL_MAX2 = 256;
-var KEYS_OF_REQUEST_MAX = 64;
-async function readMany(calls, keys, versioned, options, decode) {
-  const items = keys.map(() => {
-    return;
-  });
-  await inParallel(byLeader(calls, keys), PARALLEL_MAX2, async (group) => {
-    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
-    for (const [i, { key, place }] of group.entries()) {
-      let reply = replies[i];
-      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
-        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
-      }
-      if (reply?.type === "error")
-        throw errorFrom(reply);
-      if (reply?.type === "value")
-        items[place] = await decode(reply);
-      else if (reply?.type !== "absent")
-        throw new ProtocolError("the node answers a read with something else");
-    }
-  });
-  return items;
-}
-function* byLeader(calls, keys) {
-  const groups = new Map;
-  for (const [place, key] of keys.entries()) {
-    const leader = calls.leaderOf(key);
-    const group = groups.get(leader) ?? [];
-    group.push({ key, place });
-    if (group.length < KEYS_OF_REQUEST_MAX)
-      groups.set(leader, group);
-    else {
-      groups.delete(leader);
-      yield group;
-    }
-  }
-  yield* groups.values();
-}
-
-// src/wire/chunk-queue.ts
-var SMALL_BYTES_MAX = 4096;
-var JOINED_BYTES = 32 * 1024;
-var LEFT_MAX = 1024;
-
-class ChunkQueue {
-  byteCount = 0;
-  #chunks = [];
-  #first = 0;
-  #joinedBytes = 0;
-  push(chunk) {
-    if (chunk.length === 0)
-      return;
-    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
-    this.byteCount += chunk.length;
-    if (isJoined)
-      this.#join(chunk);
-    else {
-      this.#seal();
-      this.#chunks.push(chunk);
-    }
-  }
-  shift() {
-    if (this.byteCount === 0)
-      return null;
-    if (this.#first === this.#chunks.length - 1)
-      this.#seal();
-    const chunk = this.#chunks[this.#first];
-    this.#chunks[this.#first] = EMPTY_BYTES;
-    this.#first += 1;
-    this.byteCount -= chunk.length;
-    if (this.byteCount === 0) {
-      this.#chunks.length = 0;
-      this.#first = 0;
-    } else if (this.#first === LEFT_MAX) {
-      this.#chunks.splice(0, LEFT_MAX);
-      this.#first = 0;
-    }
-    return chunk;
-  }
-  #join(chunk) {
-    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
-      this.#seal();
-      this.#chunks.push(new Uint8Array(JOINED_BYTES));
-    }
-    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
-    this.#joinedBytes += chunk.length;
-  }
-  #seal() {
-    if (this.#joinedBytes === 0)
-      return;
-    const last = this.#chunks.length - 1;
-    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
-    this.#joinedBytes = 0;
-  }
-}
-
-// src/wire/binary-format.ts
-var BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
-var BINARY_VERSION_MIN = 1;
-var BINARY_VERSION_MAX = 1;
-var BINARY_HEADER_BYTES = 16;
-var GREETING_FRAME_BYTES_MAX = 64 * 1024;
-var COMPRESSED_BODY_BYTES_MIN = 1024;
-var EXPANSION_MAX = 100;
-var NO_REQUEST = 0;
-var SCANS_OF_CONNECTION_MAX = 16;
-var LENGTH_AND_CRC_BYTES = 8;
-var FLAG_COMPRESSED = 1;
-var RequestType = {
-  hello: 1,
-  ping: 2,
-  operation: 3,
-  batch: 4,
-  scan: 5,
-  credit: 6,
-  cancel: 7,
-  createBucket: 8,
-  dropBucket: 9,
-  emptyBucket: 10,
-  listBuckets: 11,
-  describeBucket: 12,
-  openSession: 13,
-  closeSession: 14,
-  topology: 15,
-  status: 16
-};
-var ReplyType = {
-  welcome: 129,
-  pong: 130,
-  done: 131,
-  absent: 132,
-  value: 133,
-  metadata: 134,
-  integer: 135,
-  flag: 136,
-  results: 137,
-  page: 138,
-  buckets: 139,
-  session: 140,
-  topology: 141,
-  status: 142,
-  error: 255
-};
-function beginBinaryFrame(writer, type, requestId) {
-  const start = writer.length;
-  writer.u32(0);
-  writer.u32(0);
-  writer.u32(type);
-  writer.u32(requestId);
-  return start;
-}
-function endBinaryFrame(writer, start, checksum) {
-  writer.patchU32(start, writer.length - start);
-  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
-}
-function replaceBody(writer, start, compressed) {
-  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
-  writer.length = start + BINARY_HEADER_BYTES;
-  writer.bytes[start + 9] = FLAG_COMPRESSED;
-  writer.u32(expandedBytes);
-  writer.raw(compressed);
-}
-function compressedParts(body, expandedBytesMax) {
-  if (body.length < 4)
-    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
-  const expandedBytes = u32At(body, 0);
-  const compressed = body.subarray(4);
-  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
-    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
-    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
-  }
-  return { expandedBytes, compressed };
-}
-
-class BinaryFrameReader {
-  frameBytesMax = GREETING_FRAME_BYTES_MAX;
-  #checksum;
-  #bytes = EMPTY_BYTES;
-  #cursor = 0;
-  #limit = 0;
-  #isHeld = false;
-  #chunks = new ChunkQueue;
-  constructor(checksum) {
-    this.#checksum = checksum;
-  }
-  feed(chunk) {
-    this.#chunks.push(plainBytes(chunk));
-  }
-  get heldBytes() {
-    return this.#chunks.byteCount + this.#bytes.length;
-  }
-  get insideFrame() {
-    return this.#cursor < this.#limit;
-  }
-  next() {
-    for (;; ) {
-      const frameBytes = this.#frameBytes();
-      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
-        return this.#take(frameBytes);
-      if (!this.#refill(frameBytes))
-        return null;
-    }
-  }
-  #frameBytes() {
-    if (this.#limit - this.#cursor < 4)
-      return 0;
-    const frameBytes = u32At(this.#bytes, this.#cursor);
-    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
-      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
-    }
-    return frameBytes;
-  }
-  #take(frameBytes) {
-    const bytes = this.#bytes;
-    const start = this.#cursor;
-    const end = start + frameBytes;
-    this.#cursor = end;
-    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== u32At(bytes, start + 4)) {
-      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
-    }
-    const flags = bytes[start + 9];
-    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
-      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
-    }
-    return {
-      type: bytes[start + 8],
-      requestId: u32At(bytes, start + 12),
-      isCompressed: flags === FLAG_COMPRESSED,
-      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
-    };
-  }
-  #refill(frameBytes) {
-    const chunk = this.#chunks.shift();
-    const left = this.#limit - this.#cursor;
-    if (chunk === null) {
-      if (left === 0) {
-        this.#bytes = EMPTY_BYTES;
-        this.#cursor = 0;
-        this.#limit = 0;
-      }
-      return false;
-    }
-    if (left === 0) {
-      this.#bytes = chunk;
-      this.#cursor = 0;
-      this.#limit = chunk.length;
-      this.#isHeld = false;
-      return true;
-    }
-    this.#hold(left + chunk.length, frameBytes);
-    this.#bytes.set(chunk, this.#limit);
-    this.#limit += chunk.length;
-    return true;
-  }
-  #hold(byteCount, frameBytes) {
-    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
-      return;
-    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
-    const held = new Uint8Array(room);
-    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
-    this.#limit -= this.#cursor;
-    this.#cursor = 0;
-    this.#bytes = held;
-    this.#isHeld = true;
-  }
-}
-function u32At(bytes, offset) {
-  const low = bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16;
-  return (low | bytes[offset + 3] << 24) >>> 0;
-}
-
-// src/client/scan.ts
-var PAGES_AHEAD = 2;
-async function* scanPages(caller, bucket, options) {
-  const walk = new Walk(caller, wireScan(bucket, options), options);
-  try {
-    for (let page = await walk.next();page !== null; page = await walk.next())
-      yield page.entries;
-  } finally {
-    walk.end();
-  }
-}
-
-class Walk {
-  #caller;
-  #options;
-  #request;
-  #stream = null;
-  #isOver = false;
-  constructor(caller, request, options) {
-    this.#caller = caller;
-    this.#request = request;
-    this.#options = options;
-  }
-  async next() {
-    if (this.#isOver)
-      return null;
-    const patience = this.#caller.patience(this.#options);
-    try {
-      const page = await this.#page(patience);
-      this.#passed(page);
-      return page;
-    } finally {
-      patience.release();
-    }
-  }
-  end() {
-    this.#isOver = true;
-    this.#stream?.end();
-    this.#stream = null;
-  }
-  async#page(patience) {
-    let avoided = null;
-    let last = null;
-    for (let attempt = 0;; attempt++) {
-      const stream = this.#stream ?? await this.#open(avoided, patience);
-      const outcome = await stream.next(patience);
-      if (outcome === null)
-        throw impatienceError(patience, false, last);
-      const verdict = judge(outcome, true);
-      if (verdict.kind === "done")
-        return pageOf(verdict.reply);
-      this.#stream = null;
-      if (verdict.kind === "failed")
-        throw verdict.error;
-      last = verdict.error;
-      avoided = stream.channel;
-      await patience.sleep(this.#caller.nodes.pauseMs(attempt));
-    }
-  }
-  async#open(avoided, patience) {
-    const { nodes } = this.#caller;
-    const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience);
-    if (!hasRoom(channel)) {
-      const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
-      throw new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
-    }
-    this.#stream = new PageStream(channel, this.#request);
-    return this.#stream;
-  }
-  #passed({ entries, isLast }) {
-    const { limit, isReverse } = this.#request;
-    const key = entries.at(-1)?.key.slice();
-    this.#isOver = isLast || limit > 0 && entries.length >= limit;
-    if (this.#isOver && !isLast)
-      this.#stream?.end();
-    if (this.#isOver)
-      this.#stream = null;
-    if (key === undefined)
-      return;
-    const behind = { key, isInclusive: false };
-    const rest = limit === 0 ? 0 : limit - entries.length;
-    this.#request = { ...this.#request, limit: rest, ...isReverse ? { upper: behind } : { lower: behind } };
-  }
-}
-var openScans = new WeakMap;
-function hasRoom(channel) {
-  return (openScans.get(channel) ?? 0) < SCANS_OF_CONNECTION_MAX;
-}
-
-class PageStream {
-  channel;
-  #id;
-  #outcomes = [];
-  #settle = null;
-  #isOwed = false;
-  #isOver = false;
-  constructor(channel, request) {
-    this.channel = channel;
-    openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
-    this.#id = channel.send(request, {
-      replied: (reply) => this.#take({ kind: "reply", reply }),
-      lost: (reason, wasSent) => this.#take({ kind: "lost", reason, wasSent })
-    });
-  }
-  async next(patience) {
-    if (patience.over !== null)
-      return null;
-    if (this.#isOwed)
-      this.channel.grant(this.#id, 1);
-    this.#isOwed = true;
-    const ready = this.#outcomes.shift();
-    if (ready !== undefined)
-      return ready;
-    const outcome = await patience.until((settle) => {
-      this.#settle = settle;
-    });
-    this.#settle = null;
-    return outcome;
-  }
-  end() {
-    this.channel.drop(this.#id);
-    this.#over();
-  }
-  #over() {
-    if (this.#isOver)
-      return;
-    this.#isOver = true;
-    openScans.set(this.channel, (openScans.get(this.channel) ?? 1) - 1);
-  }
-  #take(outcome) {
-    if (outcome.kind === "lost" || outcome.reply.type !== "page" || outcome.reply.isLast)
-      this.#over();
-    if (this.#settle === null)
-      this.#outcomes.push(outcome);
-    else {
-      this.#settle(outcome);
-      this.#settle = null;
-    }
-  }
-}
-function pageOf(reply) {
-  if (reply.type === "page")
-    return reply;
-  throw new ProtocolError(`the node answers a scan with ${reply.type}`);
-}
-function wireScan(bucket, options) {
-  const { prefix, start, end, reverse, limit, keysOnly } = options;
-  if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
-    throw new InvalidArgumentError("limit is a whole number from 1");
-  }
-  return {
-    type: "scan",
-    deadlineMs: 0,
-    bucket,
-    prefix: optionalKey(prefix),
-    lower: start === undefined ? null : { key: keyBytes(start), isInclusive: true },
-    upper: end === undefined ? null : { key: keyBytes(end), isInclusive: false },
-    isReverse: Boolean(reverse),
-    keysOnly: Boolean(keysOnly),
-    limit: limit ?? 0,
-    pageEntries: 0,
-    credits: PAGES_AHEAD
-  };
-}
-
-// src/client/bucket.ts
-var PARALLEL_MAX3 = 256;
-
-class TypedBucket {
-  #calls;
-  #values;
-  constructor(calls, values) {
-    this.#calls = calls;
-    this.#values = values;
-  }
-  get name() {
-    return this.#calls.bucket;
-  }
-  async get(key, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "get", key: keyBytes(key), versioned: false };
-    const reply = await this.#calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
-  }
-  async getVersioned(key, options = {}) {
-    checkOptions("call", options);
-    const operation = { type: "get", key: keyBytes(key), versioned: true };
-    const reply = await this.#calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#versioned(reply);
-  }
-  getMany(keys, options = {}) {
-    return this.#getMany(keys, "read", options, ({ value }) => this.#values.decode(value));
-  }
-  getManyVersioned(keys, options = {}) {
-    return this.#getMany(keys, "call", options, (reply) => this.#versioned(reply));
-  }
-  async#getMany(keys, of, options, decode) {
-    checkOptions(of, options);
-    const isVersioned = of === "call";
-    const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
-    return readMany(this.#calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
-  }
-  async has(key, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
-    return (await this.#calls.read(operation, options, "metadata", "absent")).type === "metadata";
-  }
-  async metadata(key, options = {}) {
-    checkOptions("call", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: true };
-    const reply = await this.#calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
-    if (reply.type === "absent")
-      return;
-    const { valueBytes, version, expiryMs } = reply;
-    return { valueBytes, version, expiresAt: dateOf(expiryMs) };
-  }
-  async ttl(key, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
-    const reply = await this.#calls.read(operation, options, "metadata", "absent");
-    if (reply.type === "absent")
-      return;
-    return reply.expiryMs === 0 ? null : Math.max(0, reply.expiryMs - Date.now());
-  }
-  async path(key, path, options = {}) {
-    checkOptions("read", options);
-    const operation = { type: "getField", key: keyBytes(key), path: checkedText(path) };
-    const reply = await this.#calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : decodeJson(reply.value);
-  }
-  async* scan(options = {}) {
-    checkOptions("scan", options);
-    const { keysOnly, versions } = options;
-    if (versions === true && keysOnly === true)
-      throw new InvalidArgumentError("keysOnly or versions, not both");
-    if (versions === true) {
-      yield* this.#scanVersioned(options);
-      return;
-    }
-    for await (const page of scanPages(this.#calls.caller, this.name, options)) {
-      for (const entry of page) {
-        const known = keyEntry(entry);
-        if (keysOnly === true)
-          yield known;
-        else
-          yield { ...known, value: await this.#values.decode(entry.value) };
-      }
-    }
-  }
-  async put(key, value, options = {}) {
-    const operation = await this.#put(key, value, options, false);
-    return (await this.#calls.writeVersioned(operation, options, "done")).version;
-  }
-  async swap(key, value, options = {}) {
-    const operation = await this.#put(key, value, options, true);
-    const reply = await this.#calls.write(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
-  }
-  async putMany(entries, options = {}) {
-    checkOptions("putMany", options);
-    if (typeof entries?.[Symbol.iterator] !== "function") {
-      throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
-    }
-    await inParallel(entries, PARALLEL_MAX3, async (entry) => {
-      if (!Array.isArray(entry))
-        throw new InvalidArgumentError("an entry is [key, value]");
-      await this.#calls.write(await this.#put(entry[0], entry[1], options, false), options, "done");
-    });
-  }
-  async delete(key, options = {}) {
-    return (await this.#calls.write(this.#delete(key, options, false), options, "flag")).value;
-  }
-  async take(key, options = {}) {
-    const reply = await this.#calls.write(this.#delete(key, options, true), options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
-  }
-  async deleteMany(keys, options = {}) {
-    checkOptions("call", options);
-    let count = 0;
-    await inParallel(checkedList(keys, "keys"), PARALLEL_MAX3, async (key) => {
-      if (await this.delete(key, options))
-        count += 1;
-    });
-    return count;
-  }
-  async append(key, piece, options = {}) {
-    checkOptions("call", options);
-    const value = keyBytes(piece);
-    return Number((await this.#calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
-  }
-  async increment(key, by = 1, options = {}) {
-    checkOptions("call", options);
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
-    const { value } = await this.#calls.write(operation, options, "integer");
-    return sumLike(by, value);
-  }
-  async expire(key, when, options = {}) {
-    checkOptions("call", options);
-    const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" };
-    return (await this.#calls.write(operation, options, "flag")).value;
-  }
-  async persist(key, options = {}) {
-    checkOptions("call", options);
-    return (await this.#calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
-  }
-  batch() {
-    return new WriteBatch(this.#calls, this.#values);
-  }
-  async#put(key, value, options, returnOld) {
-    checkOptions("put", options);
-    return {
-      type: "put",
-      key: keyBytes(key),
-      value: await this.#values.encode(value),
-      expiry: wireExpiry(options),
-      condition: wireCondition(options, (other) => this.#values.encodeUnchecked(other)),
-      returnOld
-    };
-  }
-  #delete(key, options, returnOld) {
-    checkOptions("delete", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
-    return { type: "delete", key: keyBytes(key), condition, returnOld };
-  }
-  async#versioned({ value, version, expiryMs }) {
-    return { value: await this.#values.decode(value), version, expiresAt: dateOf(expiryMs) };
-  }
-  async* #scanVersioned(options) {
-    const { timeoutMs, signal } = options;
-    const calling = {
-      read: "linearizable",
-      ...timeoutMs === undefined ? {} : { timeoutMs },
-      ...signal === undefined ? {} : { signal }
-    };
-    for await (const page of scanPages(this.#calls.caller, this.name, { ...options, keysOnly: true })) {
-      for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
-        const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
-        const keys = entries.map(({ key }) => key);
-        const found = await readMany(this.#calls, keys, true, calling, (reply) => this.#versioned(reply));
-        for (const [i, versioned] of found.entries()) {
-          if (versioned !== undefined)
-            yield { ...keyEntry(entries[i]), ...versioned };
-        }
-      }
-    }
-  }
-}
-function keyEntry({ key, expiryMs }) {
-  return { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs) };
-}
-
 // src/client/admission.ts
 var CALL_BYTES = 256;
 var WAITING_BYTES_FACTOR = 16;
@@ -3231,11 +2211,15 @@ class Admission {
   #settings;
   #waiters = new Set;
   #waitingBytes = 0;
+  #resumingCount = 0;
   #count = 0;
   #bytes = 0;
   #idle = null;
   constructor(settings) {
     this.#settings = settings;
+  }
+  get isQueueing() {
+    return this.#waiters.size + this.#resumingCount > 0;
   }
   enters(byteCount) {
     if (this.#waiters.size > 0 || !this.#hasRoomFor(byteCount))
@@ -3258,6 +2242,8 @@ class Admission {
     });
     if (admitted === null && waiter !== null)
       this.#giveUp(waiter);
+    if (admitted === true)
+      this.#resumingCount -= 1;
     return admitted === true;
   }
   leave(byteCount) {
@@ -3302,6 +2288,7 @@ class Admission {
         break;
       this.#remove(waiter);
       this.#add(waiter.byteCount);
+      this.#resumingCount += 1;
       waiter.settle(true);
     }
     if (this.#isIdle)
@@ -3685,6 +2672,51 @@ class Patience {
   }
 }
 
+// src/client/retry-policy.ts
+var FINAL = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
+var OF_COMMAND = new Set([
+  ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
+  ...["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD"]
+]);
+var TOO_LATE = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
+function judge(outcome, isRepeatable) {
+  if (outcome.kind === "lost")
+    return judgeLoss(outcome.reason, outcome.wasSent, isRepeatable);
+  const { reply } = outcome;
+  if (reply.type !== "error")
+    return { kind: "done", reply };
+  const error = errorFrom(reply);
+  const { code, retry } = error;
+  if (FINAL.has(code) || TOO_LATE.has(code) || retry === "never")
+    return { kind: "failed", error };
+  if (retry === "safe")
+    return { kind: "again", inDoubt: false, error };
+  return isRepeatable && code !== "SESSION_GONE" ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function judgeLoss(reason, wasSent, isRepeatable) {
+  if (!wasSent)
+    return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
+  const error = new UnknownOutcomeError(`${reason}; it may have been executed`);
+  return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function errorFrom({ code, message, retry }) {
+  return errorOf(code, message, retry);
+}
+function lastError(error, doubt) {
+  if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
+    return error;
+  return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
+}
+function impatienceError(patience, inDoubt, last) {
+  const fate = inDoubt ? "it may have been executed" : "it was not executed";
+  const retry = inDoubt ? "unknown" : "safe";
+  if (patience.over === "abort") {
+    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+  }
+  const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
+  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+}
+
 // src/core/murmur3.ts
 var C1 = 3432918353;
 var C2 = 461845907;
@@ -4002,18 +3034,21 @@ class Caller {
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
     this.#sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
   }
-  async connect() {
-    const patience = this.patience({ timeoutMs: this.settings.connectTimeoutMs });
-    try {
-      const found = await this.nodes.wait(patience, true);
-      const { connectTimeoutMs } = this.settings;
-      if (found === null)
-        throw new UnavailableError(`no node has greeted within ${connectTimeoutMs} ms`);
-      if (found instanceof Error)
-        throw found;
-    } finally {
-      patience.release();
-    }
+  static async connect(settings, open) {
+    const caller = new Caller(settings, open);
+    const timeoutMs = settings.connectTimeoutMs;
+    const patience = caller.patience({ timeoutMs });
+    const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
+    if (found !== null && !(found instanceof Error))
+      return caller;
+    await caller.close();
+    throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
+  }
+  get isClosed() {
+    return this.#isClosed;
+  }
+  get isQueueing() {
+    return this.#admission.isQueueing;
   }
   patience({ timeoutMs, signal }) {
     if (timeoutMs !== undefined)
@@ -4023,7 +3058,7 @@ class Caller {
     }
     return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null);
   }
-  async perform(call, options, ...types) {
+  async perform(call, options, types) {
     if (this.#isClosed)
       throw new ShuttingDownError("the database was closed");
     const patience = this.patience(options);
@@ -4162,37 +3197,1011 @@ function expected(reply, types) {
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }
 
+// src/client/keys.ts
+function keyBytes(key) {
+  return typeof key === "string" ? encodeText(key) : checkedBytes(key);
+}
+function copiedKey(key) {
+  return typeof key === "string" ? encodeText(key) : new Uint8Array(checkedBytes(key));
+}
+function keyText(key) {
+  return text(key);
+}
+var MODES = new Set(["linearizable", "lease", "follower"]);
+function wireMode(mode) {
+  if (typeof mode !== "object" || mode === null) {
+    if (MODES.has(mode))
+      return { mode, staleMs: 0 };
+    throw new InvalidArgumentError(`read is linearizable, lease, follower or { stale: ms }, not ${String(mode)}`);
+  }
+  return { mode: "stale", staleMs: milliseconds(mode.stale, "stale") };
+}
+function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
+  const count = Number(ttlMs !== undefined) + Number(expiresAt !== undefined) + Number(keepTtl !== undefined);
+  if (count > 1)
+    throw new InvalidArgumentError("one of ttlMs, expiresAt and keepTtl, not several");
+  if (ttlMs !== undefined)
+    return { kind: "ttl", ms: milliseconds(ttlMs, "ttlMs") };
+  if (expiresAt !== undefined)
+    return { kind: "at", ms: instant(expiresAt) };
+  return keepTtl === undefined ? { kind: "none" } : { kind: "keep" };
+}
+function wireEnd(when) {
+  return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+}
+function wireCondition(condition, values) {
+  const { ifAbsent, ifPresent, ifVersion } = condition;
+  const isValue = condition.ifValue !== undefined;
+  const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
+  if (count > 1)
+    throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
+  if (ifAbsent === true)
+    return { kind: "absent" };
+  if (ifPresent === true)
+    return { kind: "present" };
+  if (ifVersion !== undefined)
+    return { kind: "version", version: checkedVersion(ifVersion) };
+  return condition.ifValue === undefined ? { kind: "always" } : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
+}
+function integer(value) {
+  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
+    throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
+  }
+  const whole = BigInt(value);
+  if (BigInt.asIntN(64, whole) === whole)
+    return whole;
+  throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
+}
+function checkedVersion(version) {
+  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
+    return version;
+  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
+}
+function checkedList(list, what) {
+  if (Array.isArray(list))
+    return list;
+  throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
+}
+function checkedEntries(entries) {
+  if (typeof entries?.[Symbol.iterator] === "function")
+    return entries;
+  throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
+}
+function checkedEntry(entry) {
+  if (Array.isArray(entry))
+    return entry;
+  throw new InvalidArgumentError("an entry is [key, value]");
+}
+function sumLike(by, sum) {
+  return typeof by === "bigint" ? sum : Number(sum);
+}
+function dateOf(expiryMs) {
+  return expiryMs === 0 ? null : new Date(expiryMs);
+}
+function milliseconds(value, name) {
+  if (!Number.isSafeInteger(value) || value < 1)
+    throw new InvalidArgumentError(`${name} is a whole number from 1`);
+  return value;
+}
+function instant(date) {
+  const ms = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
+  if (!Number.isSafeInteger(ms) || ms < 1)
+    throw new InvalidArgumentError("a Date after 1970 is needed");
+  return ms;
+}
+
+// src/client/conflicts.ts
+var LOOKED_AT_MAX = 64;
+var SHOWN_LENGTH_MAX = 100;
+function locatedConflict(cause, key, step) {
+  if (!(cause instanceof ConflictError))
+    return cause;
+  const text = keyText(key);
+  const shown = JSON.stringify(text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text);
+  const of = step === null ? "" : `of step ${step} `;
+  const message = `the condition ${of}on the key ${shown} does not hold; nothing was done`;
+  return new ConflictError(message, cause.retry, cause.cause, text, step);
+}
+async function locatedBatchConflict(cause, calls, operations, options) {
+  if (!(cause instanceof ConflictError))
+    return cause;
+  const guarded = operations.flatMap((operation, step) => ("condition" in operation) && operation.condition.kind !== "always" ? [{ key: operation.key, condition: operation.condition, step }] : []);
+  const found = guarded.length === 1 ? guarded[0] : await firstUnmet(calls, guarded.slice(0, LOOKED_AT_MAX), options);
+  return found === undefined ? cause : locatedConflict(cause, found.key, found.step);
+}
+async function firstUnmet(calls, guarded, options) {
+  const looks = guarded.map(({ key, condition }) => {
+    return { type: condition.kind === "value" ? "get" : "metadata", key, versioned: condition.kind === "version" };
+  });
+  try {
+    const replies = await calls.batch(looks, false, { ...options, read: "linearizable" });
+    return guarded.find(({ condition }, i) => !holds(condition, replies[i]));
+  } catch (cause) {
+    if (cause instanceof EnvelopeError)
+      return;
+    throw cause;
+  }
+}
+function holds(condition, found) {
+  if (found === undefined || found.type === "error")
+    return true;
+  switch (condition.kind) {
+    case "always":
+      return true;
+    case "absent":
+      return found.type === "absent";
+    case "present":
+      return found.type !== "absent";
+    case "version":
+      return found.type === "metadata" && found.version === condition.version;
+    case "value":
+      return found.type === "value" && compareBytes(found.value, condition.value) === 0;
+  }
+}
+
+// src/client/in-parallel.ts
+var PARALLEL_MAX = 256;
+async function inParallel(items, run) {
+  const iterator = items[Symbol.iterator]();
+  const failures = [];
+  const lane = async () => {
+    while (failures.length === 0) {
+      const next = iterator.next();
+      if (next.done === true)
+        return;
+      try {
+        await run(next.value);
+      } catch (cause) {
+        failures.push(cause);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL_MAX }, lane));
+  if (failures.length > 0)
+    throw failures[0];
+}
+
+// src/client/known-options.ts
+var CALL = { timeoutMs: true, signal: true };
+var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
+var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
+var READ = { ...CALL, read: true };
+var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
+var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
+var SCAN = { ...CALL, ...RANGE, versions: true };
+var TLS = { ca: true, cert: true, key: true, serverName: true };
+var CONNECT = {
+  nodes: true,
+  user: true,
+  password: true,
+  token: true,
+  tls: true,
+  clientName: true,
+  timeoutMs: true,
+  connectTimeoutMs: true,
+  silenceMs: true,
+  connectionsPerNode: true,
+  compress: true,
+  read: true,
+  exactlyOnce: true,
+  sessionTtlMs: true,
+  pendingMax: true,
+  pendingBytesMax: true,
+  waitingMax: true
+};
+var OPTIONS = {
+  call: CALL,
+  read: READ,
+  put: PUT,
+  putMany: { ...CALL, ...EXPIRY },
+  delete: { ...CALL, ...CONDITION },
+  scan: SCAN,
+  scanSync: RANGE,
+  "batch.put": { ...CONDITION, ...EXPIRY },
+  "batch.delete": CONDITION,
+  "batch.check": CONDITION,
+  commit: { ...CALL, atomic: true },
+  bucket: { codec: true, schema: true, read: true },
+  "buckets.create": { ...CALL, durability: true, ifAbsent: true },
+  connect: CONNECT,
+  tls: TLS
+};
+var WARNINGS_MAX = 100;
+var warned = new Set;
+function checkOptions(of, options) {
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
+  }
+  const known = OPTIONS[of];
+  for (const name in options)
+    if (!Object.hasOwn(known, name))
+      warn(name, Object.keys(known));
+}
+function warn(name, known) {
+  if (warned.has(name) || warned.size >= WARNINGS_MAX)
+    return;
+  warned.add(name);
+  const text = `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`;
+  if (typeof globalThis.process?.emitWarning === "function")
+    globalThis.process.emitWarning(text);
+  else
+    console.warn(text);
+}
+
+// src/client/batch.ts
+class WriteBatch {
+  #calls;
+  #values;
+  #steps = [];
+  #isCommitted = false;
+  constructor(calls, values) {
+    this.#calls = calls;
+    this.#values = values;
+  }
+  get size() {
+    return this.#steps.length;
+  }
+  put(key, value, options = {}) {
+    checkOptions("batch.put", options);
+    const condition = wireCondition(options, this.#values);
+    const known = {
+      type: "put",
+      key: keyBytes(key),
+      expiry: wireExpiry(options),
+      condition,
+      returnOld: false
+    };
+    return this.#add(async () => ({ ...known, value: await this.#values.encode(value) }));
+  }
+  delete(key, options = {}) {
+    checkOptions("batch.delete", options);
+    const condition = wireCondition(options, this.#values);
+    const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false };
+    return this.#add(async () => operation);
+  }
+  increment(key, by = 1) {
+    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+    return this.#add(async () => operation, by);
+  }
+  append(key, piece) {
+    const value = keyBytes(piece);
+    const operation = { type: "append", key: keyBytes(key), value };
+    return this.#add(async () => operation);
+  }
+  check(key, condition) {
+    checkOptions("batch.check", condition);
+    const wire = wireCondition(condition, this.#values);
+    if (wire.kind === "always")
+      throw new InvalidArgumentError("a check needs a condition");
+    const operation = { type: "check", key: keyBytes(key), condition: wire };
+    return this.#add(async () => operation);
+  }
+  async commit(given = {}) {
+    checkOptions("commit", given);
+    const { atomic, ...options } = given;
+    if (this.#isCommitted)
+      throw new InvalidArgumentError("the batch has been committed");
+    this.#isCommitted = true;
+    const operations = await Promise.all(this.#steps.map((step) => step.operation()));
+    if (atomic === true) {
+      const replies = await this.#atomically(operations, options);
+      return replies.map((reply, place) => this.#resultOf(reply, place));
+    }
+    if (operations.some(({ type }) => type === "check")) {
+      throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
+    }
+    const results = [];
+    await inParallel(byKey(operations), async (steps) => {
+      for (const { operation, place } of steps)
+        results[place] = await this.#alone(operation, place, options);
+    });
+    return results;
+  }
+  #add(operation, by = 0n) {
+    if (this.#isCommitted)
+      throw new InvalidArgumentError("the batch has been committed");
+    this.#steps.push({ operation, by });
+    return this;
+  }
+  async#atomically(operations, options) {
+    try {
+      return await this.#calls.batch(operations, true, options);
+    } catch (cause) {
+      throw await locatedBatchConflict(cause, this.#calls, operations, options);
+    }
+  }
+  async#alone(operation, place, options) {
+    try {
+      return this.#resultOf(await this.#calls.send(operation, true, options, ["done", "flag", "integer"]), place);
+    } catch (cause) {
+      const error = locatedConflict(cause, operation.key, place);
+      if (error instanceof EnvelopeError)
+        return { kind: "failed", error };
+      throw error;
+    }
+  }
+  #resultOf(reply, place) {
+    switch (reply.type) {
+      case "done":
+        return withVersion({ kind: "done" }, reply.version);
+      case "flag":
+        return { kind: "deleted", existed: reply.value };
+      case "integer":
+        return withVersion({ kind: "number", value: sumLike(this.#steps[place]?.by ?? 0n, reply.value) }, reply.version);
+      case "error":
+        return { kind: "failed", error: errorFrom(reply) };
+      default:
+        throw new ProtocolError(`the node answers a write with ${reply.type}`);
+    }
+  }
+}
+function withVersion(result, version) {
+  return version === undefined ? result : Object.defineProperty(result, "version", { value: version });
+}
+function byKey(operations) {
+  const keys = new Map;
+  for (const [place, operation] of operations.entries()) {
+    const name = operation.key.join();
+    const known = keys.get(name);
+    if (known === undefined)
+      keys.set(name, [{ operation, place }]);
+    else
+      known.push({ operation, place });
+  }
+  return keys.values();
+}
+
+// src/client/read-many.ts
+var KEYS_OF_REQUEST_MAX = 64;
+async function readMany(calls, keys, versioned, options, decode) {
+  const items = keys.map(() => {
+    return;
+  });
+  await inParallel(byLeader(calls, keys), async (group) => {
+    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
+    for (const [i, { key, place }] of group.entries()) {
+      let reply = replies[i];
+      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
+        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
+      }
+      if (reply?.type === "error")
+        throw errorFrom(reply);
+      if (reply?.type === "value")
+        items[place] = await decode(reply);
+      else if (reply?.type !== "absent")
+        throw new ProtocolError("the node answers a read with something else");
+    }
+  });
+  return items;
+}
+function* byLeader(calls, keys) {
+  const groups = new Map;
+  for (const [place, key] of keys.entries()) {
+    const leader = calls.leaderOf(key);
+    const group = groups.get(leader) ?? [];
+    group.push({ key, place });
+    if (group.length < KEYS_OF_REQUEST_MAX)
+      groups.set(leader, group);
+    else {
+      groups.delete(leader);
+      yield group;
+    }
+  }
+  yield* groups.values();
+}
+
+// src/wire/chunk-queue.ts
+var SMALL_BYTES_MAX = 4096;
+var JOINED_BYTES = 32 * 1024;
+var LEFT_MAX = 1024;
+
+class ChunkQueue {
+  byteCount = 0;
+  #chunks = [];
+  #first = 0;
+  #joinedBytes = 0;
+  push(chunk) {
+    if (chunk.length === 0)
+      return;
+    const isJoined = chunk.length <= SMALL_BYTES_MAX && this.byteCount > 0;
+    this.byteCount += chunk.length;
+    if (isJoined)
+      this.#join(chunk);
+    else {
+      this.#seal();
+      this.#chunks.push(chunk);
+    }
+  }
+  shift() {
+    if (this.byteCount === 0)
+      return null;
+    if (this.#first === this.#chunks.length - 1)
+      this.#seal();
+    const chunk = this.#chunks[this.#first];
+    this.#chunks[this.#first] = EMPTY_BYTES;
+    this.#first += 1;
+    this.byteCount -= chunk.length;
+    if (this.byteCount === 0) {
+      this.#chunks.length = 0;
+      this.#first = 0;
+    } else if (this.#first === LEFT_MAX) {
+      this.#chunks.splice(0, LEFT_MAX);
+      this.#first = 0;
+    }
+    return chunk;
+  }
+  #join(chunk) {
+    if (this.#joinedBytes === 0 || this.#joinedBytes + chunk.length > JOINED_BYTES) {
+      this.#seal();
+      this.#chunks.push(new Uint8Array(JOINED_BYTES));
+    }
+    this.#chunks[this.#chunks.length - 1].set(chunk, this.#joinedBytes);
+    this.#joinedBytes += chunk.length;
+  }
+  #seal() {
+    if (this.#joinedBytes === 0)
+      return;
+    const last = this.#chunks.length - 1;
+    this.#chunks[last] = this.#chunks[last].slice(0, this.#joinedBytes);
+    this.#joinedBytes = 0;
+  }
+}
+
+// src/wire/binary-format.ts
+var BINARY_MAGIC = Uint8Array.of(237, 68, 66, 1);
+var BINARY_VERSION_MIN = 1;
+var BINARY_VERSION_MAX = 1;
+var BINARY_HEADER_BYTES = 16;
+var GREETING_FRAME_BYTES_MAX = 64 * 1024;
+var COMPRESSED_BODY_BYTES_MIN = 1024;
+var EXPANSION_MAX = 100;
+var NO_REQUEST = 0;
+var SCANS_OF_CONNECTION_MAX = 16;
+var LENGTH_AND_CRC_BYTES = 8;
+var FLAG_COMPRESSED = 1;
+var RequestType = {
+  hello: 1,
+  ping: 2,
+  operation: 3,
+  batch: 4,
+  scan: 5,
+  credit: 6,
+  cancel: 7,
+  createBucket: 8,
+  dropBucket: 9,
+  emptyBucket: 10,
+  listBuckets: 11,
+  describeBucket: 12,
+  openSession: 13,
+  closeSession: 14,
+  topology: 15,
+  status: 16
+};
+var ReplyType = {
+  welcome: 129,
+  pong: 130,
+  done: 131,
+  absent: 132,
+  value: 133,
+  metadata: 134,
+  integer: 135,
+  flag: 136,
+  results: 137,
+  page: 138,
+  buckets: 139,
+  session: 140,
+  topology: 141,
+  status: 142,
+  error: 255
+};
+function beginBinaryFrame(writer, type, requestId) {
+  const start = writer.length;
+  writer.u32(0);
+  writer.u32(0);
+  writer.u32(type);
+  writer.u32(requestId);
+  return start;
+}
+function endBinaryFrame(writer, start, checksum) {
+  writer.patchU32(start, writer.length - start);
+  writer.patchU32(start + 4, checksum(writer.bytes, start + LENGTH_AND_CRC_BYTES, writer.length));
+}
+function replaceBody(writer, start, compressed) {
+  const expandedBytes = writer.length - start - BINARY_HEADER_BYTES;
+  writer.length = start + BINARY_HEADER_BYTES;
+  writer.bytes[start + 9] = FLAG_COMPRESSED;
+  writer.u32(expandedBytes);
+  writer.raw(compressed);
+}
+function compressedParts(body, expandedBytesMax) {
+  if (body.length < 4)
+    throw new EnvelopeError("PROTOCOL", "a compressed body without its length");
+  const expandedBytes = u32At(body, 0);
+  const compressed = body.subarray(4);
+  if (expandedBytes > expandedBytesMax || expandedBytes > compressed.length * EXPANSION_MAX) {
+    const grows = `a body of ${compressed.length} bytes that expands to ${expandedBytes}`;
+    throw new EnvelopeError("TOO_LARGE", `${grows}; ${EXPANSION_MAX} times and ${expandedBytesMax} bytes are the limits`);
+  }
+  return { expandedBytes, compressed };
+}
+
+class BinaryFrameReader {
+  frameBytesMax = GREETING_FRAME_BYTES_MAX;
+  #checksum;
+  #bytes = EMPTY_BYTES;
+  #cursor = 0;
+  #limit = 0;
+  #isHeld = false;
+  #chunks = new ChunkQueue;
+  constructor(checksum) {
+    this.#checksum = checksum;
+  }
+  feed(chunk) {
+    this.#chunks.push(plainBytes(chunk));
+  }
+  get heldBytes() {
+    return this.#chunks.byteCount + this.#bytes.length;
+  }
+  get insideFrame() {
+    return this.#cursor < this.#limit;
+  }
+  next() {
+    for (;; ) {
+      const frameBytes = this.#frameBytes();
+      if (frameBytes > 0 && this.#limit - this.#cursor >= frameBytes)
+        return this.#take(frameBytes);
+      if (!this.#refill(frameBytes))
+        return null;
+    }
+  }
+  #frameBytes() {
+    if (this.#limit - this.#cursor < 4)
+      return 0;
+    const frameBytes = u32At(this.#bytes, this.#cursor);
+    if (frameBytes < BINARY_HEADER_BYTES || frameBytes > this.frameBytesMax) {
+      throw new EnvelopeError("PROTOCOL", `a frame of ${frameBytes} bytes; the limit is ${this.frameBytesMax}`);
+    }
+    return frameBytes;
+  }
+  #take(frameBytes) {
+    const bytes = this.#bytes;
+    const start = this.#cursor;
+    const end = start + frameBytes;
+    this.#cursor = end;
+    if (this.#checksum(bytes, start + LENGTH_AND_CRC_BYTES, end) !== u32At(bytes, start + 4)) {
+      throw new EnvelopeError("PROTOCOL", "a frame with a wrong checksum");
+    }
+    const flags = bytes[start + 9];
+    if (flags > FLAG_COMPRESSED || bytes[start + 10] !== 0 || bytes[start + 11] !== 0) {
+      throw new EnvelopeError("PROTOCOL", "a frame with unknown flags");
+    }
+    return {
+      type: bytes[start + 8],
+      requestId: u32At(bytes, start + 12),
+      isCompressed: flags === FLAG_COMPRESSED,
+      body: bytes.subarray(start + BINARY_HEADER_BYTES, end)
+    };
+  }
+  #refill(frameBytes) {
+    const chunk = this.#chunks.shift();
+    const left = this.#limit - this.#cursor;
+    if (chunk === null) {
+      if (left === 0) {
+        this.#bytes = EMPTY_BYTES;
+        this.#cursor = 0;
+        this.#limit = 0;
+      }
+      return false;
+    }
+    if (left === 0) {
+      this.#bytes = chunk;
+      this.#cursor = 0;
+      this.#limit = chunk.length;
+      this.#isHeld = false;
+      return true;
+    }
+    this.#hold(left + chunk.length, frameBytes);
+    this.#bytes.set(chunk, this.#limit);
+    this.#limit += chunk.length;
+    return true;
+  }
+  #hold(byteCount, frameBytes) {
+    if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length)
+      return;
+    const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));
+    const held = new Uint8Array(room);
+    held.set(this.#bytes.subarray(this.#cursor, this.#limit));
+    this.#limit -= this.#cursor;
+    this.#cursor = 0;
+    this.#bytes = held;
+    this.#isHeld = true;
+  }
+}
+function u32At(bytes, offset) {
+  const low = bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16;
+  return (low | bytes[offset + 3] << 24) >>> 0;
+}
+
+// src/client/scan.ts
+var PAGES_AHEAD = 2;
+async function* scanPages(caller, request, options) {
+  const walk = new Walk(caller, request, options);
+  try {
+    for (let page = await walk.next();page !== null; page = await walk.next()) {
+      yield page.entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+    }
+  } finally {
+    walk.end();
+  }
+}
+
+class Walk {
+  #caller;
+  #options;
+  #request;
+  #stream = null;
+  #isOver = false;
+  constructor(caller, request, options) {
+    this.#caller = caller;
+    this.#request = request;
+    this.#options = options;
+  }
+  async next() {
+    if (this.#isOver)
+      return null;
+    const patience = this.#caller.patience(this.#options);
+    try {
+      const page = await this.#page(patience);
+      this.#passed(page);
+      return page;
+    } finally {
+      patience.release();
+    }
+  }
+  end() {
+    this.#isOver = true;
+    this.#stream?.end();
+    this.#stream = null;
+  }
+  async#page(patience) {
+    let avoided = null;
+    let last = null;
+    for (let attempt = 0;; attempt++) {
+      const stream = this.#stream ?? await this.#open(avoided, patience);
+      const outcome = await stream.next(patience);
+      if (outcome === null)
+        throw impatienceError(patience, false, last);
+      const verdict = judge(outcome, true);
+      if (verdict.kind === "done")
+        return pageOf(verdict.reply);
+      this.#stream = null;
+      if (verdict.kind === "failed")
+        throw verdict.error;
+      last = verdict.error;
+      avoided = stream.channel;
+      await patience.sleep(this.#caller.nodes.pauseMs(attempt));
+    }
+  }
+  async#open(avoided, patience) {
+    const { nodes } = this.#caller;
+    const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience);
+    if (!hasRoom(channel))
+      throw tooManyScans();
+    this.#stream = new PageStream(channel, this.#request);
+    return this.#stream;
+  }
+  #passed({ entries, isLast }) {
+    const key = entries.at(-1)?.key.slice();
+    const rest = key === undefined ? this.#request : restOfScan(this.#request, key, entries.length);
+    if (isLast)
+      this.#stream = null;
+    if (isLast || rest === null)
+      this.end();
+    else
+      this.#request = rest;
+  }
+}
+function restOfScan(scan, lastKey, count) {
+  if (lastKey === null || scan.limit > 0 && count >= scan.limit)
+    return null;
+  const bound = { key: lastKey, isInclusive: false };
+  const limit = scan.limit === 0 ? 0 : scan.limit - count;
+  return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
+}
+function tooManyScans() {
+  const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
+  return new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
+}
+var openScans = new WeakMap;
+function hasRoom(channel) {
+  return (openScans.get(channel) ?? 0) < SCANS_OF_CONNECTION_MAX;
+}
+
+class PageStream {
+  channel;
+  #id;
+  #outcomes = [];
+  #settle = null;
+  #isOwed = false;
+  #isOver = false;
+  constructor(channel, request) {
+    this.channel = channel;
+    openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
+    this.#id = channel.send(request, {
+      replied: (reply) => this.#take({ kind: "reply", reply }),
+      lost: (reason, wasSent) => this.#take({ kind: "lost", reason, wasSent })
+    });
+  }
+  async next(patience) {
+    if (patience.over !== null)
+      return null;
+    if (this.#isOwed)
+      this.channel.grant(this.#id, 1);
+    this.#isOwed = true;
+    const ready = this.#outcomes.shift();
+    if (ready !== undefined)
+      return ready;
+    const outcome = await patience.until((settle) => {
+      this.#settle = settle;
+    });
+    this.#settle = null;
+    return outcome;
+  }
+  end() {
+    this.channel.drop(this.#id);
+    this.#over();
+  }
+  #over() {
+    if (this.#isOver)
+      return;
+    this.#isOver = true;
+    openScans.set(this.channel, (openScans.get(this.channel) ?? 1) - 1);
+  }
+  #take(outcome) {
+    if (outcome.kind === "lost" || outcome.reply.type !== "page" || outcome.reply.isLast)
+      this.#over();
+    if (this.#settle === null)
+      this.#outcomes.push(outcome);
+    else {
+      this.#settle(outcome);
+      this.#settle = null;
+    }
+  }
+}
+function pageOf(reply) {
+  if (reply.type === "page")
+    return reply;
+  throw new ProtocolError(`the node answers a scan with ${reply.type}`);
+}
+function wireScan(bucket, options) {
+  const { prefix, start, end, reverse, limit, keysOnly } = options;
+  if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
+    throw new InvalidArgumentError("limit is a whole number from 1");
+  }
+  return {
+    type: "scan",
+    deadlineMs: 0,
+    bucket,
+    prefix: prefix === undefined ? EMPTY_BYTES : copiedKey(prefix),
+    lower: start === undefined ? null : { key: copiedKey(start), isInclusive: true },
+    upper: end === undefined ? null : { key: copiedKey(end), isInclusive: false },
+    isReverse: Boolean(reverse),
+    keysOnly: Boolean(keysOnly),
+    limit: limit ?? 0,
+    pageEntries: 0,
+    credits: PAGES_AHEAD
+  };
+}
+
+// src/client/bucket.ts
+class TypedBucket {
+  calls;
+  values;
+  constructor(calls, values) {
+    this.calls = calls;
+    this.values = values;
+  }
+  get name() {
+    return this.calls.bucket;
+  }
+  async get(key, options = {}) {
+    checkOptions("read", options);
+    const operation = { type: "get", key: keyBytes(key), versioned: false };
+    const reply = await this.calls.read(operation, options, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+  }
+  async getVersioned(key, options = {}) {
+    checkOptions("call", options);
+    const operation = { type: "get", key: keyBytes(key), versioned: true };
+    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
+    return reply.type === "absent" ? undefined : this.#versioned(reply);
+  }
+  getMany(keys, options = {}) {
+    return this.#getMany(keys, "read", options, ({ value }) => this.values.decode(value));
+  }
+  getManyVersioned(keys, options = {}) {
+    return this.#getMany(keys, "call", options, (reply) => this.#versioned(reply));
+  }
+  async#getMany(keys, of, options, decode) {
+    checkOptions(of, options);
+    const isVersioned = of === "call";
+    const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
+    return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
+  }
+  async has(key, options = {}) {
+    checkOptions("read", options);
+    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
+    return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
+  }
+  async metadata(key, options = {}) {
+    checkOptions("call", options);
+    const operation = { type: "metadata", key: keyBytes(key), versioned: true };
+    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
+    if (reply.type === "absent")
+      return;
+    const { valueBytes, version, expiryMs } = reply;
+    return { valueBytes, version, expiresAt: dateOf(expiryMs) };
+  }
+  async ttl(key, options = {}) {
+    checkOptions("read", options);
+    const operation = { type: "metadata", key: keyBytes(key), versioned: false };
+    const reply = await this.calls.read(operation, options, "metadata", "absent");
+    if (reply.type === "absent")
+      return;
+    return reply.expiryMs === 0 ? null : Math.max(0, reply.expiryMs - Date.now());
+  }
+  async path(key, path, options = {}) {
+    checkOptions("read", options);
+    const operation = { type: "getField", key: keyBytes(key), path: checkedText(path) };
+    const reply = await this.calls.read(operation, options, "value", "absent");
+    return reply.type === "absent" ? undefined : decodeJson(reply.value);
+  }
+  async* scan(options = {}) {
+    checkOptions("scan", options);
+    const { keysOnly, versions } = options;
+    if (versions === true && keysOnly === true)
+      throw new InvalidArgumentError("keysOnly or versions, not both");
+    if (versions === true) {
+      yield* this.#scanVersioned(options);
+      return;
+    }
+    for await (const page of this.pages(options)) {
+      for (const entry of page) {
+        if (keysOnly === true)
+          yield keyEntry(entry);
+        else {
+          const value = this.values.decode(entry.value);
+          yield valueEntry(entry, value instanceof Promise ? await value : value);
+        }
+      }
+    }
+  }
+  pages(options) {
+    return scanPages(this.calls.caller, wireScan(this.name, options), options);
+  }
+  async put(key, value, options = {}) {
+    return (await this.#put(key, value, options, false, "done")).version;
+  }
+  async swap(key, value, options = {}) {
+    const reply = await this.#put(key, value, options, true, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+  }
+  async putMany(entries, options = {}) {
+    checkOptions("putMany", options);
+    await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
+  }
+  async delete(key, options = {}) {
+    return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
+  }
+  async take(key, options = {}) {
+    const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
+  }
+  async deleteMany(keys, options = {}) {
+    checkOptions("call", options);
+    let count = 0;
+    await inParallel(checkedList(keys, "keys"), async (key) => {
+      if (await this.delete(key, options))
+        count += 1;
+    });
+    return count;
+  }
+  async append(key, piece, options = {}) {
+    checkOptions("call", options);
+    const value = keyBytes(piece);
+    return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
+  }
+  async increment(key, by = 1, options = {}) {
+    checkOptions("call", options);
+    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+    const { value } = await this.calls.write(operation, options, "integer");
+    return sumLike(by, value);
+  }
+  async expire(key, when, options = {}) {
+    checkOptions("call", options);
+    const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" };
+    return (await this.calls.write(operation, options, "flag")).value;
+  }
+  async persist(key, options = {}) {
+    checkOptions("call", options);
+    return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
+  }
+  batch() {
+    return new WriteBatch(this.calls, this.values);
+  }
+  #put(key, value, options, returnOld, ...types) {
+    checkOptions("put", options);
+    const bytes = keyBytes(key);
+    const expiry = wireExpiry(options);
+    const condition = wireCondition(options, this.values);
+    const send = (stored) => {
+      const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld };
+      return this.calls.send(operation, !returnOld, options, types);
+    };
+    const encoded = this.values.encode(value);
+    return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
+  }
+  #delete(key, options, returnOld) {
+    checkOptions("delete", options);
+    const condition = wireCondition(options, this.values);
+    return { type: "delete", key: keyBytes(key), condition, returnOld };
+  }
+  async#versioned({ value, version, expiryMs }) {
+    return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
+  }
+  async* #scanVersioned(options) {
+    const { timeoutMs, signal } = options;
+    const calling = {
+      read: "linearizable",
+      ...timeoutMs === undefined ? {} : { timeoutMs },
+      ...signal === undefined ? {} : { signal }
+    };
+    for await (const page of this.pages({ ...options, keysOnly: true })) {
+      for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
+        const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
+        const keys = entries.map(({ key }) => key);
+        const found = await readMany(this.calls, keys, true, calling, (reply) => this.#versioned(reply));
+        for (const [i, versioned] of found.entries()) {
+          if (versioned !== undefined)
+            yield { ...keyEntry(entries[i]), ...versioned };
+        }
+      }
+    }
+  }
+}
+function keyEntry({ key, expiryMs }) {
+  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+}
+function valueEntry({ key, expiryMs }, value) {
+  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+
 // src/client/key-calls.ts
 class KeyCalls {
   bucket;
-  #caller;
-  #readMode;
+  caller;
+  readMode;
   constructor(caller, bucket, readMode) {
-    this.#caller = caller;
+    this.caller = caller;
     this.bucket = bucket;
-    this.#readMode = readMode;
+    this.readMode = readMode;
   }
-  get caller() {
-    return this.#caller;
-  }
-  read(operation, { read, ...options }, ...types) {
-    const { mode, staleMs } = wireMode(read ?? this.#readMode);
+  read(operation, options, ...types) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const { bucket } = this;
     const isAnywhere = mode === "stale" || mode === "follower";
     const call = {
       kind: "read",
       byteCount: operation.key.length,
       leader: () => isAnywhere ? null : this.leaderOf(operation.key),
-      request: (deadlineMs) => ({ ...this.#request(operation), deadlineMs, mode, staleMs })
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation })
     };
-    return this.#caller.perform(call, options, ...types);
+    return this.caller.perform(call, options, types);
   }
   write(operation, options, ...types) {
-    return this.#write(operation, false, options, types);
+    return this.send(operation, false, options, types);
   }
-  writeVersioned(operation, options, ...types) {
-    return this.#write(operation, true, options, types);
-  }
-  #write(operation, tellsVersion, options, types) {
+  send(operation, tellsVersion, options, types) {
     const { bucket } = this;
     const call = {
       kind: "write",
@@ -4209,15 +4218,15 @@ class KeyCalls {
         tellsVersion
       })
     };
-    const reply = this.#caller.perform(call, options, ...types);
+    const reply = this.caller.perform(call, options, types);
     if (!("condition" in operation) || operation.condition.kind === "always")
       return reply;
     return reply.catch((cause) => {
       throw locatedConflict(cause, operation.key, null);
     });
   }
-  async batch(operations, isAtomic, { read, ...options }) {
-    const { mode, staleMs } = wireMode(read ?? this.#readMode);
+  async batch(operations, isAtomic, options) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
     const [first] = operations;
     if (first === undefined)
       return [];
@@ -4226,7 +4235,7 @@ class KeyCalls {
       byteCount += bytesOf(operation);
     const { bucket } = this;
     const call = {
-      kind: isAtomic ? "write" : "read",
+      kind: isAtomic || first.type === "put" ? "write" : "read",
       byteCount,
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
@@ -4234,14 +4243,10 @@ class KeyCalls {
         return isAtomic ? { ...batch, tellsVersion: true } : batch;
       }
     };
-    return (await this.#caller.perform(call, options, "results")).results;
+    return (await this.caller.perform(call, options, ["results"])).results;
   }
   leaderOf(key) {
-    return this.#caller.routes.leaderOf(this.bucket, key);
-  }
-  #request(operation) {
-    const { bucket } = this;
-    return { type: "operation", deadlineMs: 0, bucket, mode: "linearizable", staleMs: 0, once: null, operation };
+    return this.caller.routes.leaderOf(this.bucket, key);
   }
 }
 function bytesOf(operation) {
@@ -4259,27 +4264,38 @@ class Values {
     this.#codec = codec;
     this.#schema = schema;
   }
-  async encode(value) {
-    const fitting = this.#schema === null ? value : await this.#checked(value, "the value to be written");
-    return this.encodeUnchecked(fitting);
+  encode(value) {
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const valid = validated(this.#schema, value, "the value to be written");
+    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
   }
   encodeUnchecked(value) {
     return checkedBytes(this.#codec.encode(value));
   }
-  async decode(stored) {
+  decode(stored) {
     const value = this.#codec.decode(stored);
-    return this.#schema === null ? value : this.#checked(value, "the stored value");
+    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
   }
-  async#checked(value, what) {
-    const result = await this.#schema?.["~standard"].validate(value);
-    if (result === undefined)
+  decodeSync(stored) {
+    const value = this.decode(stored);
+    if (!(value instanceof Promise))
       return value;
-    if (result.issues === undefined)
-      return result.value;
-    const { issues } = result;
-    const shown = issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-    throw new SchemaError(`${what} does not fit the schema: ${shown}`, issues);
+    value.catch(() => {
+      return;
+    });
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
   }
+}
+function validated(schema, value, what) {
+  const result = schema["~standard"].validate(value) ?? { value };
+  const outputOf = (verdict) => {
+    if (verdict.issues === undefined)
+      return verdict.value;
+    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
+  };
+  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
 }
 function issueText({ message, path }) {
   const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
@@ -4287,17 +4303,6 @@ function issueText({ message, path }) {
 }
 
 // src/client/channel-database.ts
-async function openDatabase(settings, open) {
-  const caller = new Caller(settings, open);
-  try {
-    await caller.connect();
-  } catch (cause) {
-    await caller.close();
-    throw cause;
-  }
-  return new ChannelDatabase(caller);
-}
-
 class ChannelDatabase {
   buckets;
   #caller;
@@ -4306,6 +4311,9 @@ class ChannelDatabase {
     this.buckets = new ChannelBuckets(caller);
   }
   bucket(name, options = {}) {
+    return new TypedBucket(...this.bucketParts(name, options));
+  }
+  bucketParts(name, options) {
     checkOptions("bucket", options);
     const codec = options.codec ?? json();
     if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
@@ -4315,7 +4323,7 @@ class ChannelDatabase {
       throw new InvalidArgumentError("the schema does not follow Standard Schema");
     }
     const calls = new KeyCalls(this.#caller, checkedText(name), options.read ?? this.#caller.settings.read);
-    return new TypedBucket(calls, new Values(codec, options.schema ?? null));
+    return [calls, new Values(codec, options.schema ?? null)];
   }
   async status(options = {}) {
     const [status, known] = await Promise.all([
@@ -4391,7 +4399,7 @@ class ChannelBuckets {
 }
 async function ask(caller, kind, request, options, type) {
   checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, type);
+  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
 }
 
 // src/client/open-socket.ts
@@ -5701,7 +5709,8 @@ async function connect(options) {
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  return openDatabase(settings, (address, events) => openSocketChannel(settings, address, events));
+  const caller = await Caller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
+  return new ChannelDatabase(caller);
 }
 // src/client/structured-codec.ts
 var import_msgpack = __toESM(require_dist(), 1);

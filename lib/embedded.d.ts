@@ -1,5 +1,5 @@
-import { ConnectOptions, Database } from './client.js';
-export { BadCredentialsError, Batch, Bucket, BucketExistsError, BucketInfo, BucketOptions, Buckets, CallOptions, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeleteOptions, DirectoryInUseError, DiskFullError, Entry, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, Key, KeyEntry, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, ScanOptions, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Version, VersionCallback, Versioned, VersionedEntry, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
+export { BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallOptions, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeleteOptions, DirectoryInUseError, DiskFullError, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Version, VersionCallback, Versioned, VersionedEntry, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
 
 /** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
 
@@ -165,23 +165,42 @@ interface ServeOptions {
     readonly debugCommands?: boolean;
 }
 
+/** What a database inside the process offers beyond the client's interface (client/database.ts). Types only. */
+
+type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
+/**
+ * The synchronous reads see every acknowledged write, and throw what `get` and `scan` reject with. INVALID_ARGUMENT if the
+ * database has `workers`, or if the bucket's schema validates asynchronously.
+ */
+interface EmbeddedBucket<T> extends Bucket<T> {
+    getSync(key: Key): T | undefined;
+    /** Reads a page at a time, like `scan`. An unfinished iterator holds nothing in the database. */
+    scanSync(options: SyncScanOptions & {
+        readonly keysOnly: true;
+    }): IterableIterator<KeyEntry>;
+    scanSync(options?: SyncScanOptions & {
+        readonly keysOnly?: false;
+    }): IterableIterator<Entry<T>>;
+}
 /** The addresses of a served database; `http` is null if there is no such port. */
 interface ServedAddresses {
     readonly client: string;
     readonly http: string | null;
 }
 interface EmbeddedDatabase extends Database {
+    bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
     /**
      * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. Can be called once. CONFIG if
      * an address is in use, or can be reached from other machines while there are no users.
      */
     serve(options: ServeOptions): Promise<ServedAddresses>;
 }
+
 /**
  * Opens the database of a directory, or creates it. DIRECTORY_IN_USE if this or another process has it open; FOREIGN_DIRECTORY if
  * it belongs to a node of a cluster; CORRUPTION, with file and offset; CONFIG.
  */
 declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
 
-export { ConnectOptions, Database, open };
-export type { DatabaseOptions, EmbeddedDatabase, Logger, OpenOptions, ServeOptions, ServedAddresses };
+export { Bucket, BucketOptions, ConnectOptions, Database, Entry, Key, KeyEntry, ScanOptions, open };
+export type { DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, ServeOptions, ServedAddresses, SyncScanOptions };

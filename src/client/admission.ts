@@ -20,12 +20,18 @@ export class Admission {
   readonly #settings: Settings;
   readonly #waiters = new Set<Waiter>();
   #waitingBytes = 0;
+  /** Waiters that are admitted but have not resumed yet. */
+  #resumingCount = 0;
   #count = 0;
   #bytes = 0;
   #idle: (() => void) | null = null;
 
   constructor(settings: Settings) {
     this.#settings = settings;
+  }
+
+  get isQueueing(): boolean {
+    return this.#waiters.size + this.#resumingCount > 0;
   }
 
   /** Admits a call with this many bytes of keys and values if there is room. False if it has to wait. */
@@ -52,6 +58,7 @@ export class Admission {
       this.#waitingBytes = waitingBytes;
     });
     if (admitted === null && waiter !== null) this.#giveUp(waiter);
+    if (admitted === true) this.#resumingCount -= 1;
     return admitted === true;
   }
 
@@ -101,6 +108,7 @@ export class Admission {
       if (!this.#hasRoomFor(waiter.byteCount)) break;
       this.#remove(waiter);
       this.#add(waiter.byteCount);
+      this.#resumingCount += 1;
       waiter.settle(true);
     }
     if (this.#isIdle) this.#idle?.();

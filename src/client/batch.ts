@@ -14,8 +14,6 @@ import { checkOptions } from "./known-options.ts";
 import { errorFrom } from "./retry-policy.ts";
 import type { Values } from "./values.ts";
 
-const PARALLEL_MAX = 256;
-
 interface Step {
   /** Values go through the schema when the batch is committed, because a schema may take its time. */
   readonly operation: () => Promise<KeyOperation>;
@@ -40,7 +38,7 @@ export class WriteBatch<T> implements Batch<T> {
 
   put(key: Key, value: T, options: Condition<T> & Expiry = {}): this {
     checkOptions("batch.put", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
+    const condition = wireCondition(options, this.#values);
     const known = {
       type: "put",
       key: keyBytes(key),
@@ -53,7 +51,7 @@ export class WriteBatch<T> implements Batch<T> {
 
   delete(key: Key, options: Condition<T> = {}): this {
     checkOptions("batch.delete", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
+    const condition = wireCondition(options, this.#values);
     const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false } as const;
     return this.#add(async () => operation);
   }
@@ -71,7 +69,7 @@ export class WriteBatch<T> implements Batch<T> {
 
   check(key: Key, condition: Condition<T>): this {
     checkOptions("batch.check", condition);
-    const wire = wireCondition(condition, (other) => this.#values.encodeUnchecked(other));
+    const wire = wireCondition(condition, this.#values);
     if (wire.kind === "always") throw new InvalidArgumentError("a check needs a condition");
     const operation = { type: "check", key: keyBytes(key), condition: wire } as const;
     return this.#add(async () => operation);
@@ -91,7 +89,7 @@ export class WriteBatch<T> implements Batch<T> {
       throw new InvalidArgumentError("a batch with a check is committed with `atomic: true`");
     }
     const results: StepResult[] = [];
-    await inParallel(byKey(operations), PARALLEL_MAX, async (steps) => {
+    await inParallel(byKey(operations), async (steps) => {
       for (const { operation, place } of steps) results[place] = await this.#alone(operation, place, options);
     });
     return results;
@@ -113,7 +111,7 @@ export class WriteBatch<T> implements Batch<T> {
 
   async #alone(operation: KeyOperation, place: number, options: CommitOptions): Promise<StepResult> {
     try {
-      return this.#resultOf(await this.#calls.writeVersioned(operation, options, "done", "flag", "integer"), place);
+      return this.#resultOf(await this.#calls.send(operation, true, options, ["done", "flag", "integer"]), place);
     } catch (cause) {
       const error = locatedConflict(cause, operation.key, place);
       if (error instanceof EnvelopeError) return { kind: "failed", error };

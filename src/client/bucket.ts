@@ -1,6 +1,7 @@
-/** A bucket as a program sees it (database.ts): keys and values to bytes, replies to values. */
+/** Implements `Bucket` (database.ts): converts arguments to operations of the protocol, and replies to values. */
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
+import type { ReplyOf } from "./caller.ts";
 import { checkedText, decodeJson } from "./codec.ts";
 import type {
   Batch,
@@ -24,6 +25,8 @@ import { InvalidArgumentError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import {
+  checkedEntries,
+  checkedEntry,
   checkedList,
   dateOf,
   integer,
@@ -36,25 +39,22 @@ import {
 } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
-import { scanPages } from "./scan.ts";
+import { scanPages, wireScan } from "./scan.ts";
 import type { Values } from "./values.ts";
-
-/** Calls of one `putMany` or `deleteMany` that are under way at a time. */
-const PARALLEL_MAX = 256;
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;
 
 export class TypedBucket<T> implements Bucket<T> {
-  readonly #calls: KeyCalls;
-  readonly #values: Values<T>;
+  protected readonly calls: KeyCalls;
+  protected readonly values: Values<T>;
 
   constructor(calls: KeyCalls, values: Values<T>) {
-    this.#calls = calls;
-    this.#values = values;
+    this.calls = calls;
+    this.values = values;
   }
 
   get name(): string {
-    return this.#calls.bucket;
+    return this.calls.bucket;
   }
 
   // ---- reads -----------------------------------------------------------------------------------------------------
@@ -62,19 +62,19 @@ export class TypedBucket<T> implements Bucket<T> {
   async get(key: Key, options: ReadOptions = {}): Promise<T | undefined> {
     checkOptions("read", options);
     const operation = { type: "get", key: keyBytes(key), versioned: false } as const;
-    const reply = await this.#calls.read(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
+    const reply = await this.calls.read(operation, options, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
   async getVersioned(key: Key, options: CallOptions = {}): Promise<Versioned<T> | undefined> {
     checkOptions("call", options);
     const operation = { type: "get", key: keyBytes(key), versioned: true } as const;
-    const reply = await this.#calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
+    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "value", "absent");
     return reply.type === "absent" ? undefined : this.#versioned(reply);
   }
 
   getMany(keys: readonly Key[], options: ReadOptions = {}): Promise<(T | undefined)[]> {
-    return this.#getMany(keys, "read", options, ({ value }) => this.#values.decode(value));
+    return this.#getMany(keys, "read", options, ({ value }) => this.values.decode(value));
   }
 
   getManyVersioned(keys: readonly Key[], options: CallOptions = {}): Promise<(Versioned<T> | undefined)[]> {
@@ -85,24 +85,24 @@ export class TypedBucket<T> implements Bucket<T> {
     keys: readonly Key[],
     of: "read" | "call",
     options: ReadOptions,
-    decode: (reply: ValueReply) => Promise<Item>,
+    decode: (reply: ValueReply) => Item | Promise<Item>,
   ): Promise<(Item | undefined)[]> {
     checkOptions(of, options);
     const isVersioned = of === "call";
     const chosen: ReadOptions = isVersioned ? { ...options, read: "linearizable" } : options;
-    return readMany(this.#calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
+    return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
   }
 
   async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
     checkOptions("read", options);
     const operation = { type: "metadata", key: keyBytes(key), versioned: false } as const;
-    return (await this.#calls.read(operation, options, "metadata", "absent")).type === "metadata";
+    return (await this.calls.read(operation, options, "metadata", "absent")).type === "metadata";
   }
 
   async metadata(key: Key, options: CallOptions = {}): Promise<Metadata | undefined> {
     checkOptions("call", options);
     const operation = { type: "metadata", key: keyBytes(key), versioned: true } as const;
-    const reply = await this.#calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
+    const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
     if (reply.type === "absent") return undefined;
     const { valueBytes, version, expiryMs } = reply;
     return { valueBytes, version, expiresAt: dateOf(expiryMs) };
@@ -111,7 +111,7 @@ export class TypedBucket<T> implements Bucket<T> {
   async ttl(key: Key, options: ReadOptions = {}): Promise<number | null | undefined> {
     checkOptions("read", options);
     const operation = { type: "metadata", key: keyBytes(key), versioned: false } as const;
-    const reply = await this.#calls.read(operation, options, "metadata", "absent");
+    const reply = await this.calls.read(operation, options, "metadata", "absent");
     if (reply.type === "absent") return undefined;
     return reply.expiryMs === 0 ? null : Math.max(0, reply.expiryMs - Date.now());
   }
@@ -119,7 +119,7 @@ export class TypedBucket<T> implements Bucket<T> {
   async path<F = unknown>(key: Key, path: string, options: ReadOptions = {}): Promise<F | undefined> {
     checkOptions("read", options);
     const operation = { type: "getField", key: keyBytes(key), path: checkedText(path) } as const;
-    const reply = await this.#calls.read(operation, options, "value", "absent");
+    const reply = await this.calls.read(operation, options, "value", "absent");
     return reply.type === "absent" ? undefined : (decodeJson(reply.value) as F);
   }
 
@@ -134,13 +134,19 @@ export class TypedBucket<T> implements Bucket<T> {
       yield* this.#scanVersioned(options);
       return;
     }
-    for await (const page of scanPages(this.#calls.caller, this.name, options)) {
+    for await (const page of this.pages(options)) {
       for (const entry of page) {
-        const known = keyEntry(entry);
-        if (keysOnly === true) yield known;
-        else yield { ...known, value: await this.#values.decode(entry.value) } as Entry<T>;
+        if (keysOnly === true) yield keyEntry(entry);
+        else {
+          const value = this.values.decode(entry.value);
+          yield valueEntry(entry, value instanceof Promise ? await value : value);
+        }
       }
     }
+  }
+
+  protected pages(options: ScanOptions): AsyncIterable<readonly ScanReplyEntry[]> {
+    return scanPages(this.calls.caller, wireScan(this.name, options), options);
   }
 
   // ---- writes ----------------------------------------------------------------------------------------------------
@@ -148,40 +154,32 @@ export class TypedBucket<T> implements Bucket<T> {
   put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
   put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
   async put(key: Key, value: T, options: PutOptions<T> = {}): Promise<unknown> {
-    const operation = await this.#put(key, value, options, false);
-    return (await this.#calls.writeVersioned(operation, options, "done")).version;
+    return (await this.#put(key, value, options, false, "done")).version;
   }
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {
-    const operation = await this.#put(key, value, options, true);
-    const reply = await this.#calls.write(operation, options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
+    const reply = await this.#put(key, value, options, true, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
   async putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
     checkOptions("putMany", options);
-    if (typeof entries?.[Symbol.iterator] !== "function") {
-      throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
-    }
-    await inParallel(entries, PARALLEL_MAX, async (entry) => {
-      if (!Array.isArray(entry)) throw new InvalidArgumentError("an entry is [key, value]");
-      await this.#calls.write(await this.#put(entry[0], entry[1], options, false), options, "done");
-    });
+    await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
   }
 
   async delete(key: Key, options: DeleteOptions<T> = {}): Promise<boolean> {
-    return (await this.#calls.write(this.#delete(key, options, false), options, "flag")).value;
+    return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
   }
 
   async take(key: Key, options: DeleteOptions<T> = {}): Promise<T | undefined> {
-    const reply = await this.#calls.write(this.#delete(key, options, true), options, "value", "absent");
-    return reply.type === "absent" ? undefined : this.#values.decode(reply.value);
+    const reply = await this.calls.write(this.#delete(key, options, true), options, "value", "absent");
+    return reply.type === "absent" ? undefined : this.values.decode(reply.value);
   }
 
   async deleteMany(keys: readonly Key[], options: CallOptions = {}): Promise<number> {
     checkOptions("call", options);
     let count = 0;
-    await inParallel(checkedList(keys, "keys"), PARALLEL_MAX, async (key) => {
+    await inParallel(checkedList(keys, "keys"), async (key) => {
       if (await this.delete(key, options)) count += 1;
     });
     return count;
@@ -190,7 +188,7 @@ export class TypedBucket<T> implements Bucket<T> {
   async append(key: Key, piece: string | Uint8Array, options: CallOptions = {}): Promise<number> {
     checkOptions("call", options);
     const value = keyBytes(piece);
-    return Number((await this.#calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
+    return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
 
   increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
@@ -198,48 +196,56 @@ export class TypedBucket<T> implements Bucket<T> {
   async increment(key: Key, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {
     checkOptions("call", options);
     const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
-    const { value } = await this.#calls.write(operation, options, "integer");
+    const { value } = await this.calls.write(operation, options, "integer");
     return sumLike(by, value);
   }
 
   async expire(key: Key, when: number | Date, options: CallOptions = {}): Promise<boolean> {
     checkOptions("call", options);
     const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" } as const;
-    return (await this.#calls.write(operation, options, "flag")).value;
+    return (await this.calls.write(operation, options, "flag")).value;
   }
 
   async persist(key: Key, options: CallOptions = {}): Promise<boolean> {
     checkOptions("call", options);
-    return (await this.#calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
+    return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
   }
 
   batch(): Batch<T> {
-    return new WriteBatch(this.#calls, this.#values);
+    return new WriteBatch(this.calls, this.values);
   }
 
-  async #put(key: Key, value: T, options: PutOptions<T>, returnOld: boolean) {
+  /** Sends during the call unless the schema is asynchronous, so that later calls do not overtake it. */
+  #put<Type extends OperationReply["type"]>(
+    key: Key,
+    value: T,
+    options: PutOptions<T>,
+    returnOld: boolean,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
     checkOptions("put", options);
-    return {
-      type: "put",
-      key: keyBytes(key),
-      value: await this.#values.encode(value),
-      expiry: wireExpiry(options),
-      condition: wireCondition(options, (other) => this.#values.encodeUnchecked(other)),
-      returnOld,
-    } as const;
+    const bytes = keyBytes(key);
+    const expiry = wireExpiry(options);
+    const condition = wireCondition(options, this.values);
+    const send = (stored: Uint8Array): Promise<ReplyOf<Type>> => {
+      const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld } as const;
+      return this.calls.send(operation, !returnOld, options, types);
+    };
+    const encoded = this.values.encode(value);
+    return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
   }
 
   #delete(key: Key, options: DeleteOptions<T>, returnOld: boolean) {
     checkOptions("delete", options);
-    const condition = wireCondition(options, (other) => this.#values.encodeUnchecked(other));
+    const condition = wireCondition(options, this.values);
     return { type: "delete", key: keyBytes(key), condition, returnOld } as const;
   }
 
   async #versioned({ value, version, expiryMs }: ValueReply): Promise<Versioned<T>> {
-    return { value: await this.#values.decode(value), version, expiresAt: dateOf(expiryMs) };
+    return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
   }
 
-  /** Keys first; then each value together with its version, as a scan cannot tell it. */
+  /** A scan does not return versions, so this scans the keys and reads each value with its version. */
   async *#scanVersioned(options: ScanOptions): AsyncGenerator<VersionedEntry<T>, void, undefined> {
     const { timeoutMs, signal } = options;
     const calling: ReadOptions = {
@@ -247,13 +253,13 @@ export class TypedBucket<T> implements Bucket<T> {
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       ...(signal === undefined ? {} : { signal }),
     };
-    for await (const page of scanPages(this.#calls.caller, this.name, { ...options, keysOnly: true })) {
+    for await (const page of this.pages({ ...options, keysOnly: true })) {
       for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {
         const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
         const keys = entries.map(({ key }) => key);
-        const found = await readMany(this.#calls, keys, true, calling, (reply) => this.#versioned(reply));
+        const found = await readMany(this.calls, keys, true, calling, (reply) => this.#versioned(reply));
         for (const [i, versioned] of found.entries()) {
-          // Undefined: it has been deleted since.
+          // The key may have been deleted since the scan saw it.
           if (versioned !== undefined) yield { ...keyEntry(entries[i]!), ...versioned };
         }
       }
@@ -261,6 +267,10 @@ export class TypedBucket<T> implements Bucket<T> {
   }
 }
 
-function keyEntry({ key, expiryMs }: ScanReplyEntry): KeyEntry {
-  return { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs) };
+export function keyEntry({ key, expiryMs }: ScanReplyEntry): KeyEntry {
+  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+}
+
+export function valueEntry<T>({ key, expiryMs }: ScanReplyEntry, value: T): Entry<T> {
+  return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }

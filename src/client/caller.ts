@@ -38,7 +38,7 @@ export interface Call {
   request(deadlineMs: number, once: Once | null): BinaryRequest;
 }
 
-type Reply<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
+export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
 
 export class Caller {
   readonly settings: Settings;
@@ -48,7 +48,7 @@ export class Caller {
   readonly #admission: Admission;
   #isClosed = false;
 
-  constructor(settings: Settings, open: OpenChannel) {
+  private constructor(settings: Settings, open: OpenChannel) {
     this.settings = settings;
     this.#admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
@@ -60,16 +60,23 @@ export class Caller {
   }
 
   /** Resolves when a node has answered the greeting; rejects when all have failed. */
-  async connect(): Promise<void> {
-    const patience = this.patience({ timeoutMs: this.settings.connectTimeoutMs });
-    try {
-      const found = await this.nodes.wait(patience, true);
-      const { connectTimeoutMs } = this.settings;
-      if (found === null) throw new UnavailableError(`no node has greeted within ${connectTimeoutMs} ms`);
-      if (found instanceof Error) throw found;
-    } finally {
-      patience.release();
-    }
+  static async connect(settings: Settings, open: OpenChannel): Promise<Caller> {
+    const caller = new Caller(settings, open);
+    const timeoutMs = settings.connectTimeoutMs;
+    const patience = caller.patience({ timeoutMs });
+    const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
+    if (found !== null && !(found instanceof Error)) return caller;
+    await caller.close();
+    throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Whether calls wait to be sent because too many are open. */
+  get isQueueing(): boolean {
+    return this.#admission.isQueueing;
   }
 
   /** INVALID_ARGUMENT for a time that no timer can wait for. */
@@ -86,8 +93,8 @@ export class Caller {
   async perform<Type extends BinaryReply["type"]>(
     call: Call,
     options: CallOptions,
-    ...types: readonly Type[]
-  ): Promise<Reply<Type>> {
+    types: readonly Type[],
+  ): Promise<ReplyOf<Type>> {
     if (this.#isClosed) throw new ShuttingDownError("the database was closed");
     const patience = this.patience(options);
     let isAdmitted = false;
@@ -206,7 +213,7 @@ export class Caller {
     request: (deadlineMs: number) => BinaryRequest,
     timeoutMs: number,
     type: Type,
-  ): Promise<Reply<Type>> {
+  ): Promise<ReplyOf<Type>> {
     const patience = this.patience({ timeoutMs });
     try {
       const reply = await this.#attempts({ kind: "read", byteCount: 0, leader: () => null, request }, null, patience);
@@ -237,7 +244,7 @@ async function exchange(
   return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
 }
 
-function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): Reply<Type> {
-  if (types.some((type) => type === reply.type)) return reply as Reply<Type>;
+function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): ReplyOf<Type> {
+  if (types.some((type) => type === reply.type)) return reply as ReplyOf<Type>;
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }

@@ -1,8 +1,7 @@
 /** A database over any kind of channel: sockets to a cluster, or calls inside the process. */
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
-import { Caller, type CallKind } from "./caller.ts";
-import type { OpenChannel } from "./channel.ts";
+import type { Caller, CallKind, ReplyOf } from "./caller.ts";
 import { checkedText, type Codec, json } from "./codec.ts";
 import type {
   Bucket,
@@ -17,22 +16,9 @@ import type {
 import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
-import type { Settings } from "./settings.ts";
 import { Values } from "./values.ts";
 
-/** Rejects if no node can be reached, or all refuse the client. */
-export async function openDatabase(settings: Settings, open: OpenChannel): Promise<Database> {
-  const caller = new Caller(settings, open);
-  try {
-    await caller.connect();
-  } catch (cause) {
-    await caller.close();
-    throw cause;
-  }
-  return new ChannelDatabase(caller);
-}
-
-class ChannelDatabase implements Database {
+export class ChannelDatabase implements Database {
   readonly buckets: Buckets;
   readonly #caller: Caller;
 
@@ -42,6 +28,11 @@ class ChannelDatabase implements Database {
   }
 
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
+    return new TypedBucket(...this.bucketParts(name, options));
+  }
+
+  /** Checks the arguments of `bucket`. */
+  protected bucketParts<T>(name: string, options: BucketOptions<T>): [KeyCalls, Values<T>] {
     checkOptions("bucket", options);
     const codec: Codec<T> = options.codec ?? json<T>();
     if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
@@ -51,7 +42,7 @@ class ChannelDatabase implements Database {
       throw new InvalidArgumentError("the schema does not follow Standard Schema");
     }
     const calls = new KeyCalls(this.#caller, checkedText(name), options.read ?? this.#caller.settings.read);
-    return new TypedBucket(calls, new Values(codec, options.schema ?? null));
+    return [calls, new Values(codec, options.schema ?? null)];
   }
 
   async status(options: CallOptions = {}): Promise<DatabaseStatus> {
@@ -141,7 +132,7 @@ async function ask<Type extends BinaryReply["type"]>(
   request: (deadlineMs: number) => BinaryRequest,
   options: CallOptions,
   type: Type,
-): Promise<Extract<BinaryReply, { type: Type }>> {
+): Promise<ReplyOf<Type>> {
   checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, type);
+  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
 }

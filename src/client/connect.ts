@@ -1,6 +1,7 @@
 /** Opens a database over the network. Runs on Bun, Node and Deno. */
 import { isAddress } from "../core/address.ts";
-import { openDatabase } from "./channel-database.ts";
+import { Caller } from "./caller.ts";
+import { ChannelDatabase } from "./channel-database.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { checkedList } from "./keys.ts";
@@ -19,5 +20,6 @@ export async function connect(options: ConnectOptions): Promise<Database> {
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  return openDatabase(settings, (address, events) => openSocketChannel(settings, address, events));
+  const caller = await Caller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
+  return new ChannelDatabase(caller);
 }

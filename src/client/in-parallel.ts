@@ -1,13 +1,14 @@
 /** Runs many calls with a limited parallelism. */
 
+const PARALLEL_MAX = 256;
+
 /**
- * Runs all, at most `most` at the same time, started in order. After a failure no more are started; it rejects with the first
+ * Runs all, at most PARALLEL_MAX at the same time, started in order. After a failure no more are started; it rejects with the first
  * failure when the running ones have ended.
  */
 export async function inParallel<Item>(
   items: Iterable<Item>,
-  most: number,
-  run: (item: Item) => Promise<void>,
+  run: (item: Item) => PromiseLike<unknown>,
 ): Promise<void> {
   const iterator = items[Symbol.iterator]();
   const failures: unknown[] = [];
@@ -22,6 +23,6 @@ export async function inParallel<Item>(
       }
     }
   };
-  await Promise.all(Array.from({ length: most }, lane));
+  await Promise.all(Array.from({ length: PARALLEL_MAX }, lane));
   if (failures.length > 0) throw failures[0];
 }

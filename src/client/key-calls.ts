@@ -1,41 +1,36 @@
-/** Calls on single keys of one bucket, in the words of the protocol: what bucket.ts and batch.ts are made of. */
-import type { BinaryReply, KeyOperation, OperationReply, OperationRequest } from "../wire/binary-messages.ts";
-import type { Call, Caller } from "./caller.ts";
+/** Builds and performs the requests for operations on the keys of one bucket. */
+import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+import type { Call, Caller, ReplyOf } from "./caller.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type { CallOptions, ReadMode, ReadOptions } from "./database.ts";
 import { wireMode } from "./keys.ts";
 
-type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
-
 export class KeyCalls {
   readonly bucket: string;
-  readonly #caller: Caller;
-  readonly #readMode: ReadMode;
+  readonly caller: Caller;
+  readonly readMode: ReadMode;
 
   constructor(caller: Caller, bucket: string, readMode: ReadMode) {
-    this.#caller = caller;
+    this.caller = caller;
     this.bucket = bucket;
-    this.#readMode = readMode;
-  }
-
-  get caller(): Caller {
-    return this.#caller;
+    this.readMode = readMode;
   }
 
   read<Type extends OperationReply["type"]>(
     operation: KeyOperation,
-    { read, ...options }: ReadOptions,
+    options: ReadOptions,
     ...types: readonly Type[]
   ): Promise<ReplyOf<Type>> {
-    const { mode, staleMs } = wireMode(read ?? this.#readMode);
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const { bucket } = this;
     const isAnywhere = mode === "stale" || mode === "follower";
     const call: Call = {
       kind: "read",
       byteCount: operation.key.length,
       leader: () => (isAnywhere ? null : this.leaderOf(operation.key)),
-      request: (deadlineMs) => ({ ...this.#request(operation), deadlineMs, mode, staleMs }),
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation }),
     };
-    return this.#caller.perform(call, options, ...types);
+    return this.caller.perform(call, options, types);
   }
 
   write<Type extends OperationReply["type"]>(
@@ -43,19 +38,11 @@ export class KeyCalls {
     options: CallOptions,
     ...types: readonly Type[]
   ): Promise<ReplyOf<Type>> {
-    return this.#write(operation, false, options, types);
+    return this.send(operation, false, options, types);
   }
 
-  /** The same; `done` and `integer` tell the version that the write has made. */
-  writeVersioned<Type extends OperationReply["type"]>(
-    operation: KeyOperation,
-    options: CallOptions,
-    ...types: readonly Type[]
-  ): Promise<ReplyOf<Type>> {
-    return this.#write(operation, true, options, types);
-  }
-
-  #write<Type extends OperationReply["type"]>(
+  /** Sends a write. With `tellsVersion`, the replies `done` and `integer` contain the new version. */
+  send<Type extends OperationReply["type"]>(
     operation: KeyOperation,
     tellsVersion: boolean,
     options: CallOptions,
@@ -77,27 +64,27 @@ export class KeyCalls {
         tellsVersion,
       }),
     };
-    const reply = this.#caller.perform(call, options, ...types);
+    const reply = this.caller.perform(call, options, types);
     if (!("condition" in operation) || operation.condition.kind === "always") return reply;
     return reply.catch((cause: unknown) => {
       throw locatedConflict(cause, operation.key, null);
     });
   }
 
-  /** Several operations at the leader of the first one's key; atomic: all or none, with their version. A reply for each. */
+  /** Sends operations in one request to the leader of the first key. Unless atomic, they are all reads or all puts. */
   async batch(
     operations: readonly KeyOperation[],
     isAtomic: boolean,
-    { read, ...options }: ReadOptions,
+    options: ReadOptions,
   ): Promise<readonly OperationReply[]> {
-    const { mode, staleMs } = wireMode(read ?? this.#readMode);
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
     const [first] = operations;
     if (first === undefined) return [];
     let byteCount = 0;
     for (const operation of operations) byteCount += bytesOf(operation);
     const { bucket } = this;
     const call: Call = {
-      kind: isAtomic ? "write" : "read",
+      kind: isAtomic || first.type === "put" ? "write" : "read",
       byteCount,
       leader: () => this.leaderOf(first.key),
       request: (deadlineMs, once) => {
@@ -105,16 +92,11 @@ export class KeyCalls {
         return isAtomic ? { ...batch, tellsVersion: true } : batch;
       },
     };
-    return (await this.#caller.perform(call, options, "results")).results;
+    return (await this.caller.perform(call, options, ["results"])).results;
   }
 
   leaderOf(key: Uint8Array): string | null {
-    return this.#caller.routes.leaderOf(this.bucket, key);
-  }
-
-  #request(operation: KeyOperation): OperationRequest {
-    const { bucket } = this;
-    return { type: "operation", deadlineMs: 0, bucket, mode: "linearizable", staleMs: 0, once: null, operation };
+    return this.caller.routes.leaderOf(this.bucket, key);
   }
 }
 

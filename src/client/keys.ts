@@ -1,16 +1,18 @@
 /** Converts keys, names, times and conditions of a caller to their form on the wire. */
-import { EMPTY_BYTES, text } from "../core/bytes.ts";
+import { text } from "../core/bytes.ts";
 import type { BinaryReadMode, Condition as WireCondition, Expiry as WireExpiry } from "../wire/binary-messages.ts";
 import { checkedBytes, encodeText } from "./codec.ts";
 import type { Condition, Expiry, Key, ReadMode, Version } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
+import type { Values } from "./values.ts";
 
 export function keyBytes(key: Key): Uint8Array {
   return typeof key === "string" ? encodeText(key) : checkedBytes(key);
 }
 
-export function optionalKey(key: Key | undefined): Uint8Array {
-  return key === undefined ? EMPTY_BYTES : keyBytes(key);
+/** Bytes that the program cannot change any more, and never a Buffer, whose `slice` does not copy. */
+export function copiedKey(key: Key): Uint8Array {
+  return typeof key === "string" ? encodeText(key) : new Uint8Array(checkedBytes(key));
 }
 
 /** For display only: invalid UTF-8 is replaced. */
@@ -43,8 +45,7 @@ export function wireEnd(when: number | Date): WireExpiry {
     : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
 }
 
-/** `encode` converts the value to bytes. */
-export function wireCondition<T>(condition: Condition<T>, encode: (value: T) => Uint8Array): WireCondition {
+export function wireCondition<T>(condition: Condition<T>, values: Values<T>): WireCondition {
   const { ifAbsent, ifPresent, ifVersion } = condition;
   // An undefined `ifValue` means that it is absent, because JSON has no undefined.
   const isValue = condition.ifValue !== undefined;
@@ -54,7 +55,9 @@ export function wireCondition<T>(condition: Condition<T>, encode: (value: T) => 
   if (ifAbsent === true) return { kind: "absent" };
   if (ifPresent === true) return { kind: "present" };
   if (ifVersion !== undefined) return { kind: "version", version: checkedVersion(ifVersion) };
-  return condition.ifValue === undefined ? { kind: "always" } : { kind: "value", value: encode(condition.ifValue) };
+  return condition.ifValue === undefined
+    ? { kind: "always" }
+    : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
 
 /** Checks an increment. */
@@ -76,6 +79,16 @@ function checkedVersion(version: Version): Version {
 export function checkedList<T>(list: readonly T[], what: string): readonly T[] {
   if (Array.isArray(list)) return list;
   throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
+}
+
+export function checkedEntries<Entries extends Iterable<unknown>>(entries: Entries): Entries {
+  if (typeof entries?.[Symbol.iterator] === "function") return entries;
+  throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
+}
+
+export function checkedEntry<T>(entry: readonly [Key, T]): readonly [Key, T] {
+  if (Array.isArray(entry)) return entry;
+  throw new InvalidArgumentError("an entry is [key, value]");
 }
 
 /** Returns a sum in the type of the increment. A number may be rounded, because the increment has been executed. */

@@ -23,16 +23,8 @@ const CONDITION: Names<Condition<unknown>> = { ifAbsent: true, ifPresent: true, 
 const EXPIRY: Names<Expiry> = { ttlMs: true, expiresAt: true, keepTtl: true };
 const READ: Names<ReadOptions> = { ...CALL, read: true };
 const PUT: Names<PutOptions<unknown>> = { ...CALL, ...CONDITION, ...EXPIRY };
-const SCAN: Names<ScanOptions> = {
-  ...CALL,
-  prefix: true,
-  start: true,
-  end: true,
-  reverse: true,
-  limit: true,
-  keysOnly: true,
-  versions: true,
-};
+const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
+const SCAN: Names<ScanOptions> = { ...CALL, ...RANGE, versions: true };
 const TLS: Names<TlsOptions> = { ca: true, cert: true, key: true, serverName: true };
 const CONNECT: Names<ConnectOptions> = {
   nodes: true,
@@ -61,6 +53,7 @@ const OPTIONS = {
   putMany: { ...CALL, ...EXPIRY },
   delete: { ...CALL, ...CONDITION },
   scan: SCAN,
+  scanSync: RANGE,
   "batch.put": { ...CONDITION, ...EXPIRY },
   "batch.delete": CONDITION,
   "batch.check": CONDITION,

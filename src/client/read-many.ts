@@ -6,7 +6,6 @@ import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { errorFrom } from "./retry-policy.ts";
 
-const PARALLEL_MAX = 256;
 /** Keys of one request. */
 export const KEYS_OF_REQUEST_MAX = 64;
 
@@ -23,10 +22,10 @@ export async function readMany<Item>(
   keys: readonly Uint8Array[],
   versioned: boolean,
   options: ReadOptions,
-  decode: (reply: ValueReply) => Promise<Item>,
+  decode: (reply: ValueReply) => Item | Promise<Item>,
 ): Promise<(Item | undefined)[]> {
   const items: (Item | undefined)[] = keys.map(() => undefined);
-  await inParallel(byLeader(calls, keys), PARALLEL_MAX, async (group) => {
+  await inParallel(byLeader(calls, keys), async (group) => {
     const replies = await calls.batch(
       group.map(({ key }) => ({ type: "get", key, versioned })),
       false,

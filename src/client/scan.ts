@@ -2,6 +2,7 @@
  * Scans a bucket: the node sends pages as long as it has credits, and gets one more for each consumed page. If the connection is
  * lost, another node continues after the last returned entry.
  */
+import { EMPTY_BYTES } from "../core/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { BinaryReply, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
@@ -9,7 +10,7 @@ import type { Caller } from "./caller.ts";
 import type { Channel } from "./channel.ts";
 import type { ScanOptions } from "./database.ts";
 import { InvalidArgumentError, OverloadedError, ProtocolError } from "./errors.ts";
-import { keyBytes, optionalKey } from "./keys.ts";
+import { copiedKey } from "./keys.ts";
 import type { Patience } from "./patience.ts";
 import { impatienceError, judge, type Outcome } from "./retry-policy.ts";
 
@@ -18,14 +19,17 @@ const PAGES_AHEAD = 2;
 
 type Page = Extract<BinaryReply, { type: "page" }>;
 
+/** Each key is a copy; values may be views of a frame. */
 export async function* scanPages(
   caller: Caller,
-  bucket: string,
+  request: ScanRequest,
   options: ScanOptions,
 ): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
-  const walk = new Walk(caller, wireScan(bucket, options), options);
+  const walk = new Walk(caller, request, options);
   try {
-    for (let page = await walk.next(); page !== null; page = await walk.next()) yield page.entries;
+    for (let page = await walk.next(); page !== null; page = await walk.next()) {
+      yield page.entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+    }
   } finally {
     walk.end();
   }
@@ -87,27 +91,33 @@ class Walk {
       // The node may still be busy with a scan that has just been closed here.
       nodes.channelThat(hasRoom) ??
       (await this.#caller.channel(null, avoided, patience));
-    // Waiting does not help: only the program can close its scans.
-    if (!hasRoom(channel)) {
-      const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
-      throw new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
-    }
+    if (!hasRoom(channel)) throw tooManyScans();
     this.#stream = new PageStream(channel, this.#request);
     return this.#stream;
   }
 
   /** Remembers where another node would have to continue. */
   #passed({ entries, isLast }: Page): void {
-    const { limit, isReverse } = this.#request;
     const key = entries.at(-1)?.key.slice();
-    this.#isOver = isLast || (limit > 0 && entries.length >= limit);
-    if (this.#isOver && !isLast) this.#stream?.end();
-    if (this.#isOver) this.#stream = null;
-    if (key === undefined) return;
-    const behind: ScanBound = { key, isInclusive: false };
-    const rest = limit === 0 ? 0 : limit - entries.length;
-    this.#request = { ...this.#request, limit: rest, ...(isReverse ? { upper: behind } : { lower: behind }) };
+    const rest = key === undefined ? this.#request : restOfScan(this.#request, key, entries.length);
+    if (isLast) this.#stream = null;
+    if (isLast || rest === null) this.end();
+    else this.#request = rest;
   }
+}
+
+/** The scan that continues after `count` entries and the key `lastKey`. Null without such a key, or if the limit is reached. */
+export function restOfScan(scan: ScanRequest, lastKey: Uint8Array | null, count: number): ScanRequest | null {
+  if (lastKey === null || (scan.limit > 0 && count >= scan.limit)) return null;
+  const bound: ScanBound = { key: lastKey, isInclusive: false };
+  const limit = scan.limit === 0 ? 0 : scan.limit - count;
+  return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
+}
+
+/** Waiting does not help: only the program can close its scans. */
+export function tooManyScans(): EnvelopeError {
+  const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
+  return new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
 }
 
 const openScans = new WeakMap<Channel, number>();
@@ -176,7 +186,7 @@ function pageOf(reply: BinaryReply): Page {
   throw new ProtocolError(`the node answers a scan with ${reply.type}`);
 }
 
-function wireScan(bucket: string, options: ScanOptions): ScanRequest {
+export function wireScan(bucket: string, options: ScanOptions): ScanRequest {
   const { prefix, start, end, reverse, limit, keysOnly } = options;
   if (limit !== undefined && (!Number.isSafeInteger(limit) || limit < 1)) {
     throw new InvalidArgumentError("limit is a whole number from 1");
@@ -185,9 +195,9 @@ function wireScan(bucket: string, options: ScanOptions): ScanRequest {
     type: "scan",
     deadlineMs: 0,
     bucket,
-    prefix: optionalKey(prefix),
-    lower: start === undefined ? null : { key: keyBytes(start), isInclusive: true },
-    upper: end === undefined ? null : { key: keyBytes(end), isInclusive: false },
+    prefix: prefix === undefined ? EMPTY_BYTES : copiedKey(prefix),
+    lower: start === undefined ? null : { key: copiedKey(start), isInclusive: true },
+    upper: end === undefined ? null : { key: copiedKey(end), isInclusive: false },
     isReverse: Boolean(reverse),
     keysOnly: Boolean(keysOnly),
     limit: limit ?? 0,

@@ -1,6 +1,9 @@
-/** Converts the values of one bucket through its schema and codec to bytes, and back. */
+/**
+ * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the schema
+ * validates asynchronously.
+ */
 import { checkedBytes, type Codec } from "./codec.ts";
-import { SchemaError } from "./errors.ts";
+import { InvalidArgumentError, SchemaError } from "./errors.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
 
 const ISSUES_SHOWN_MAX = 3;
@@ -15,9 +18,12 @@ export class Values<T> {
   }
 
   /** Stores the output of the schema, which may have added defaults. */
-  async encode(value: T): Promise<Uint8Array> {
-    const fitting = this.#schema === null ? value : await this.#checked(value, "the value to be written");
-    return this.encodeUnchecked(fitting);
+  encode(value: T): Uint8Array | Promise<Uint8Array> {
+    if (this.#schema === null) return this.encodeUnchecked(value);
+    const valid = validated(this.#schema, value, "the value to be written");
+    return valid instanceof Promise
+      ? valid.then((output) => this.encodeUnchecked(output))
+      : this.encodeUnchecked(valid);
   }
 
   /** For a value in a condition, which is compared as bytes. */
@@ -25,19 +31,28 @@ export class Values<T> {
     return checkedBytes(this.#codec.encode(value));
   }
 
-  async decode(stored: Uint8Array): Promise<T> {
+  decode(stored: Uint8Array): T | Promise<T> {
     const value = this.#codec.decode(stored);
-    return this.#schema === null ? value : this.#checked(value, "the stored value");
+    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
   }
 
-  async #checked(value: unknown, what: string): Promise<T> {
-    const result = await this.#schema?.["~standard"].validate(value);
-    if (result === undefined) return value as T;
-    if (result.issues === undefined) return result.value;
-    const { issues } = result;
-    const shown = issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-    throw new SchemaError(`${what} does not fit the schema: ${shown}`, issues);
+  decodeSync(stored: Uint8Array): T {
+    const value = this.decode(stored);
+    if (!(value instanceof Promise)) return value;
+    // The error below replaces the schema's verdict, which must not become an unhandled rejection.
+    value.catch(() => undefined);
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
   }
+}
+
+function validated<T>(schema: StandardSchema<T>, value: unknown, what: string): T | Promise<T> {
+  const result = schema["~standard"].validate(value) ?? { value: value as T };
+  const outputOf = (verdict: Awaited<typeof result>): T => {
+    if (verdict.issues === undefined) return verdict.value;
+    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
+  };
+  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
 }
 
 function issueText({ message, path }: SchemaIssue): string {

@@ -69,6 +69,10 @@ export class Turns {
     this.#dueTimer?.cancel();
   }
 
+  get isRunning(): boolean {
+    return this.#phase !== "idle";
+  }
+
   /** Asks for a turn. */
   readonly wake = (): void => {
     this.#arrivals += 1;

@@ -20,14 +20,18 @@ import { BinarySession } from "../server/binary/binary-session.ts";
 import { OWN_PROCESS } from "../server/binary/guard.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts";
 import type { BinaryLimits, BinaryReply, BinaryRequest, OperationReply } from "../wire/binary-messages.ts";
+import { reportDefect } from "./failures.ts";
+import type { OpenWrites } from "./open-writes.ts";
 
 const REQUEST_ID_MAX = 0xffff_ffff;
 /** Number of rounds of reads before the event loop runs. */
 const ROUNDS_IN_A_ROW = 64;
 
-interface Waiting {
+interface OpenRequest {
   readonly request: BinaryRequest;
   readonly sink: ReplySink;
+  /** Its slot in OpenWrites. */
+  readonly slot: number;
 }
 
 export class EmbeddedChannel implements Channel, SessionSink {
@@ -40,20 +44,22 @@ export class EmbeddedChannel implements Channel, SessionSink {
   readonly #clock: Clock;
   readonly #events: ChannelEvents;
   readonly #session: BinarySession;
-  /** The receivers of (last) replies, by request. */
-  readonly #sinks = new Map<number, ReplySink>();
+  readonly #writes: OpenWrites;
+  /** Requests in the session that have no (last) reply yet. */
+  readonly #begun = new Map<number, OpenRequest>();
   /** Requests that are not started because the node is busy, in order. */
-  readonly #held = new Map<number, Waiting>();
+  readonly #held = new Map<number, OpenRequest>();
   #lastId = 0;
   #isSending = false;
   #isRoundDue = false;
   #rounds = 0;
   #isClosed = false;
 
-  constructor(services: BinaryServices, gate: NodeGate, events: ChannelEvents) {
+  constructor(services: BinaryServices, gate: NodeGate, writes: OpenWrites, events: ChannelEvents) {
     this.#services = services;
     this.#gate = gate;
     this.#clock = services.clock;
+    this.#writes = writes;
     this.#events = events;
     this.limits = services.limits;
     this.node = services.coordinator.nodeName;
@@ -62,38 +68,45 @@ export class EmbeddedChannel implements Channel, SessionSink {
   }
 
   get underway(): number {
-    return this.#sinks.size + this.#held.size;
+    return this.#begun.size + this.#held.size;
   }
 
   // ── from the client ──
 
   send(request: BinaryRequest, sink: ReplySink): number {
     const id = this.#freeId();
-    if (this.#isClosed) realQueueMicrotask(() => sink.lost("the database is closed", false));
-    else if (this.#held.size > 0 || this.#services.coordinator.congested) this.#hold(id, { request, sink });
-    else this.#begin(id, request, sink);
+    if (this.#isClosed) {
+      realQueueMicrotask(() => sink.lost("the database is closed", false));
+      return id;
+    }
+    const open = { request, sink, slot: this.#writes.add(request) };
+    if (this.#held.size > 0 || this.#services.coordinator.congested) this.#hold(id, open);
+    else this.#begin(id, open);
     return id;
   }
 
   grant(id: number, credits: number): void {
-    if (this.#sinks.has(id)) this.#handle(this.#freeId(), { type: "credit", target: id, credits });
+    if (this.#begun.has(id)) this.#handle(this.#freeId(), { type: "credit", target: id, credits });
   }
 
   drop(id: number): boolean {
+    const open = this.#held.get(id) ?? this.#begun.get(id);
+    if (open !== undefined) this.#writes.remove(open.slot);
     if (this.#held.delete(id)) return false;
-    if (this.#sinks.delete(id)) this.#handle(this.#freeId(), { type: "cancel", target: id });
+    if (this.#begun.delete(id)) this.#handle(this.#freeId(), { type: "cancel", target: id });
     return true;
   }
 
   close(reason: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const sinks = [...this.#sinks.values()];
+    const begun = [...this.#begun.values()];
     const held = [...this.#held.values()];
-    this.#sinks.clear();
+    this.#begun.clear();
     this.#held.clear();
     this.#session.end();
-    for (const sink of sinks) sink.lost(reason, true);
+    for (const { slot } of [...begun, ...held]) this.#writes.remove(slot);
+    for (const { sink } of begun) sink.lost(reason, true);
     for (const { sink } of held) sink.lost(reason, false);
     this.#events.closed(reason);
   }
@@ -101,10 +114,12 @@ export class EmbeddedChannel implements Channel, SessionSink {
   // ── from the session ──
 
   reply(id: number, reply: BinaryReply): void {
-    const sink = this.#sinks.get(id);
-    if (sink === undefined) return;
+    const open = this.#begun.get(id);
+    if (open === undefined) return;
+    const { sink, slot } = open;
     if (!this.#gate.isOpen) return realQueueMicrotask(() => this.close("the database may not answer any more"));
-    if (reply.type !== "page" || reply.isLast) this.#sinks.delete(id);
+    if (reply.type !== "page" || reply.isLast) this.#begun.delete(id);
+    this.#writes.remove(slot);
     const kept = detached(reply);
     // The caller must get the number of its request before it gets the reply.
     if (this.#isSending) realQueueMicrotask(() => sink.replied(kept));
@@ -139,16 +154,8 @@ export class EmbeddedChannel implements Channel, SessionSink {
 
   #greet(): void {
     const { serverVersion } = this.#services;
-    const id = this.#freeId();
-    let welcome: BinaryReply | null = null;
-    this.#sinks.set(id, {
-      replied: (reply) => {
-        welcome = reply;
-      },
-      lost: () => undefined,
-    });
     this.#session.handle(
-      id,
+      this.#freeId(),
       {
         type: "hello",
         versionMin: BINARY_VERSION_MIN,
@@ -161,12 +168,12 @@ export class EmbeddedChannel implements Channel, SessionSink {
       },
       this.#clock.monotonicMs(),
     );
-    assert(welcome !== null, "a session greets at once");
+    assert(this.#session.isGreeted, "a session greets at once");
   }
 
-  #begin(id: number, request: BinaryRequest, sink: ReplySink): void {
-    this.#sinks.set(id, sink);
-    this.#handle(id, request);
+  #begin(id: number, open: OpenRequest): void {
+    this.#begun.set(id, open);
+    this.#handle(id, open.request);
   }
 
   #handle(id: number, request: BinaryRequest): void {
@@ -175,35 +182,31 @@ export class EmbeddedChannel implements Channel, SessionSink {
       if (!this.#gate.isBroken) this.#session.handle(id, request, this.#clock.monotonicMs());
     } catch (cause) {
       if (cause instanceof EnvelopeError) throw cause;
-      this.#gate.break(cause);
-      // The call is reported as lost. The error itself is thrown where no handler can catch it.
-      realQueueMicrotask(() => {
-        throw cause;
-      });
+      reportDefect(this.#gate, cause);
     } finally {
       this.#isSending = false;
     }
   }
 
-  #hold(id: number, waiting: Waiting): void {
+  #hold(id: number, open: OpenRequest): void {
     if (this.#held.size === 0) this.#services.coordinator.onRelief(() => this.#beginHeld());
-    this.#held.set(id, waiting);
+    this.#held.set(id, open);
   }
 
   #beginHeld(): void {
-    for (const [id, { request, sink }] of this.#held) {
+    for (const [id, open] of this.#held) {
       if (this.#services.coordinator.congested) {
         this.#services.coordinator.onRelief(() => this.#beginHeld());
         return;
       }
       this.#held.delete(id);
-      this.#begin(id, request, sink);
+      this.#begin(id, open);
     }
   }
 
   #freeId(): number {
     do this.#lastId = this.#lastId === REQUEST_ID_MAX ? 1 : this.#lastId + 1;
-    while (this.#sinks.has(this.#lastId) || this.#held.has(this.#lastId));
+    while (this.#begun.has(this.#lastId) || this.#held.has(this.#lastId));
     return this.#lastId;
   }
 }

@@ -7,14 +7,21 @@
  * A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun does during a top-level
  * await, the database does not answer any more (env/node-gate.ts).
  */
-import { openDatabase } from "../client/channel-database.ts";
-import type { Bucket, BucketOptions, Buckets, CallOptions, Database, DatabaseStatus } from "../client/database.ts";
+import { Caller } from "../client/caller.ts";
+import { ChannelDatabase } from "../client/channel-database.ts";
+import { bytes, type Codec } from "../client/codec.ts";
+import type { BucketOptions } from "../client/database.ts";
 import type { Settings } from "../client/settings.ts";
-import { errorOf, InvalidArgumentError } from "../client/errors.ts";
+import { InvalidArgumentError } from "../client/errors.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import type { EmbeddedBucket, EmbeddedDatabase, ServedAddresses } from "./database.ts";
+import { DirectBucket } from "./direct-bucket.ts";
+import { DirectReader } from "./direct-reader.ts";
 import { EmbeddedChannel } from "./embedded-channel.ts";
+import { classified } from "./failures.ts";
+import { OpenWrites } from "./open-writes.ts";
 import { closeOpenHere, enterOpen, isOpenHere } from "./open-directories.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
@@ -29,19 +36,8 @@ import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/nod
 import { connectionsWithin, embeddedServices, openPorts, type OpenPorts } from "../node/node-ports.ts";
 import { openNetworks } from "../node/node-tls.ts";
 
-/** The addresses of a served database; `http` is null if there is no such port. */
-export interface ServedAddresses {
-  readonly client: string;
-  readonly http: string | null;
-}
-
-export interface EmbeddedDatabase extends Database {
-  /**
-   * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. Can be called once. CONFIG if
-   * an address is in use, or can be reached from other machines while there are no users.
-   */
-  serve(options: ServeOptions): Promise<ServedAddresses>;
-}
+/** Replaces the codec `bytes`: every value that is read inside the process is a copy already. */
+const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
 
 /**
  * Opens the database of a directory, or creates it. DIRECTORY_IN_USE if this or another process has it open; FOREIGN_DIRECTORY if
@@ -64,7 +60,7 @@ export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> 
     if (!isInMemory) enter(settings.data, opening);
     return await opening;
   } catch (cause) {
-    throw known(cause);
+    throw classified(cause);
   } finally {
     letGo();
   }
@@ -98,29 +94,33 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
     core.node.startAlone();
     await core.until(() => core.node.hasLeaders);
     const services = embeddedServices(core);
-    const database = await openDatabase(client, async (_, events) => {
-      if (core.failure !== null) throw known(core.failure);
-      const channel = new EmbeddedChannel(services, gateOf(core), events);
+    const writes = new OpenWrites();
+    const caller = await Caller.connect(client, async (_, events) => {
+      if (core.failure !== null) throw classified(core.failure);
+      const channel = new EmbeddedChannel(services, gateOf(core), writes, events);
       core.onFailure(({ message }) => channel.close(message));
       return channel;
     });
-    return new OpenDatabase(core, database);
+    return new OpenDatabase(core, caller, writes);
   } catch (cause) {
     await core.stop();
     throw cause;
   }
 }
 
-class OpenDatabase implements EmbeddedDatabase {
+class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   readonly #core: NodeCore;
-  readonly #database: Database;
+  readonly #reader: DirectReader;
+  readonly #writes: OpenWrites;
   #ports: Promise<OpenPorts> | null = null;
   #closed: Promise<void> | null = null;
   #closedListener: () => void = () => undefined;
 
-  constructor(core: NodeCore, database: Database) {
+  constructor(core: NodeCore, caller: Caller, writes: OpenWrites) {
+    super(caller);
     this.#core = core;
-    this.#database = database;
+    this.#reader = new DirectReader(core, gateOf(core), caller);
+    this.#writes = writes;
   }
 
   /** Runs `run` when the directory is free. */
@@ -128,16 +128,9 @@ class OpenDatabase implements EmbeddedDatabase {
     this.#closedListener = run;
   }
 
-  get buckets(): Buckets {
-    return this.#database.buckets;
-  }
-
-  bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T> {
-    return this.#database.bucket(name, options);
-  }
-
-  status(options?: CallOptions): Promise<DatabaseStatus> {
-    return this.#database.status(options);
+  override bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): EmbeddedBucket<T> {
+    const chosen = options?.codec === bytes ? { ...options, codec: OWN_BYTES as Codec<T> } : options;
+    return new DirectBucket(...this.bucketParts(name, chosen), this.#reader, this.#writes);
   }
 
   async serve(options: ServeOptions): Promise<ServedAddresses> {
@@ -150,19 +143,15 @@ class OpenDatabase implements EmbeddedDatabase {
       return { client, http };
     } catch (cause) {
       this.#ports = null;
-      throw known(cause);
+      throw classified(cause);
     } finally {
       letGo();
     }
   }
 
-  close(): Promise<void> {
+  override close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
   }
 
   async #close(): Promise<void> {
@@ -170,7 +159,7 @@ class OpenDatabase implements EmbeddedDatabase {
     try {
       const ports = await this.#ports?.catch(() => null);
       await ports?.close();
-      await this.#database.close();
+      await super.close();
       await this.#core.stop(async () => ports?.end());
     } finally {
       this.#closedListener();
@@ -202,9 +191,4 @@ async function openPortsOf(core: NodeCore, options: ServeOptions): Promise<OpenP
 function gateOf({ gate }: NodeCore): NodeGate {
   assert(gate !== null, "a node inside a program has a gate");
   return gate;
-}
-
-/** Converts an error to the class of its code. */
-function known(cause: unknown): unknown {
-  return cause instanceof EnvelopeError ? errorOf(cause.code, cause.message, cause.retry, cause) : cause;
 }

@@ -22,6 +22,7 @@ import { closeToOthers } from "../env/private-files.ts";
 import { NodeGate } from "../env/node-gate.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
+import { LocalReads } from "./local-reads.ts";
 import { type RunningShards, shardsInWorkers, shardsOnThisThread } from "./node-shards.ts";
 import { parseDurability, SYNC } from "../record/durability.ts";
 
@@ -114,6 +115,8 @@ export class NodeCore {
   readonly node: ClusterNode;
   /** Null if no gate is needed: the kernel guards the directory, and a defect ends the process. */
   readonly gate: NodeGate | null;
+  /** Null for a server, and if the shards run in workers. */
+  readonly reads: LocalReads | null;
   readonly #claim: Claim;
   /** Also runs behind a closed gate. */
   readonly #clock: Clock;
@@ -154,6 +157,7 @@ export class NodeCore {
       shards.stop();
       throw cause;
     }
+    this.reads = claim.isEmbedded && shards.local !== undefined ? new LocalReads(this.node, shards.local) : null;
     this.node.onTurnEnd(() => this.node.coordinator.settleReads());
     this.node.onFailure((shard, code, message) => this.fail(code, `shard ${shard}: ${message}`));
     this.node.onForgotten(() => this.fail("NO_MEMBER", "this node has been removed from the cluster"));

@@ -36,6 +36,8 @@ const MS_OF_HOUR = 3_600_000;
 
 export interface RunningShards {
   readonly open: OpenShard;
+  /** The opened shards by number, if they run on this thread. */
+  readonly local?: readonly Shard[];
   /** Starts to work with the opened shards. */
   start(): void;
   /** Ends the shards' compactors and threads after they have stopped. */
@@ -70,10 +72,12 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
   const blockCache = new BlockCache(settings.blockCacheBytes);
   const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)) };
   threads.start();
+  const local: Shard[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     const opened = Shard.open(shardEnvironment, shardOptions(housing, shard), memory, onReply);
     const state = new SharedState(memory.state);
+    local[shard] = opened;
     const link = new DirectLink(opened);
     return {
       link,
@@ -82,7 +86,7 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
       steps: link,
     };
   };
-  return { open, start: () => undefined, stop: threads.stop };
+  return { open, local, start: () => undefined, stop: threads.stop };
 }
 
 /** Assigns shards to workers in turn. A worker opens its shards when it starts. */

@@ -102,6 +102,17 @@ export class Shard {
     return this.#isStopped;
   }
 
+  get isWorking(): boolean {
+    return this.#isWorking;
+  }
+
+  /** See direct-reads.ts. */
+  get currentParts(): Recovered | null {
+    const { machine, commit, parts } = this.#data;
+    const isBehind = machine.appliedIndex < commit.persistedIndex;
+    return isBehind || this.#isWorking || this.#isStopped ? null : parts;
+  }
+
   /** Milliseconds for which nothing is due if no request comes. */
   get idleMs(): number {
     return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs);

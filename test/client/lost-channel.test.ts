@@ -1,7 +1,8 @@
 /** A channel that ends behind a refusal that was safe to repeat: nothing more is sent on it. */
 import { expect, test } from "bun:test";
 import type { Channel, ChannelEvents } from "../../src/client/channel.ts";
-import { openDatabase } from "../../src/client/channel-database.ts";
+import { Caller } from "../../src/client/caller.ts";
+import { ChannelDatabase } from "../../src/client/channel-database.ts";
 import { CorruptionError } from "../../src/client/errors.ts";
 import { settingsOf } from "../../src/client/settings.ts";
 
@@ -44,13 +45,14 @@ test("a call goes on to where there is a channel, and hears why there is none", 
   let openCount = 0;
   let sentCount = 0;
   const settings = settingsOf({ nodes: ["n1"], exactlyOnce: false, timeoutMs: 20_000 });
-  const db = await openDatabase(settings, async (_, events) => {
+  const caller = await Caller.connect(settings, async (_, events) => {
     openCount += 1;
     if (openCount > 1) throw new CorruptionError("the disk is broken");
     return brief(events, () => {
       sentCount += 1;
     });
   });
+  const db = new ChannelDatabase(caller);
   await expect(db.bucket("b").put("k", 1)).rejects.toBeInstanceOf(CorruptionError);
   expect(sentCount).toBe(1);
   await db.close();

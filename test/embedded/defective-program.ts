@@ -39,6 +39,7 @@ PendingWrites.prototype.committed = () => assert(false, "planted defect");
 console.log("during:", await outcome(bucket.put("k", 2)));
 console.log("put:", await outcome(bucket.put("k", 3)));
 console.log("get:", await outcome(bucket.get("k")));
+console.log("getSync:", await outcome(Promise.try(() => bucket.getSync("k"))));
 console.log("far:", await outcome(far.command("GET", "far")));
 console.log("close:", await outcome(db.close()));
 process.exit(0);

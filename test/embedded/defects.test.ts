@@ -25,7 +25,8 @@ test.each([0, 1])("every call is rejected after a failed assertion (%p workers)"
       }),
   );
   expect(said.get("before")).toBe("ok ok");
-  for (const call of ["during", "put", "get"]) expect(said.get(call)).toContain("AssertionError: planted defect");
+  for (const call of ["during", "put", "get", "getSync"])
+    expect(said.get(call)).toContain("AssertionError: planted defect");
   expect(said.get("far")).not.toBe("ok");
   expect(said.get("close")).toBe("ok");
   expect(errors).toContain("AssertionError: planted defect");

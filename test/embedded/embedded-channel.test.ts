@@ -3,6 +3,7 @@ import { beforeEach, expect, test } from "bun:test";
 import type { BucketRef, Ordering, Waiter } from "../../src/cluster/coordinator.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
+import { OpenWrites } from "../../src/embedded/open-writes.ts";
 import { NodeGate } from "../../src/env/node-gate.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import type { ByteRange } from "../../src/record/command-format.ts";
@@ -49,6 +50,7 @@ beforeEach(() => {
   channel = new EmbeddedChannel(
     binaryServices(coordinator, new RealClock(), SETTINGS),
     new NodeGate(null, () => undefined),
+    new OpenWrites(),
     {
       learned: () => undefined,
       closed: (reason) => heard.push(`closed: ${reason}`),

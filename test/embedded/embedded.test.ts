@@ -234,6 +234,7 @@ test("when the disk fails, calls are rejected with the reason until it is opened
   expect(outcomes.some(({ status }) => status === "rejected")).toBe(true);
   await expect(bucket.get("k")).rejects.toMatchObject({ code: "MISSING_FILE" });
   await expect(bucket.put("k", new Uint8Array(1))).rejects.toMatchObject({ code: "MISSING_FILE" });
+  expect(() => bucket.getSync("k")).toThrow(expect.objectContaining({ code: "MISSING_FILE" }));
   expect(lines).toContain("shard failed");
   await db.close();
   await using again = await openSmall();

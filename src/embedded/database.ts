@@ -1,0 +1,31 @@
+/** What a database inside the process offers beyond the client's interface (client/database.ts). Types only. */
+import type { Bucket, BucketOptions, Database, Entry, Key, KeyEntry, ScanOptions } from "../client/database.ts";
+import type { ServeOptions } from "./options.ts";
+
+export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
+
+/**
+ * The synchronous reads see every acknowledged write, and throw what `get` and `scan` reject with. INVALID_ARGUMENT if the
+ * database has `workers`, or if the bucket's schema validates asynchronously.
+ */
+export interface EmbeddedBucket<T> extends Bucket<T> {
+  getSync(key: Key): T | undefined;
+  /** Reads a page at a time, like `scan`. An unfinished iterator holds nothing in the database. */
+  scanSync(options: SyncScanOptions & { readonly keysOnly: true }): IterableIterator<KeyEntry>;
+  scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): IterableIterator<Entry<T>>;
+}
+
+/** The addresses of a served database; `http` is null if there is no such port. */
+export interface ServedAddresses {
+  readonly client: string;
+  readonly http: string | null;
+}
+
+export interface EmbeddedDatabase extends Database {
+  bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
+  /**
+   * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. Can be called once. CONFIG if
+   * an address is in use, or can be reached from other machines while there are no users.
+   */
+  serve(options: ServeOptions): Promise<ServedAddresses>;
+}

@@ -1,0 +1,126 @@
+/**
+ * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and `putMany` sends
+ * its entries together. All other calls are the client's. Main thread.
+ */
+import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
+import type { CallOptions, Entry, Expiry, Key, KeyEntry, ReadOptions, ScanOptions } from "../client/database.ts";
+import type { KeyCalls } from "../client/key-calls.ts";
+import { keyBytes, wireMode } from "../client/keys.ts";
+import { checkOptions } from "../client/known-options.ts";
+import { restOfScan, scanPages, tooManyScans, wireScan } from "../client/scan.ts";
+import type { Values } from "../client/values.ts";
+import { type BucketRef, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
+import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
+import type { ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
+import type { EmbeddedBucket, SyncScanOptions } from "./database.ts";
+import type { DirectReader } from "./direct-reader.ts";
+import type { OpenWrites } from "./open-writes.ts";
+import { putMany } from "./put-many.ts";
+
+const PAGE_ENTRIES = 512;
+/** Holds a short ASCII key during its look-up. */
+const ASCII_KEY = new Uint8Array(256);
+
+export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T> {
+  readonly #reader: DirectReader;
+  readonly #writes: OpenWrites;
+  readonly #ref: BucketRef;
+
+  constructor(calls: KeyCalls, values: Values<T>, reader: DirectReader, writes: OpenWrites) {
+    super(calls, values);
+    this.#reader = reader;
+    this.#writes = writes;
+    this.#ref = reader.bucket(calls.bucket);
+  }
+
+  override async get(key: Key, options?: ReadOptions): Promise<T | undefined> {
+    const stored = options === undefined ? this.#getInOrder(key) : NOT_NOW;
+    if (stored === NOT_NOW) return super.get(key, options);
+    const pause = this.#reader.pauseIfDue();
+    if (pause !== null) await pause;
+    return stored === null ? undefined : this.values.decode(stored);
+  }
+
+  getSync(key: Key): T | undefined {
+    const bytes = borrowedBytes(key);
+    let stored = this.#reader.get(this.#ref, bytes, bytes === ASCII_KEY ? key.length : bytes.length);
+    if (stored === NOT_NOW) stored = this.#getBlocking(keyBytes(key));
+    return stored === null ? undefined : this.values.decodeSync(stored);
+  }
+
+  scanSync(options: SyncScanOptions & { readonly keysOnly: true }): Generator<KeyEntry, void, undefined>;
+  scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): Generator<Entry<T>, void, undefined>;
+  *scanSync(options: SyncScanOptions = {}): Generator<KeyEntry, void, undefined> {
+    checkOptions("scanSync", options);
+    for (let scan: ScanRequest | null = wireScan(this.name, options); scan !== null; ) {
+      const { entries, lastKey } = this.#pageBlocking(scan);
+      for (let i = 0; i < entries.length; i++) {
+        const entry = entries[i]!;
+        yield scan.keysOnly ? keyEntry(entry) : valueEntry(entry, this.values.decodeSync(entry.value));
+      }
+      scan = restOfScan(scan, lastKey, entries.length);
+    }
+  }
+
+  override putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
+    return putMany(this.calls, this.values, entries, options);
+  }
+
+  /** Reads pages directly as long as it can, and requests the rest. */
+  protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
+    const reader = this.#reader;
+    let scan: ScanRequest | null = wireScan(this.name, options);
+    const isInOrder = this.#writes.count === 0 && !this.calls.caller.isQueueing;
+    const isDirect = isInOrder && options.signal === undefined && options.timeoutMs === undefined;
+    if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) throw tooManyScans();
+    while (isDirect && scan !== null) {
+      const page = this.#page(scan);
+      if (page === NOT_NOW) break;
+      scan = restOfScan(scan, page.lastKey, page.entries.length);
+      if (scan !== null) reader.openScanCount += 1;
+      try {
+        await reader.pauseIfDue();
+        yield page.entries;
+      } finally {
+        if (scan !== null) reader.openScanCount -= 1;
+      }
+    }
+    if (scan !== null) yield* scanPages(this.calls.caller, scan, options);
+  }
+
+  /** NOT_NOW also if the read would overtake an earlier call. */
+  #getInOrder(key: Key): Uint8Array | null | typeof NOT_NOW {
+    const { caller, readMode } = this.calls;
+    // A direct read satisfies every mode, but an invalid one is still an error.
+    if (readMode !== "linearizable") wireMode(readMode);
+    const bytes = borrowedBytes(key);
+    const keyEnd = bytes === ASCII_KEY ? key.length : bytes.length;
+    if (caller.isQueueing || this.#writes.mayChange(bytes, keyEnd)) return NOT_NOW;
+    return this.#reader.get(this.#ref, bytes, keyEnd);
+  }
+
+  #getBlocking(key: Uint8Array): Uint8Array | null {
+    return this.#reader.insist(this.#ref, () => this.#reader.get(this.#ref, key, key.length), key);
+  }
+
+  #page(scan: ScanRequest): DirectPage | typeof NOT_NOW {
+    return this.#reader.page(this.#ref, scan, scan.limit === 0 ? PAGE_ENTRIES : Math.min(scan.limit, PAGE_ENTRIES));
+  }
+
+  #pageBlocking(scan: ScanRequest): DirectPage {
+    const page = this.#page(scan);
+    return page === NOT_NOW ? this.#reader.insist(this.#ref, () => this.#page(scan)) : page;
+  }
+}
+
+/** The bytes of a key: in the start of ASCII_KEY if possible, which saves an allocation. */
+function borrowedBytes(key: Key): Uint8Array {
+  if (typeof key !== "string" || key.length > ASCII_KEY.length) return keyBytes(key);
+  let allBits = 0;
+  for (let i = 0; i < key.length; i++) {
+    const code = key.charCodeAt(i);
+    ASCII_KEY[i] = code;
+    allBits |= code;
+  }
+  return allBits < 0x80 ? ASCII_KEY : keyBytes(key);
+}

@@ -1,0 +1,133 @@
+/**
+ * Reads that go straight to the shards on this thread (node/local-reads.ts), with the checks that a request would pass. Main
+ * thread.
+ *
+ * A read returns NOT_NOW whenever anything is unusual: no such bucket, a key that is too long, a shard that is behind, a closed or
+ * failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A synchronous call uses
+ * `insist`, which does the same by blocking.
+ */
+import type { Caller } from "../client/caller.ts";
+import {
+  DeadlineExceededError,
+  DiskFullError,
+  EnvelopeError,
+  InvalidArgumentError,
+  NoBucketError,
+  ShuttingDownError,
+  UnavailableError,
+} from "../client/errors.ts";
+import { errorFrom } from "../client/retry-policy.ts";
+import { EMPTY_BYTES } from "../core/bytes.ts";
+import type { NodeGate } from "../env/node-gate.ts";
+import { realSetImmediate } from "../env/unfaked-timer.ts";
+import { type BucketRef, type DirectPage, NOT_NOW, type PageQuery } from "../node/local-reads.ts";
+import type { NodeCore } from "../node/node-core.ts";
+import { bucketNameProblem } from "../server/binary/bucket-requests.ts";
+import { problemWith } from "../server/binary/key-commands.ts";
+import { classified, reportDefect } from "./failures.ts";
+
+/** Asynchronous reads pause for the event loop after this many bytes: about a millisecond of work. */
+const BURST_BYTES = 2 * 1024 * 1024;
+/** What finding a key costs, in copied bytes. */
+const KEY_COST_BYTES = 1024;
+
+export class DirectReader {
+  /** Asynchronous scans that have more pages to read. */
+  openScanCount = 0;
+  readonly #core: NodeCore;
+  readonly #gate: NodeGate;
+  readonly #caller: Caller;
+  #burstBytes = 0;
+  #pause: Promise<void> | null = null;
+
+  constructor(core: NodeCore, gate: NodeGate, caller: Caller) {
+    this.#core = core;
+    this.#gate = gate;
+    this.#caller = caller;
+  }
+
+  bucket(name: string): BucketRef {
+    return this.#core.node.coordinator.bucket(name);
+  }
+
+  /** A copy of the value of the key in the first `keyEnd` bytes of `key`, or null. Throws CORRUPTION. */
+  get(bucket: BucketRef, key: Uint8Array, keyEnd: number): Uint8Array | null | typeof NOT_NOW {
+    const { reads, settings } = this.#core;
+    if (reads === null || keyEnd > settings.keyBytesMax || !this.#isReadable(bucket)) return NOT_NOW;
+    try {
+      const value = reads.get(bucket, key, keyEnd);
+      if (value === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
+      this.#burstBytes += value === null ? KEY_COST_BYTES : KEY_COST_BYTES + value.length;
+      return value;
+    } catch (cause) {
+      throw this.#errorFor(cause);
+    }
+  }
+
+  /** Throws CORRUPTION. */
+  page(bucket: BucketRef, query: PageQuery, entriesMax: number): DirectPage | typeof NOT_NOW {
+    const { reads } = this.#core;
+    if (reads === null || !this.#isReadable(bucket)) return NOT_NOW;
+    try {
+      const page = reads.page(bucket, query, entriesMax);
+      if (page === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
+      this.#burstBytes += entriesMax * KEY_COST_BYTES + page.byteCount;
+      return page;
+    } catch (cause) {
+      throw this.#errorFor(cause);
+    }
+  }
+
+  /** What an asynchronous read awaits before it returns, so that timers and sockets are served. Usually null. */
+  pauseIfDue(): Promise<void> | null {
+    if (this.#burstBytes < BURST_BYTES) return null;
+    this.#pause ??= new Promise((resolve) => realSetImmediate(resolve)).then(() => {
+      this.#burstBytes = 0;
+      this.#pause = null;
+    });
+    return this.#pause;
+  }
+
+  /** Lets the shards work until `read` succeeds, or throws the reason why it cannot. */
+  insist<Found>(bucket: BucketRef, read: () => Found | typeof NOT_NOW, key: Uint8Array = EMPTY_BYTES): Found {
+    const { node, reads, environment } = this.#core;
+    const { timeoutMs } = this.#caller.settings;
+    const endMs = environment.clock.monotonicMs() + timeoutMs;
+    do {
+      this.#refuseImpossible(bucket, key);
+      try {
+        reads?.workNow();
+      } catch (cause) {
+        throw this.#errorFor(cause);
+      }
+      const found = read();
+      if (found !== NOT_NOW) return found;
+      if (node.coordinator.shards().some(({ disk }) => disk === "full")) {
+        throw new DiskFullError("earlier writes cannot be applied until the disk has room");
+      }
+    } while (environment.clock.monotonicMs() < endMs);
+    throw new DeadlineExceededError(`earlier writes were not applied within ${timeoutMs} ms`, "safe");
+  }
+
+  #isReadable(bucket: BucketRef): boolean {
+    return bucket.id !== 0 && !this.#caller.isClosed && this.#core.failure === null;
+  }
+
+  #refuseImpossible({ id, name }: BucketRef, key: Uint8Array): void {
+    const { reads, failure, settings } = this.#core;
+    if (this.#caller.isClosed) throw new ShuttingDownError("the database was closed");
+    if (failure !== null) throw classified(failure);
+    if (reads === null) throw new InvalidArgumentError("synchronous reads need a database with `workers: 0`");
+    if (!this.#gate.isOpen) throw new UnavailableError("the database may not answer any more");
+    const problem = bucketNameProblem(name) ?? problemWith({ type: "get", key, versioned: false }, settings, false);
+    if (problem?.type === "error") throw errorFrom(problem);
+    if (id === 0) throw new NoBucketError(`no such bucket: ${name}`);
+    if (reads.isWorking) throw new UnavailableError("the database cannot be read from its own logger");
+  }
+
+  #errorFor(cause: unknown): unknown {
+    if (cause instanceof EnvelopeError) return classified(cause);
+    reportDefect(this.#gate, cause);
+    return classified(this.#core.failure);
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Synchronous reads of a node that has no other members and runs its shards on this thread. Finds the shard of a key and converts
+ * the cluster's time to the caller's.
+ *
+ * A plain put is acknowledged before it is applied. Usually the same turn applies it, but a shard may be behind after a large
+ * turn or while it waits for a flush. A read of such a shard returns NOT_NOW. The catalog is never behind, because a change of a
+ * bucket is acknowledged after this node has applied it. Main thread.
+ */
+import type { ClusterNode } from "../cluster/cluster-node.ts";
+import type { BucketRef } from "../cluster/coordinator.ts";
+import { expiryBy } from "../cluster/own-times.ts";
+import { TokenTable } from "../core/token-table.ts";
+import { type DirectPage, type PageQuery, type ReadableShard, readPage, readValue } from "../shard/direct-reads.ts";
+
+export type { BucketRef, DirectPage, PageQuery };
+
+export const NOT_NOW = Symbol("not now");
+
+export class LocalReads {
+  readonly #node: ClusterNode;
+  readonly #shards: readonly ReadableShard[];
+  readonly #tokens: TokenTable;
+
+  constructor(node: ClusterNode, shards: readonly ReadableShard[]) {
+    this.#node = node;
+    this.#shards = shards;
+    this.#tokens = new TokenTable(shards.length, node.coordinator.pointsPerShard);
+  }
+
+  /** Whether the node is in the middle of a turn or step. */
+  get isWorking(): boolean {
+    return this.#node.turns.isRunning || this.#shards.some((shard) => shard.isWorking);
+  }
+
+  /** Runs one turn and one background step of every shard, for a caller that cannot wait for the event loop. */
+  workNow(): void {
+    const { lanes, turns, time } = this.#node;
+    for (const { group } of lanes) {
+      group.steps?.stir();
+      turns.touched.touch(group.shard);
+    }
+    turns.run();
+    turns.touched.step(time.monotonicMs());
+  }
+
+  /** A copy of the value of the key in the first `keyEnd` bytes of `key`, or null. Throws CORRUPTION. */
+  get({ id, seed }: BucketRef, key: Uint8Array, keyEnd: number): Uint8Array | null | typeof NOT_NOW {
+    const parts = this.#shards[this.#tokens.shardOf(seed, key, 0, keyEnd)]!.currentParts;
+    return parts === null ? NOT_NOW : readValue(parts, id, key, keyEnd, this.#node.time);
+  }
+
+  /** Throws CORRUPTION. */
+  page({ id }: BucketRef, query: PageQuery, entriesMax: number): DirectPage | typeof NOT_NOW {
+    const { time } = this.#node;
+    const shards = this.#shards.map((shard) => shard.currentParts);
+    if (!shards.every((parts) => parts !== null)) return NOT_NOW;
+    const page = readPage(shards, id, query, entriesMax, time);
+    if (time.aheadMs === 0) return page;
+    const entries = page.entries.map((entry) => ({ ...entry, expiryMs: expiryBy(entry.expiryMs, -time.aheadMs) }));
+    return { ...page, entries };
+  }
+}

@@ -1,0 +1,191 @@
+/** Direct reads and `putMany` of an embedded database in unusual states. */
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { BucketUsage } from "../../src/cluster/bucket-usage.ts";
+import { LocalReads } from "../../src/node/local-reads.ts";
+import * as edb from "../../src/embedded.ts";
+import { errorResult } from "../../src/record/result.ts";
+import { temporaryDirectory } from "../cli/run-main.ts";
+
+setDefaultTimeout(60_000);
+
+const { open, text } = edb;
+const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 64, valueBytesMax: 2048 };
+const MEMORY = { ...SMALL, path: ":memory:" };
+
+function entries(count: number, value: string): [string, string][] {
+  return Array.from({ length: count }, (_, i) => [`k${i}`, value]);
+}
+
+async function expectReadsToFail(
+  bucket: edb.EmbeddedBucket<unknown>,
+  error: new (...given: never[]) => Error,
+  key = "k",
+) {
+  expect(() => bucket.getSync(key)).toThrow(error);
+  expect(() => [...bucket.scanSync()]).toThrow(error);
+  await expect(bucket.get(key)).rejects.toBeInstanceOf(error);
+  await expect(Array.fromAsync(bucket.scan())).rejects.toBeInstanceOf(error);
+}
+
+async function redisOf(db: edb.EmbeddedDatabase) {
+  const client = new Bun.RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
+  return { send: (name: string, ...rest: string[]) => client.send(name, rest), [Symbol.dispose]: () => client.close() };
+}
+
+test.each([0, 1])("reads see writes that are acknowledged but not applied (%p compactors)", async (compactors) => {
+  using directory = temporaryDirectory();
+  using catchUps = spyOn(LocalReads.prototype, "workNow");
+  await using db = await open({
+    ...(compactors === 0 ? {} : SMALL),
+    path: directory.path,
+    compactors,
+    timeoutMs: 50_000,
+  });
+  const bucket = db.bucket("0", { codec: text });
+  const reads = [
+    () => bucket.getSync("k999"),
+    () => bucket.scanSync({ reverse: true }).next().value.value,
+    () => bucket.get("k999"),
+    async () => (await Array.fromAsync(bucket.scan())).at(-1)?.value,
+  ];
+  for (const [round, read] of reads.entries()) {
+    // More than all memtables hold, or more than one turn applies.
+    const value = String(round).repeat(1_000);
+    const earlier = Array.from({ length: compactors === 0 ? 9 : 0 }, () => entries(1_000, "x".repeat(1_000)));
+    await Promise.all([...earlier, entries(1_000, value)].map((part) => bucket.putMany(part)));
+    expect(await read()).toBe(value);
+  }
+  expect(catchUps).toHaveBeenCalled();
+});
+
+test("reads of a missing bucket, of a long key and of a closed database fail", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("b");
+  await expectReadsToFail(bucket, edb.NoBucketError);
+  await expectReadsToFail(db.bucket(""), edb.InvalidArgumentError);
+  await db.buckets.create("b");
+  expect(bucket.getSync("k".repeat(64))).toBeUndefined();
+  expect(() => bucket.getSync("k".repeat(65))).toThrow(edb.TooLargeError);
+  for (const key of ["\ud800", 5, null]) expect(() => bucket.getSync(key as never)).toThrow(edb.InvalidArgumentError);
+  await expect(db.bucket("b", { read: "newest" as never }).get("k")).rejects.toThrow("linearizable");
+  await db.buckets.drop("b");
+  await expectReadsToFail(bucket, edb.NoBucketError);
+  await expect(bucket.putMany([["k", 1]])).rejects.toBeInstanceOf(edb.NoBucketError);
+  await db.close();
+  await expectReadsToFail(db.bucket("0"), edb.ShuttingDownError);
+});
+
+test("with workers, synchronous reads name the setting", async () => {
+  using directory = temporaryDirectory();
+  await using db = await open({ ...SMALL, path: directory.path, workers: 1 });
+  expect(() => db.bucket("0").getSync("k")).toThrow("workers: 0");
+  expect(() => db.bucket("0").scanSync().next()).toThrow("workers: 0");
+});
+
+test("schemas check direct reads and putMany", async () => {
+  await using db = await open(MEMORY);
+  const slow = db.bucket("0", { schema: z.string().refine(async (value) => value !== "bad") });
+  await slow.putMany([["k", "good"]]);
+  await expect(slow.putMany([["k", "bad"]])).rejects.toBeInstanceOf(edb.SchemaError);
+  expect(await slow.get("k")).toBe("good");
+  expect(await Array.fromAsync(slow.scan())).toMatchObject([{ value: "good" }]);
+  expect(() => slow.getSync("k")).toThrow("asynchronously");
+  await expectReadsToFail(db.bucket("0", { schema: z.number() }), edb.SchemaError);
+});
+
+test("keys expire without another write, also after the clock was set back", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0");
+  await bucket.put("k", 1, { ttlMs: 20 });
+  const { now } = Date;
+  using _ = spyOn(Date, "now").mockImplementation(() => now() - 3_600_000);
+  await Bun.sleep(60);
+  expect([bucket.getSync("k"), ...bucket.scanSync()]).toEqual([undefined]);
+  await bucket.put("k", 1, { ttlMs: 600_000 });
+  expect(bucket.scanSync().next().value.expiresAt - Date.now()).toBeWithin(500_000, 601_000);
+});
+
+test.each(["getSync", "scanSync"])("%s reports a damaged table and quarantines it", async (call) => {
+  using directory = temporaryDirectory();
+  const errors: string[] = [];
+  const log = { debug: () => 0, info: () => 0, warn: () => 0, error: (line: string) => errors.push(line) };
+  const options = { ...SMALL, path: directory.path, scrubBytesPerSecond: 0, log };
+  {
+    await using db = await open(options);
+    using redis = await redisOf(db);
+    await db.bucket("0").putMany([...entries(200, "v".repeat(100)), ["k150", "needle"]]);
+    await redis.send("FLUSH");
+  }
+  const name = readdirSync(directory.path, { recursive: true, encoding: "utf8" }).find((file) => file.endsWith(".sst"));
+  const table = readFileSync(join(directory.path, name!));
+  table.write("N", table.indexOf("needle"));
+  writeFileSync(join(directory.path, name!), table);
+  await using db = await open(options);
+  const bucket = db.bucket("0");
+  expect(errors).toEqual([]);
+  expect(() => (call === "getSync" ? bucket.getSync("k150") : [...bucket.scanSync()])).toThrow(edb.CorruptionError);
+  expect(errors.join()).toContain("quarantine");
+  await expectReadsToFail(bucket, edb.CorruptionError, "k150");
+  await bucket.put("new", 1);
+  expect(bucket.getSync("new")).toBe(1);
+});
+
+test("writes, FLUSHDB and quotas of served clients hold for the program", async () => {
+  await using db = await open({ ...MEMORY, shards: 2 });
+  using redis = await redisOf(db);
+  const bucket = db.bucket("0", { codec: text });
+  await redis.send("SET", "k", "v");
+  expect(bucket.getSync("k")).toBe("v");
+  await redis.send("FLUSHDB");
+  expect(bucket.getSync("k")).toBeUndefined();
+  await redis.send("BUCKET", "QUOTA", "0", "KEYS", "10");
+  await expect(bucket.putMany(entries(20_000, "v"))).rejects.toBeInstanceOf(edb.QuotaExceededError);
+});
+
+test("reads do not overtake open or waiting writes", async () => {
+  await using db = await open({ ...MEMORY, pendingMax: 2, waitingMax: 10 });
+  const bucket = db.bucket("0");
+  const [, found] = await Promise.all([bucket.put("a", 1), Array.fromAsync(bucket.scan())]);
+  expect(found).toHaveLength(1);
+  const results = await Promise.all([bucket.put("b", 1), bucket.put("c", 1), bucket.put("a", 2), bucket.get("a")]);
+  expect(results[3]).toBe(2);
+});
+
+test("a loop of scans lets timers run, and a signal ends it", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0");
+  const signal = AbortSignal.timeout(5);
+  for (let i = 0; i < 100_000 && !signal.aborted; i++) await bucket.scan().next();
+  await expect(bucket.scan({ signal }).next()).rejects.toBeInstanceOf(edb.CancelledError);
+});
+
+test("putMany reads its input in parts, and stops at an error or a signal", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0");
+  const controller = new AbortController();
+  function* untilWritten(): Generator<[string, number]> {
+    for (let i = 0; i < 100_000; i++) {
+      if (bucket.getSync("k0") === 0) controller.abort();
+      yield [`k${i}`, i];
+    }
+  }
+  const { signal } = controller;
+  await expect(bucket.putMany(untilWritten(), { signal })).rejects.toBeInstanceOf(edb.CancelledError);
+  await expect(bucket.putMany([["k", "v".repeat(3_000)]])).rejects.toBeInstanceOf(edb.TooLargeError);
+  const late = new AbortController();
+  const sent = bucket.putMany([["k", 1]], { signal: late.signal });
+  late.abort();
+  await expect(sent).rejects.toMatchObject({ code: "CANCELLED", retry: "unknown" });
+});
+
+test("putMany repeats entries that the node refused for now, and the last value of a key stays", async () => {
+  await using db = await open(MEMORY);
+  const busy = errorResult("OVERLOADED", "not now");
+  using refusals = spyOn(BucketUsage.prototype, "refusal").mockReturnValueOnce(busy).mockReturnValueOnce(busy);
+  await db.bucket("0").putMany([...entries(2, "first"), ["k0", "last"]]);
+  expect(refusals).toHaveBeenCalledTimes(4);
+  expect(await db.bucket("0").getMany(["k0", "k1"])).toEqual(["last", "first"]);
+});
