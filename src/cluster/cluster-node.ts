@@ -289,7 +289,7 @@ export class ClusterNode implements NodeParts {
       clock: this.environment.clock,
       requestTimeoutMs: this.settings.requestTimeoutMs,
       hint: () => this.health.leadOf(shard),
-      settled: (operation, result) => this.coordinator.dispatcher.settled(operation, result),
+      answered: (operation, result) => this.coordinator.dispatcher.answered(operation, result),
       wake: () => {
         this.turns.backlog.noteWaiting(shard);
         this.turns.wake();

@@ -19,7 +19,7 @@ export interface BucketQuota {
   /** Of keys and values. */
   readonly bytes: number;
   readonly keys: number;
-  /** Commands a second, of those who use it without a login. */
+  /** Commands per second, for clients without a login. */
   readonly rate: number;
 }
 
@@ -30,7 +30,7 @@ export interface BucketRef {
   readonly id: number;
   /** Decides in which shard a key is (core/token-table.ts); it stays when the bucket is emptied. */
   readonly seed: number;
-  /** How sure its writes are when they are answered (record/durability.ts), where one node alone decides that. */
+  /** The durability of its writes (record/durability.ts), if the shard has a single voter. */
   readonly durability: number;
   readonly quota: BucketQuota;
   /** Of a numbered bucket: the one that SELECT of the number chooses in its place. */
@@ -57,7 +57,7 @@ export interface Ordering {
 }
 
 /**
- * How a read is kept from seeing the past.
+ * The consistency of a read.
  *
  *   linearizable  the leader answers, after a round that confirms it
  *   lease         the same without a round while its lease holds, which takes it for granted that the clocks of two
@@ -92,7 +92,7 @@ export interface ShardStatus {
   readonly writable: boolean;
   /** This node's own disk: full, or slower lately than an election may wait. */
   readonly disk: DiskCondition;
-  /** Names of those who belong to its group, as this node knows it. */
+  /** Names of the group's members, as far as this node knows. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
   readonly commitIndex: number;
@@ -113,7 +113,7 @@ export interface MemberStatus {
   readonly unreachableSince: string | null;
   /** φ: how unlikely it is that this node lives and no news of it has come for so long; from 8 on it counts as gone. */
   readonly suspicion: number;
-  /** What it last said of itself, by whomever it came; null: nothing was heard yet. */
+  /** Its latest report; null if none has arrived. */
   readonly report: NodeReport | null;
 }
 
@@ -127,7 +127,7 @@ export interface Coordinator {
   /** The connection has ended: of its operations those that still wait for a leader are dropped, not executed later. */
   endOrdering(ordering: Ordering): void;
 
-  /** Never fails: a name nobody created gives a ref with id 0. */
+  /** Never fails: an unknown name gives a ref with id 0. */
   bucket(name: string): BucketRef;
   /** Looks up one name. Linearizable: `resolve` gets `ok` once `bucket(name)` is up to date, or NO_BUCKET. */
   refreshBucket(name: string, waiter: Waiter, tag: number): void;
@@ -136,7 +136,7 @@ export interface Coordinator {
   buckets(): readonly BucketInfo[];
   /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. `durability` null: as the node has it. */
   createBucket(name: string, durability: number | null, waiter: Waiter, tag: number): void;
-  /** Changes what is chosen for a bucket, of what is given; ok, or NO_BUCKET. */
+  /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
   alterBucket(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
   /** Drops a bucket; ok, or NO_BUCKET. */
   dropBucket(name: string, waiter: Waiter, tag: number): void;
@@ -160,8 +160,8 @@ export interface Coordinator {
     options?: WriteOptions,
   ): void;
   /**
-   * Opens a session that ends when it has not been used for `ttlMs`; integer: its number, as its owner knows it. Everybody
-   * else here takes the number that is made of both (core/session-owner.ts).
+   * Opens a session that ends when it has not been used for `ttlMs`; integer: its number for the client. The other
+   * methods take the number that combines it with the owner (core/session-owner.ts).
    */
   openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void;
   /** Ends a session; ok. */
@@ -182,7 +182,7 @@ export interface Coordinator {
    * `untouched` as an integer. Nil while some member of the cluster does not know that condition.
    */
   watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void;
-  /** No more reads are to be expected soon: those that memory can answer are answered. */
+  /** Executes the gathered reads; those that memory can answer are answered now. */
   settleReads(): void;
   /** One page of the keys of one shard (0 ≤ shard < shardCount), see ReadRequest. */
   page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
@@ -195,11 +195,11 @@ export interface Coordinator {
   /** Figures of the storage of every shard on this node, in order; null: the shard has failed. */
   shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void;
 
-  /** Keeps a name for a node that is to come; ok, or MEMBER_EXISTS. */
+  /** Reserves a name for a node that will join; ok, or MEMBER_EXISTS. */
   addMember(name: string, peerAddress: string, waiter: Waiter, tag: number): void;
   /**
-   * Lets a member give away what it has and be forgotten; ok as soon as that is decided. NO_QUORUM where a shard would lose
-   * its quorum by it, which `forced` takes into the bargain; NO_MEMBER.
+   * Moves the replicas of a member to others, then removes it; ok as soon as that is committed. NO_QUORUM if a shard would lose
+   * its quorum, unless `forced`; NO_MEMBER.
    */
   removeMember(name: string, forced: boolean, waiter: Waiter, tag: number): void;
   /** Has a voter lead a shard; ok once it does. */
@@ -216,7 +216,7 @@ export interface Coordinator {
   /** Whether clients that write must be paused now; `onRelief` callbacks are called once when that ends. */
   readonly congested: boolean;
   onRelief(run: () => void): void;
-  /** What is asked now is carried out at the end of a turn that is still to come. */
+  /** Whether a turn is scheduled. */
   readonly isTurnAhead: boolean;
   shards(): readonly ShardStatus[];
   members(): readonly MemberStatus[];

@@ -97,7 +97,7 @@ export class Dispatcher implements SystemAccess {
   }
 
   /** Gets the result of every operation that took the long way. */
-  settled(operation: Operation, result: Result): void {
+  answered(operation: Operation, result: Result): void {
     const fenced = result.kind === "error" && result.code === "FENCED";
     const mayGoOn = fenced && !isAbandoned(operation) && this.#node.time.monotonicMs() < operation.deadlineMs;
     if (mayGoOn && operation.bucket !== null) {

@@ -38,7 +38,7 @@ export interface FollowerReadEvents {
   forward(operation: Operation): void;
   /** Releases operations that have waited for reads of their connection. */
   resume(operation: Operation): void;
-  settled(operation: Operation, result: Result): void;
+  answered(operation: Operation, result: Result): void;
   /** Requests another turn. */
   wake(): void;
 }
@@ -222,7 +222,7 @@ export class FollowerReads {
   }
 
   #answer(operation: Operation, result: Result): void {
-    this.#events.settled(operation, result);
+    this.#events.answered(operation, result);
     this.#leave(operation);
   }
 

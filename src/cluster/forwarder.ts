@@ -37,7 +37,7 @@ const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answ
 
 export interface ForwarderEvents {
   /** The result of a forwarded operation. */
-  settled(operation: Operation, result: Result): void;
+  answered(operation: Operation, result: Result): void;
   /** The node leads the shard itself now: carry this out. */
   local(operation: Operation): void;
   /** The term in which this node's own Raft follows a leader, 0 while it follows none. */
@@ -83,7 +83,7 @@ export class Forwarder {
 
   hold(operation: Operation): void {
     if (this.#heldBytes > HELD_BYTES_MAX) {
-      this.#events.settled(operation, OVERLOADED);
+      this.#events.answered(operation, OVERLOADED);
       return;
     }
     this.#held.push(operation);
@@ -119,7 +119,7 @@ export class Forwarder {
         if (operation === undefined) continue;
         this.#sent.delete(requestId);
         if (result === null) refused.push(operation);
-        else this.#events.settled(operation, result);
+        else this.#events.answered(operation, result);
       }
     } finally {
       if (refused.length > 0) this.#onRefused(refused);
@@ -144,14 +144,14 @@ export class Forwarder {
     const late = this.#held.filter((operation) => operation.deadlineMs <= nowMs);
     this.#held = kept;
     this.#heldBytes = kept.reduce((sum, operation) => sum + workBytes(operation.work), 0);
-    for (const operation of late) this.#events.settled(operation, NO_LEADER);
+    for (const operation of late) this.#events.answered(operation, NO_LEADER);
   }
 
   #giveUpSent(isLost: (operation: Operation) => boolean): void {
     for (const [requestId, operation] of this.#sent) {
       if (!isLost(operation)) continue;
       this.#sent.delete(requestId);
-      this.#events.settled(operation, operation.work.kind === "write" ? LOST : READ_LOST);
+      this.#events.answered(operation, operation.work.kind === "write" ? LOST : READ_LOST);
     }
   }
 
@@ -163,7 +163,7 @@ export class Forwarder {
       const operation = held[count]!;
       count += 1;
       this.#heldBytes -= workBytes(operation.work);
-      if (isAbandoned(operation)) this.#events.settled(operation, ABANDONED);
+      if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
       else this.#events.local(operation);
     }
     held.splice(0, count);
@@ -176,7 +176,7 @@ export class Forwarder {
     this.#heldBytes = 0;
     const live = operations.filter((operation) => !isAbandoned(operation));
     if (live.length < operations.length) {
-      for (const operation of operations) if (isAbandoned(operation)) this.#events.settled(operation, ABANDONED);
+      for (const operation of operations) if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
     }
     return live;
   }

@@ -2,7 +2,7 @@
 import type { ShardBoot } from "../bridge/shard-protocol.ts";
 import { logIndex } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
-import { type Configuration, NOBODY } from "../raft/configuration.ts";
+import { type Configuration, NO_MEMBERS } from "../raft/configuration.ts";
 import { Raft } from "../raft/raft.ts";
 import type { RaftBoot } from "../raft/ready.ts";
 import { emptyEntry } from "../record/entry-format.ts";
@@ -29,7 +29,7 @@ export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot
     configuration: configurationIn(body, "a configuration of the shard"),
   }));
   // A replica that has deleted its log is a member only if it has been added again.
-  const first = boot.votesFrom > 0 ? NOBODY : firstMembers;
+  const first = boot.votesFrom > 0 ? NO_MEMBERS : firstMembers;
   const configurations = [{ index: logIndex(0), configuration: first }, ...logged];
   return { ...boot, term: boot.hardTerm, vote: boot.hardVote, configurations };
 }

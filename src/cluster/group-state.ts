@@ -4,7 +4,7 @@
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
-import { type Configuration, isMember, NOBODY } from "../raft/configuration.ts";
+import { type Configuration, isMember, NO_MEMBERS } from "../raft/configuration.ts";
 import type { Role } from "../raft/ready.ts";
 import { type DiskCondition, DiskLatency } from "./disk-latency.ts";
 import { FenceSet } from "./fence-set.ts";
@@ -60,12 +60,12 @@ export abstract class GroupState {
 
   /** Who belongs to the group, as far as this node knows. */
   get configuration(): Configuration {
-    return this.core?.raft.configuration ?? NOBODY;
+    return this.core?.raft.configuration ?? NO_MEMBERS;
   }
 
   /** As `configuration`, without a change that is not committed yet. */
-  get settledConfiguration(): Configuration {
-    return this.core?.raft.settledConfiguration ?? NOBODY;
+  get committedConfiguration(): Configuration {
+    return this.core?.raft.committedConfiguration ?? NO_MEMBERS;
   }
 
   /** Whether this node belongs to it. */

@@ -14,7 +14,7 @@ const POLL_MS = 2;
 export interface HeavyWriteEvents {
   mustWait(operation: Operation): boolean;
   execute(operation: Operation): void;
-  settled(operation: Operation, result: Result): void;
+  answered(operation: Operation, result: Result): void;
   /** Asks for a turn, in which `pump` is called. */
   wake(): void;
 }
@@ -62,7 +62,7 @@ export class HeavyWrites {
       const operation = waiting[count]!;
       count += 1;
       this.#leave(operation);
-      if (isAbandoned(operation)) this.#events.settled(operation, ABANDONED);
+      if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
       else this.#events.execute(operation);
     }
     waiting.splice(0, count);

@@ -31,7 +31,7 @@ export interface LaneHost {
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
   hint(): LeaderHint | null;
-  settled(operation: Operation, result: Result): void;
+  answered(operation: Operation, result: Result): void;
   /** Asks for a turn in which the lane is pumped. */
   readonly wake: () => void;
 }
@@ -50,7 +50,7 @@ export class Lane {
     this.group = group;
     this.#host = host;
     this.forwarder = new Forwarder(group.shard, session, transport, {
-      settled: (operation, result) => this.#answer(operation, result),
+      answered: (operation, result) => this.#answer(operation, result),
       local: (operation) => this.#carryOut(operation),
       followedTerm: () => group.followedTerm,
       mustWait: (operation) => this.#mustWait(operation),
@@ -58,13 +58,13 @@ export class Lane {
     this.followerReads = new FollowerReads(group, clock, requestTimeoutMs, {
       forward: (operation) => this.forwarder.hold(operation),
       resume: (operation) => this.#dispatch(operation),
-      settled: (operation, result) => this.#answer(operation, result),
+      answered: (operation, result) => this.#answer(operation, result),
       wake,
     });
     this.heavyWrites = new HeavyWrites(clock, {
       mustWait: (operation) => this.#mustWait(operation) || this.#isTooHeavy(operation),
       execute: (operation) => this.#execute(operation),
-      settled: (operation, result) => this.#answer(operation, result),
+      answered: (operation, result) => this.#answer(operation, result),
       wake,
     });
     group.onApplied = () => {
@@ -175,6 +175,6 @@ export class Lane {
     // Questions for the read index begin in this lane, and were not submitted.
     if (operation.work.kind !== "index") this.#openCount -= 1;
     if (operation.work.kind === "write") operation.ordering?.underway(this.group.shard, -1);
-    this.#host.settled(operation, result);
+    this.#host.answered(operation, result);
   }
 }

@@ -67,7 +67,7 @@ export class MemberAdmin {
     this.#isBusy = true;
     this.#access.command(CATALOG_SHARD, CommandType.forgetMember, utf8(name), value, (result) => {
       if (result.kind !== "error") this.#log.info("a member has left the cluster", { name, id });
-      this.#settled(result);
+      this.#answered(result);
     });
   }
 
@@ -76,7 +76,7 @@ export class MemberAdmin {
     const list = encodeMemberList({ version: 0, nextId, members: this.#members.announcedList });
     this.#isBusy = true;
     this.#access.command(CATALOG_SHARD, CommandType.foundCluster, utf8("members"), list, (result) =>
-      this.#settled(result),
+      this.#answered(result),
     );
   }
 
@@ -87,10 +87,10 @@ export class MemberAdmin {
     if (record === undefined) return;
     if (record.incarnation === incarnation && record.peerAddress === peerAddress && record.rack === rack) return;
     this.#isBusy = true;
-    this.admit(nodeName, this.#own, (result) => this.#settled(result));
+    this.admit(nodeName, this.#own, (result) => this.#answered(result));
   }
 
-  #settled(result: Result): void {
+  #answered(result: Result): void {
     this.#isBusy = false;
     if (result.kind !== "error" || result.message === this.#lastComplaint) return;
     this.#lastComplaint = result.message;

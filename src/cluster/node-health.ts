@@ -6,7 +6,7 @@ import { at } from "../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../core/ids.ts";
 import type { Random } from "../core/random.ts";
 import type { Logger } from "../env/environment.ts";
-import { type Configuration, NOBODY } from "../raft/configuration.ts";
+import { type Configuration, NO_MEMBERS } from "../raft/configuration.ts";
 import { majorityOf } from "../raft/quorum.ts";
 import type { MemberRecord } from "../record/member-format.ts";
 import { FrameType, NO_SHARD } from "../wire/peer-frame-format.ts";
@@ -166,7 +166,7 @@ export class NodeHealth {
     const group = this.#lanes[shard]?.group;
     const lead = this.leadOf(shard);
     const isOwn = group?.isMember === true && group.term >= (lead?.term ?? 0) && (group.accepting || lead === null);
-    if (isOwn || lead === null) return group?.configuration ?? NOBODY;
+    if (isOwn || lead === null) return group?.configuration ?? NO_MEMBERS;
     return { voters: lead.voters.map(nodeId), learners: lead.learners.map(nodeId) };
   }
 
@@ -183,7 +183,7 @@ export class NodeHealth {
     if (leaving.length === 0) return leaving;
     const named = new Set<number>();
     for (const { group } of this.#lanes) {
-      const lead = group.accepting ? group.settledConfiguration : this.#knowingLeadOf(group.shard);
+      const lead = group.accepting ? group.committedConfiguration : this.#knowingLeadOf(group.shard);
       if (lead === null) return [];
       for (const id of [...lead.voters, ...lead.learners]) named.add(id);
     }
@@ -211,7 +211,7 @@ export class NodeHealth {
       membersVersion: this.#members.version,
       leads: groups
         .filter((group) => group.accepting)
-        .map(({ shard, term, settledConfiguration }) => ({ shard, term, ...settledConfiguration })),
+        .map(({ shard, term, committedConfiguration }) => ({ shard, term, ...committedConfiguration })),
       pending: this.#pendingCount + this.#forwardedCount,
       debtBytes: this.#debtBytes,
       quarantined: this.#sum(({ group }) => group.quarantinedCount),

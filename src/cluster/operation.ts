@@ -26,7 +26,7 @@ export interface Operation {
   readonly ordering: ConnectionOrdering | null;
   /** A read that has to see a write of the same connection that is still on its way. */
   readonly afterOwnWrite: boolean;
-  /** Of a read: how it is kept from seeing the past, and how old that may be where some of it is allowed. */
+  /** Of a read: its consistency, and the permitted age in the mode `stale`. */
   readonly readMode: ReadMode;
   readonly staleMs: number;
   readonly waiter: Waiter;
@@ -49,7 +49,7 @@ export class ConnectionOrdering implements Ordering {
   #terms = NO_FLOATS;
   #underway = NO_COUNTS;
   #followerReads = NO_COUNTS;
-  /** The connection is gone: what it has not got under way yet is not to be carried out any more. */
+  /** The connection is closed, so its waiting operations are dropped. */
   hasEnded = false;
   /** How its reads are answered, and how old what they show may be in the mode `stale`. */
   readMode: ReadMode = "linearizable";

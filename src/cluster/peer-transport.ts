@@ -142,7 +142,7 @@ export class PeerTransport {
     return this.#listener.port;
   }
 
-  /** Whether a forwarded write can ask for its version, whoever leads. */
+  /** Whether a forwarded write can ask for its version, at every possible leader. */
   get tellsVersions(): boolean {
     return this.#features.isAgreed(Feature.versionsOfWrites);
   }

@@ -1,5 +1,5 @@
 /**
- * The writing half of a group: the entry being filled, its way into Raft, and the answers to those who wrote. Used only
+ * The writing half of a group: the entry being filled, its way into Raft, and the answers to the writers. Used only
  * while the group accepts; the group says when that ends. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
@@ -150,8 +150,8 @@ export class Proposer {
   }
 
   /**
-   * Answers "unknown" to what was proposed at or before `longAgoMs`, and to those who wait since then in an open entry that
-   * Raft does not take. That entry goes on: the places of later writes in the log have been told already.
+   * Answers "unknown" to what was proposed at or before `longAgoMs`, and to writes that have waited as long in an open entry
+   * that Raft does not take. That entry stays open, because reads already wait for its index.
    */
   expire(nowMs: number, longAgoMs: number): void {
     this.#writes.expire(longAgoMs);

@@ -12,7 +12,7 @@ export class SharedRun<Answer> {
     this.#begin = begin;
   }
 
-  /** Whether nobody waits for it. */
+  /** Whether no caller waits for it. */
   get isIdle(): boolean {
     return !this.#isUnderway && this.#waiting.length === 0;
   }

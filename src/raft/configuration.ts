@@ -20,7 +20,7 @@ export interface PlacedConfiguration {
   readonly configuration: Configuration;
 }
 
-export const NOBODY: Configuration = { voters: [], learners: [] };
+export const NO_MEMBERS: Configuration = { voters: [], learners: [] };
 
 export function isMember({ voters, learners }: Configuration, id: NodeId): boolean {
   return voters.includes(id) || learners.includes(id);
@@ -37,7 +37,7 @@ export function isSingleChange(from: Configuration, to: Configuration): boolean 
 
 /** The configurations in the retained log, ascending, preceded by the one in force at its start. */
 export class Configurations {
-  current = NOBODY;
+  current = NO_MEMBERS;
   #placed: PlacedConfiguration[] = [];
 
   constructor(placed: readonly PlacedConfiguration[]) {
@@ -63,7 +63,7 @@ export class Configurations {
 
   /** The configuration that applies again if the current one is truncated. */
   get previous(): Configuration {
-    return this.#placed.at(-2)?.configuration ?? NOBODY;
+    return this.#placed.at(-2)?.configuration ?? NO_MEMBERS;
   }
 
   push(index: LogIndex, configuration: Configuration): void {
@@ -74,7 +74,7 @@ export class Configurations {
 
   truncateFrom(index: number): void {
     while (this.#placed.length > 0 && this.currentIndex >= index) this.#placed.pop();
-    this.current = this.#placed.at(-1)?.configuration ?? NOBODY;
+    this.current = this.#placed.at(-1)?.configuration ?? NO_MEMBERS;
   }
 
   /** Called when the log begins at `firstIndex`. */

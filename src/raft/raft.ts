@@ -112,7 +112,7 @@ export class Raft {
     return this.#log.configurations.current;
   }
   /** The newest configuration that is known to be committed. */
-  get settledConfiguration(): Configuration {
+  get committedConfiguration(): Configuration {
     const { current, currentIndex, previous } = this.#log.configurations;
     return currentIndex <= this.#log.commitIndex ? current : previous;
   }

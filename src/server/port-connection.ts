@@ -63,7 +63,7 @@ export abstract class PortConnection
   /** The client sends nothing more. */
   #hasAllInput = false;
   #commandsAtRest = 0;
-  /** Speaks in place of this one, which is closed. */
+  /** The connection of another protocol that has taken over the socket. */
   #successor: ConnectionHandler | null = null;
 
   constructor(id: number, port: ConnectionPort, connection: Connection) {
@@ -105,11 +105,11 @@ export abstract class PortConnection
   protected abstract takeRequest(): boolean;
   /** Hands replies to the socket, at most `bytesMax`. */
   protected abstract sendReplies(bytesMax: number): SendOutcome;
-  /** Replies have left: what waited for that goes on. */
+  /** Replies have left: resumes work that waited for room. */
   protected abstract repliesLeft(): void;
-  /** No more requests come, and none that were to add to earlier ones. */
+  /** The client sends nothing more, so open scans get no further credits. */
   protected abstract inputEnded(): void;
-  /** Gives back what it keeps for what may come: no request has come for a while, and none is open. */
+  /** Frees spare buffers: the connection has been idle for a while. */
   protected abstract giveBack(): void;
   /** The connection is closed: lets go of everything. */
   protected abstract release(): void;
@@ -153,7 +153,7 @@ export abstract class PortConnection
 
   // ── for the port ──
 
-  /** Hands the gathered replies to the socket and, if that ended a stall, goes on with what has arrived. */
+  /** Hands the gathered replies to the socket and, if that ended a stall, takes the waiting requests. */
   flush(): void {
     this.#isDirty = false;
     if (this.isGone) return;
@@ -173,7 +173,7 @@ export abstract class PortConnection
     this.flush();
   }
 
-  /** Goes on after a stall, if nothing stands against it any more. */
+  /** Resumes after a stall, unless the connection is still blocked. */
   tryContinue(): void {
     if (!this.#isStalled || !this.isOpen) return;
     if (this.#isBlocked()) return this.#waitForWhatBlocks();
@@ -205,7 +205,7 @@ export abstract class PortConnection
     this.connection.shutdown();
   }
 
-  /** Gives back what it keeps for what may come, if nothing has come for a while. */
+  /** Frees spare buffers if no request has arrived since the last call. */
   rest(): void {
     const isResting = this.commandCount === this.#commandsAtRest && this.unansweredCount === 0 && !this.#isStalled;
     this.#commandsAtRest = this.commandCount;
@@ -219,7 +219,7 @@ export abstract class PortConnection
     return this.#isStalled;
   }
 
-  /** There is something to send, or something that waited may go on: the port flushes this connection in this turn. */
+  /** Has the port flush this connection in this turn: it has replies, or a stall may have ended. */
   protected touch(): void {
     if (this.#isDirty) return;
     this.#isDirty = true;
@@ -232,7 +232,7 @@ export abstract class PortConnection
     this.connection.terminate();
   }
 
-  /** Another speaks in its place, before this one has said or heard anything. */
+  /** Hands the socket to a connection of another protocol, before the first request. */
   protected giveWay(successor: PortConnection, bytes: Uint8Array): void {
     this.isOpen = false;
     this.isGone = true;

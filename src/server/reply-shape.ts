@@ -19,7 +19,7 @@ export const ReplyShape = {
   ttlMs: 5,
   expirySeconds: 6,
   expiryMs: 7,
-  /** Of a transaction: what its only operation came to. */
+  /** Of a transaction: the result of its only operation. */
   only: 8,
   /** Of a transaction: 1 if it was carried out, 0 if a condition did not hold. */
   allOrNone: 9,

@@ -23,7 +23,7 @@ export class Traffic {
     if (count > 0 || this.errors.size < ERROR_WORDS_MAX) this.errors.set(word, count + 1);
   }
 
-  /** As CONFIG RESETSTAT; connections are numbered by `acceptedCount`, so it goes on. */
+  /** As CONFIG RESETSTAT; connections are numbered by `acceptedCount`, so it is not reset. */
   reset(): void {
     this.receivedBytes = 0;
     this.sentBytes = 0;

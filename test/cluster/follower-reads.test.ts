@@ -45,7 +45,7 @@ function setUp() {
   const reads = new FollowerReads(replica, clock, TIMEOUT_MS, {
     forward: (operation) => forwarded.push(operation),
     resume: (operation) => resumed.push(operation),
-    settled: (operation, result) => operation.waiter.resolve(operation.tag, result),
+    answered: (operation, result) => operation.waiter.resolve(operation.tag, result),
     wake: () => undefined,
   });
   let sequence = 0;

@@ -144,7 +144,7 @@ function setUp(group = new FakeGroup()) {
     term: 1,
     followedTerm: () => events.term,
     mustWait: () => events.congested,
-    settled: (operation: Operation, result: Result) => operation.waiter.resolve(operation.tag, result),
+    answered: (operation: Operation, result: Result) => operation.waiter.resolve(operation.tag, result),
     local: (operation: Operation) => local.push(operation.tag),
   };
   const forwarder = new Forwarder(0, SESSION, there, events);

@@ -24,31 +24,31 @@ function lead(leading: LeadingGroup, ticks: number, neighbours = NEIGHBOURS): vo
   }
 }
 
-function settled(): LeadingGroup {
+function answered(): LeadingGroup {
   const leading = new LeadingGroup();
   leading.applyCommitted();
   return leading;
 }
 
 test("a leader changes its shard's members when it has led for a while, and one thing at a time", () => {
-  const leading = settled();
+  const leading = answered();
   lead(leading, 2 * ELECTION_TICKS - 1);
   expect(leading.group.configuration.voters).toEqual([n1, n2, n3]);
   lead(leading, ELECTION_TICKS);
   expect(leading.group.configuration.voters).toEqual([n1, n2]);
-  expect(leading.group.settledConfiguration.voters).toEqual([n1, n2, n3]);
+  expect(leading.group.committedConfiguration.voters).toEqual([n1, n2, n3]);
   leading.acknowledge();
-  expect(leading.group.settledConfiguration.voters).toEqual([n1, n2]);
+  expect(leading.group.committedConfiguration.voters).toEqual([n1, n2]);
 });
 
 test("nothing changes while those who would be left are not connected", () => {
-  const leading = settled();
+  const leading = answered();
   lead(leading, 4 * ELECTION_TICKS, { ...NEIGHBOURS, isConnected: () => false });
   expect(leading.group.configuration.voters).toEqual([n1, n2, n3]);
 });
 
 test("only who is named no more, and by a change that is committed, is told farewell", () => {
-  const leading = settled();
+  const leading = answered();
   const farewells = () => leading.frames.filter(({ type }) => type === FrameType.farewell).map(({ to }) => to);
   leading.group.members?.asked(nodeId(9));
   lead(leading, 4 * ELECTION_TICKS);
@@ -62,7 +62,7 @@ test("only who is named no more, and by a change that is committed, is told fare
 });
 
 test("a replica that hears no leader asks the others in turn, and gives up what it has when it is told to", () => {
-  const leading = settled();
+  const leading = answered();
   const head = { from: n2, to: n1, term: term(leading.group.term + 1) };
   leading.group.step({ type: "heartbeat", ...head, commitIndex: logIndex(0), readRound: 0, releaseIndex: logIndex(0) });
   leading.turn();

@@ -251,7 +251,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
   const clock = shards[0]?.clock ?? new StillClock();
   const host = {
     ...{ session: 1, transport, clock, requestTimeoutMs: REQUEST_TIMEOUT_MS, hint: () => null },
-    settled: (operation, result) => router.dispatcher.settled(operation, result),
+    answered: (operation, result) => router.dispatcher.answered(operation, result),
   };
   const backlog = new Backlog();
   const lanes = shards.map(({ group }, shard) => new Lane(group, { ...host, wake: () => backlog.noteWaiting(shard) }));

@@ -3,7 +3,7 @@
  *
  *   bytes → magic → frames → (expand) → decode → session ──reply──▶ output ──▶ socket
  *
- * A message that means nothing is answered with an error. Where the framing itself is broken, the client is told so (with
+ * An invalid message is answered with an error. If the framing itself is broken, the client gets the reason (with
  * request id 0), and the connection is closed. What holds for both protocols is in port-connection.ts. Main thread only.
  */
 import { crc32Range } from "../../core/crc32.ts";
@@ -47,7 +47,7 @@ const BODY = new PackReader();
 
 export class BinaryConnection extends PortConnection implements OwedReplies, ReplySink {
   declare readonly port: BinaryPort;
-  /** Requests, those that mean nothing included. */
+  /** Requests, including invalid ones. */
   commandCount = 0;
   readonly session: BinarySession;
   protected readonly replies = this;
@@ -86,10 +86,9 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     };
   }
 
-  /** There is one hello, so whoever came to an open node that has been closed has to come again. */
+  /** A connection has one hello, so a client without a login must reconnect when the node begins to require one. */
   principalChanged(): void {
-    if (this.login.isStranger && this.session.isGreeted)
-      this.abort("it has to say who it is: somebody has been entered as a user");
+    if (this.login.isStranger && this.session.isGreeted) this.abort("a user was added, so a login is required now");
     else this.share.become(this.login.tenantName(this.session.keys.bucketName));
   }
 
@@ -122,7 +121,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   protected take(bytes: Uint8Array): boolean {
     if (!this.#takeMagic(bytes)) {
-      this.abort("it began as the binary protocol and did not go on so");
+      this.abort("its first bytes are not the magic of the binary protocol");
       return false;
     }
     if (!this.isStalled) this.#receivedMs = this.port.clock.monotonicMs();

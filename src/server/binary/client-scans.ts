@@ -12,7 +12,7 @@ import { failure, readRetry } from "./replies.ts";
 import { ScanStream } from "./scan-stream.ts";
 
 const TOO_MANY = failure("OVERLOADED", `a connection has at most ${SCANS_OF_CONNECTION_MAX} scans at a time`);
-const ENDING = failure("SHUTTING_DOWN", "this connection takes nothing more; another one may go on", "safe");
+const ENDING = failure("SHUTTING_DOWN", "this connection is closing; continue the scan on another one", "safe");
 
 export class ClientScans {
   readonly #coordinator: Coordinator;

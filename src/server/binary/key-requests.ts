@@ -241,7 +241,7 @@ export class KeyRequests implements Waiter {
       const replies = reply.results.map((one, i) => (forms[i]?.isWrite === true ? writtenReply(one, result) : one));
       return { type: "results", results: replies };
     }
-    if (result.kind !== "results") return failure("IO", `a transaction came to ${result.kind}`);
+    if (result.kind !== "results") return failure("IO", `unexpected result of a transaction: ${result.kind}`);
     return { type: "results", results: atomicReplies(forms, result.results, this.#replyBytesMax) };
   }
 }

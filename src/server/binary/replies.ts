@@ -118,7 +118,7 @@ export function operationReply(form: ReplyForm, result: Result): OperationReply 
       return operationReply(form, result.results[0] ?? NIL);
     case "page":
     case "entries":
-      return failure("IO", `an operation on a key came to ${result.kind}`);
+      return failure("IO", `unexpected result of an operation on a key: ${result.kind}`);
     default:
       return unreachable(result);
   }

@@ -27,7 +27,7 @@ export class ClientTransactions implements TransactionState {
   #queue: CommandQueue | null = null;
   /** EXEC is exclusive, so there is one at a time. */
   #run: TransactionRun | null = null;
-  /** Of one transaction after the other; tags go on, so a reply that comes too late for its own finds no place. */
+  /** Reused by all transactions. Tags keep counting, so a late reply finds no open slot. */
   #replies: ReplyStream | null = null;
 
   constructor(client: ConnectedClient, newReplies: () => ReplyStream) {

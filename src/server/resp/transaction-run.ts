@@ -65,7 +65,7 @@ export class TransactionRun implements Waiter {
         // Only watched keys create conditions, so EXEC answers null.
         if (result.kind === "error" && result.code === "CONFLICT") reply.nullArray();
         else if (result.kind === "error") reply.error(errorReply(result.code, result.message));
-        else assert(false, "a transaction comes to results or to an error");
+        else assert(false, "a transaction has results or an error");
       });
       return;
     }
