@@ -116,7 +116,7 @@ async function measure(options: BenchOptions): Promise<BenchResult> {
   }
 }
 
-function newCounts(): LoadCounts {
+export function newCounts(): LoadCounts {
   const histogram = build({
     lowestDiscernibleValue: 1,
     highestTrackableValue: LATENCY_MICROS_MAX,

@@ -19,6 +19,7 @@ import type { PromptOptions } from "./prompt.ts";
 import { addAudit, addCerts } from "./security-commands.ts";
 import { byGroup, groupOf } from "./setting-groups.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
+import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/visible-text.ts";
@@ -41,7 +42,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addPrompt, addBench]) add(program);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
-  for (const add of [addImport, addCerts, addAudit]) add(program, finish);
+  for (const add of [addImport, addCerts, addAudit, addTune]) add(program, finish);
   try {
     // -v is common in other programs, and easily mistyped for -V.
     await program.parseAsync(args[0] === "-v" ? ["--version"] : args, { from: "user" });

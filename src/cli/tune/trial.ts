@@ -1,0 +1,83 @@
+/** One trial: a new node on an empty directory and free local ports is filled, warmed up, measured and removed. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { parseTargets } from "../../client/target.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { Random } from "../../core/random.ts";
+import { RealClock } from "../../env/real-clock.ts";
+import { RealNetwork } from "../../env/real-network.ts";
+import { type NodeSettings, type SettingName, settingDocs } from "../../node/config.ts";
+import { Load, type LoadOptions } from "../bench-load.ts";
+import { newCounts } from "../bench.ts";
+import { ownProcess } from "../own-command.ts";
+import type { Sample } from "./verdict.ts";
+
+const DATA_BYTES_MAX = 32_000_000;
+const FILL_BATCH_BYTES = 100_000;
+const SECONDS_MIN = 0.1;
+const ANY_PORT = "127.0.0.1:0";
+/** A trial takes only these from the user's settings. So it never has their data, addresses, cluster, users or certificates. */
+const INHERITED = [
+  ...(["shards", "workers", "compactors", "ringBytes", "requestsInflightMax", "keyBytesMax", "valueBytesMax"] as const),
+  ...(["durability", "logIo", "segmentBytes", "replayBytes", "memtableBytes", "memtableArenas"] as const),
+  ...(["tableIo", "blockBytes", "blockCacheBytes", "compression", "compaction", "separateValueBytes"] as const),
+] satisfies SettingName[];
+
+export type Mix = Pick<LoadOptions, "reads" | "valueBytes" | "clients" | "pipeline"> & { readonly keys: number };
+
+export interface Bench {
+  readonly directory: string;
+  readonly mix: Mix;
+  readonly stop: AbortSignal;
+}
+
+/** Aims to end at `endMs`. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop` ends the node. */
+export async function runTrial(
+  { directory, mix, stop }: Bench,
+  settings: NodeSettings,
+  endMs: number,
+): Promise<Sample> {
+  const data = mkdtempSync(join(directory, "node-"));
+  const flags = new Map(settingDocs().map(({ name, flag }) => [name, flag]));
+  const command = ownProcess([
+    ...["node", "--exit-with-parent", "--log-level", "error", "--data", data],
+    ...["--client", ANY_PORT, "--peer", ANY_PORT, "--http", ANY_PORT],
+    ...INHERITED.map((name) => `${flags.get(name)}=${settings[name]}`),
+  ]);
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ENVELOPEDB_")));
+  const node = Bun.spawn(command, { env, stdin: "pipe", stderr: "inherit", signal: stop, killSignal: "SIGKILL" });
+  try {
+    const { value } = await node.stdout.getReader().read();
+    const address = /ready on (\S+)/.exec(new TextDecoder().decode(value))?.[1];
+    if (address === undefined) throw new EnvelopeError("UNAVAILABLE", "a temporary node did not start");
+    const keys = Math.min(mix.keys, Math.ceil(DATA_BYTES_MAX / mix.valueBytes));
+    const random = new Random(1);
+    const load = { ...mix, targets: parseTargets(address), bucket: null, random, nextKey: () => random.below(keys) };
+    let filled = 0;
+    const pipeline = Math.ceil(FILL_BATCH_BYTES / Math.max(100, mix.valueBytes));
+    await measure({ ...load, clients: 4, pipeline, reads: 0, nextKey: () => filled++ }, keys, Infinity);
+    const seconds = Math.max(SECONDS_MIN, (endMs - performance.now()) / 1000);
+    await measure(load, Infinity, seconds * 0.4);
+    return await measure(load, Infinity, seconds * 0.6);
+  } finally {
+    node.kill("SIGKILL");
+    await node.exited;
+    rmSync(data, { recursive: true });
+  }
+}
+
+async function measure(options: LoadOptions, opCount: number, seconds: number): Promise<Sample> {
+  const load = new Load(new RealNetwork(new RealClock()), options);
+  const counts = newCounts();
+  try {
+    await load.connect();
+    const startMs = performance.now();
+    await load.run(counts, opCount, seconds);
+    const [failure] = counts.firstMessages;
+    if (failure !== undefined) throw new EnvelopeError("UNAVAILABLE", `the load failed: ${failure.join(" ")}`);
+    const rate = (counts.opCount * 1000) / (performance.now() - startMs);
+    return { rate, p99Micros: counts.histogram.getValueAtPercentile(99) };
+  } finally {
+    load.close();
+  }
+}

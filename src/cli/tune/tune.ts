@@ -1,0 +1,159 @@
+/**
+ * `tune`: tries one setting after the other, each with the best values of the earlier ones. The values of a setting take turns in
+ * several rounds, so that a drift of the machine affects all alike. The user's data directory is only read.
+ */
+import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { EnvelopeError } from "../../core/errors.ts";
+import { RealDisk } from "../../env/real-disk.ts";
+import { type NodeSettings, settingDocs, settingsForShards } from "../../node/config.ts";
+import { withStoredShape } from "../../node/stored-shape.ts";
+import { settingsOf } from "../node.ts";
+import { typedCommand } from "../own-command.ts";
+import { stopSignals } from "../stop-signals.ts";
+import { describeMachine } from "./machine.ts";
+import { writeVerdicts } from "./settings-file.ts";
+import { type Bench, type Mix, runTrial } from "./trial.ts";
+import { curveOf, judge, ROUNDS, type Tried, type Value, type Verdict } from "./verdict.ts";
+
+const MIB = 1024 * 1024;
+const RUN_MS_MAX = 290_000;
+const FREE_MIB_MIN = 3_072;
+const INFLIGHT_MIB_MAX = 256;
+
+export interface TuneOptions extends Mix {
+  readonly config: string;
+  readonly directory?: string;
+  readonly only?: readonly string[];
+  readonly seconds: number;
+  readonly dryRun: boolean;
+}
+
+/** The values to try besides the current one. */
+const CANDIDATES = {
+  workers({ shards, wish, peers, join }) {
+    const most = Math.max(1, Math.min(shards, wish.cores - 1));
+    // Without a worker a slow sync delays heartbeats, which a trial on one node cannot show.
+    return [peers.length > 1 || join !== undefined ? most : 0, Math.ceil(most / 2), most];
+  },
+  compactors: ({ wish }) => [0, 1, 2, 4].filter((count) => count < wish.cores),
+  logIo: () => ["buffered", "direct"],
+  // The two bounds of a batch: on its way to a worker, and from one connection.
+  ringBytes: ({ workers }) => (workers === 0 ? [] : [MIB, 16 * MIB]),
+  requestsInflightMax: (_, { pipeline }) => (pipeline < 64 ? [] : [pipeline >> 2, Math.max(1_024, pipeline)]),
+  shards: ({ wish }) => [1, 2, Math.min(8, wish.cores)],
+} satisfies Record<string, (settings: NodeSettings, mix: Mix) => Value[]>;
+type Knob = keyof typeof CANDIDATES;
+const KNOBS = Object.keys(CANDIDATES) as Knob[];
+
+/** Returns the exit code. Throws CONFIG, UNAVAILABLE. */
+export async function runTune(options: TuneOptions): Promise<number> {
+  const { config, dryRun } = options;
+  checkOptions(options);
+  const settings = currentSettings(config);
+  const stop = AbortSignal.any([stopSignals([], (code) => process.exit(code)), AbortSignal.timeout(RUN_MS_MAX)]);
+  const directory = temporaryDirectory(options.directory ?? besideData(resolve(settings.data)));
+  try {
+    console.log(`${await describeMachine(directory)}\nThe trials take about ${options.seconds} s, in ${directory}.`);
+    const verdicts = await search({ directory, mix: options, stop }, settings, options);
+    stop.throwIfAborted();
+    if (dryRun) return 0;
+    writeVerdicts(config, verdicts);
+    console.log(`\nWritten to ${config}. Start the node with: ${typedCommand(`node --config ${config}`)}`);
+    for (const { name, variable } of settingDocs()) {
+      if (verdicts.has(name) && variable in process.env) console.log(`${variable} is set and overrides the file.`);
+    }
+    return 0;
+  } catch (cause) {
+    throw stop.aborted ? new EnvelopeError("UNAVAILABLE", `stopped (${stop.reason}); ${config} is unchanged`) : cause;
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+async function search(
+  bench: Bench,
+  start: NodeSettings,
+  { only, seconds }: TuneOptions,
+): Promise<Map<string, Verdict>> {
+  const endMs = performance.now() + seconds * 1000;
+  const knobs = KNOBS.filter((knob) => only?.includes(knob) ?? true);
+  const verdicts = new Map<string, Verdict>();
+  let best = start;
+  const valuesOf = (knob: Knob): Value[] => {
+    const values = new Set([best[knob], ...CANDIDATES[knob](best, bench.mix)]);
+    return values.size === 1 ? [] : [...values].sort((a, b) => (a < b ? -1 : 1));
+  };
+  for (const [index, knob] of knobs.entries()) {
+    const tried = valuesOf(knob).map((value): Tried => ({ value, samples: [] }));
+    const current = tried.find(({ value }) => value === best[knob]);
+    console.log(`\n${knob}, now ${best[knob]}${current === undefined ? ": nothing to try here" : ""}`);
+    if (current === undefined) continue;
+    const trialMs = (endMs - performance.now()) / ROUNDS / knobs.slice(index).flatMap(valuesOf).length;
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const { value, samples } of round % 2 === 0 ? tried : tried.toReversed()) {
+        samples.push(await runTrial(bench, withValue(best, knob, value), performance.now() + trialMs));
+      }
+    }
+    const verdict = judge(current, tried.toSpliced(tried.indexOf(current), 1));
+    console.log(`${curveOf(tried)}\n  ${verdict.reason}`);
+    if (knob === "shards") {
+      console.log("  shards is not written: it is fixed with the data, and a transaction cannot span shards");
+      continue;
+    }
+    verdicts.set(knob, verdict);
+    if (verdict.better !== null) best = withValue(best, knob, verdict.better);
+    console.log(`  ${knob} ${verdict.better === null ? "stays" : "becomes"} ${best[knob]}`);
+  }
+  return verdicts;
+}
+
+function withValue(settings: NodeSettings, knob: Knob, value: Value): NodeSettings {
+  if (knob !== "shards" || value === settings.shards) return { ...settings, [knob]: value };
+  // More shards gain only with workers of their own.
+  const wish = { ...settings.wish, workers: undefined, compactors: settings.compactors };
+  return settingsForShards({ ...settings, wish }, Number(value));
+}
+
+function currentSettings(config: string): NodeSettings {
+  const settings = settingsOf({ flags: {}, configFile: existsSync(config) ? config : null, exitWithParent: false });
+  return withStoredShape(settings, new RealDisk());
+}
+
+function checkOptions({ only, clients, pipeline, valueBytes, config, dryRun }: TuneOptions): void {
+  if (only?.some((name) => !Object.hasOwn(CANDIDATES, name))) {
+    throw new EnvelopeError("CONFIG", `--only takes ${KNOBS.join(", ")}`);
+  }
+  if (clients * pipeline * Math.max(100, valueBytes) > INFLIGHT_MIB_MAX * MIB) {
+    throw new EnvelopeError("CONFIG", `--clients × --pipeline × --value-bytes exceeds ${INFLIGHT_MIB_MAX} MiB`);
+  }
+  if (dryRun) return;
+  requireWritable(dirname(config), "give another --config, or --dry-run");
+  if (existsSync(config)) requireWritable(config, "give another --config, or --dry-run");
+}
+
+/** The nearest existing directory above the data. */
+function besideData(data: string): string {
+  const parent = dirname(data);
+  if (!existsSync(parent)) return besideData(parent);
+  if (!existsSync(data) || statSync(data).dev === statSync(parent).dev) return parent;
+  throw new EnvelopeError("CONFIG", `${data} is on another disk than ${parent}; give a --directory on a disk like it`);
+}
+
+function temporaryDirectory(parent: string): string {
+  requireWritable(`${resolve(parent)}/`, "give another --directory");
+  const { bavail, bsize } = statfsSync(parent);
+  if (bavail * bsize >= FREE_MIB_MIN * MIB) return mkdtempSync(join(parent, "envelopedb-tune-"));
+  throw new EnvelopeError("CONFIG", `the trials need ${FREE_MIB_MIN} MiB free in ${parent}; give another --directory`);
+}
+
+function requireWritable(path: string, remedy: string): void {
+  try {
+    accessSync(path, constants.W_OK);
+  } catch (cause) {
+    throw new EnvelopeError(
+      "CONFIG",
+      `${path} cannot be written (${(cause as NodeJS.ErrnoException).code}); ${remedy}`,
+    );
+  }
+}

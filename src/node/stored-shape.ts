@@ -1,0 +1,12 @@
+/** Reads what a data directory has fixed, without locking or changing it, so that its node may be running. */
+import { Identity } from "../cluster/identity.ts";
+import type { Disk } from "../env/disk.ts";
+import { type NodeSettings, settingsForShards } from "./config.ts";
+
+/** The settings with the shards and members of their directory, if it has been used. Throws CORRUPTION, NEWER_FORMAT, IO. */
+export function withStoredShape(settings: NodeSettings, disk: Disk): NodeSettings {
+  if (!disk.exists(`${settings.data}/node.meta`)) return settings;
+  const { shardCount, members } = Identity.open(disk, settings.data);
+  const peers = members.members.map(({ name, peerAddress }) => ({ name, address: peerAddress }));
+  return settingsForShards({ ...settings, peers }, shardCount);
+}
