@@ -54,8 +54,6 @@ async function openEnvelope(path: string, isSynced: boolean): Promise<Store> {
       client.close();
     },
     awaited,
-    ...("getSync" in bucket ? {} : { get: awaited.get }),
-    ...("scanSync" in bucket ? {} : { scan: awaited.scan }),
   };
 }
 

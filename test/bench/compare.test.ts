@@ -1,0 +1,145 @@
+/** The comparison counts only real work, computes its ratios against the best peer, and publishes only the rows that it measured. */
+import { describe, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { createServer } from "node:http2";
+import { chartOf } from "../../bench/compare/chart.ts";
+import { resp } from "../../bench/compare/dialects.ts";
+import { generate } from "../../bench/compare/generator.ts";
+import { barsIn, cellsOf, withResult } from "../../bench/compare/report.ts";
+import type { Result, Row } from "../../bench/compare/row.ts";
+import { Workload } from "../../bench/compare/workload.ts";
+import { takeTurns } from "../../bench/support/turns.ts";
+import { open } from "../../src/embedded.ts";
+import { runMain, temporaryDirectory } from "../cli/run-main.ts";
+
+const docs = (name: string) => Bun.file(new URL(`../../docs/${name}`, import.meta.url)).text();
+
+describe("the report", () => {
+  const result = (name: string, unit: Row["unit"]): Result => ({
+    row: { name, work: "work", unit, goal: 1 },
+    figures: [
+      { contestant: "EnvelopeDB", values: [6_000, 3_000, 90_000] },
+      { contestant: "low", values: [1_500, 1_500, 1_500] },
+      { contestant: "high", values: [3_000, 3_000, 3_000] },
+    ],
+  });
+
+  test("the best peer has the highest rate, or the lowest time", () => {
+    expect(cellsOf(result("a", "/s"))).toEqual(["6 k/s", "high: 3 k/s", "2.00 (1.0–30.0)", "1", ""]);
+    expect(cellsOf(result("a", " ms"))).toEqual(["6,000 ms", "low: 1,500 ms", "0.25 (0.0–0.5)", "1, missed", ""]);
+  });
+
+  test("a result replaces its own row and nothing else", async () => {
+    const put = (page: string, name: string, unit: Row["unit"]) => withResult(page, result(name, unit), ["a", "b"]);
+    const published = await docs("benchmarks.md");
+    const page = put(put(put(published, "b", "/s"), "a", "/s"), "b", " ms");
+    expect(barsIn(page)).toEqual([
+      { name: "a", peer: "high", ratio: 2 },
+      { name: "b", peer: "low", ratio: 0.25 },
+    ]);
+    const aroundTable = (text: string) => text.replace(/\| row \| work.*\n(\|.*\n)+/, "");
+    expect(aroundTable(page)).toBe(aroundTable(published));
+  });
+
+  test("the published chart shows the published table", async () => {
+    expect(await docs("benchmarks.svg")).toBe(chartOf(barsIn(await docs("benchmarks.md"))));
+  });
+});
+
+test("every round begins with another contestant", async () => {
+  let turn = 0;
+  expect((await takeTurns(["a", "b"], 3, async (name) => name + turn++)).join(" ")).toBe("a0,a3,a4 b1,b2,b5");
+});
+
+describe("the generator", () => {
+  test("fails on a miss, fills every key, and reads new keys only after their acknowledgement", async () => {
+    await using db = await open({ path: ":memory:" });
+    const { client } = await db.serve({ client: "127.0.0.1:0" });
+    const target = { protocol: "resp", ports: [Number(client.split(":")[1])], valueBytes: 10 } as const;
+    const workload = new Workload(1_000);
+    const traffic = { clients: 4, depth: 7, requests: 1_000 };
+    await expect(generate(target, workload, { ...traffic, mix: "get" })).rejects.toThrow("unexpected reply");
+    await generate(target, workload, { ...traffic, mix: "fill" });
+    expect(await db.buckets.count("0")).toBe(1_000);
+    await generate(target, workload, { ...traffic, mix: "d" });
+    expect(await db.buckets.count("0")).toBeWithin(1_025, 1_075);
+  }, 30_000);
+
+  test("counts replies however they are cut", () => {
+    const replies = Buffer.from("$3\r\nabc\r\n+OK\r\n");
+    const dialect = resp(Buffer.from("abc"))(() => undefined);
+    for (let cut = 0; cut < replies.length; cut++) {
+      for (const isWrite of [false, true]) dialect.encode(Buffer.alloc(100), 0, isWrite, 1);
+      const counts = [replies.subarray(0, cut), replies.subarray(cut)].map((chunk) => dialect.receive(chunk));
+      expect(counts).toEqual(cut < 9 ? [0, 2] : [1, 1]);
+    }
+  });
+
+  test("at a fixed rate, a stall counts for the requests that it held back", async () => {
+    let count = 0;
+    const data = (socket: Bun.Socket): void => {
+      if (count++ === 0) setTimeout(() => socket.write("+OK\r\n"), 200);
+      else socket.write("+OK\r\n");
+    };
+    using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data } });
+    const traffic = { mix: "set", clients: 1, depth: 1, rate: 2_000, seconds: 0.25 } as const;
+    const run = await generate({ protocol: "resp", ports: [server.port], valueBytes: 1 }, new Workload(10), traffic);
+    expect([run.requests, count]).toEqual([500, 500]);
+    expect(run.p99Ms).toBeGreaterThan(150);
+  }, 30_000);
+
+  test("speaks gRPC, and fails on a refused Put", async () => {
+    const puts = new Set<string>();
+    const server = createServer().on("stream", (stream, headers) => {
+      stream.on("error", () => undefined);
+      stream.on("data", (body: Buffer) => {
+        if (puts.size === 10) return stream.respond({ "grpc-status": "14" }, { endStream: true });
+        puts.add(`${headers[":path"]} ${body.toString("latin1", 7, 23)}`);
+        stream.respond({}, { waitForTrailers: true });
+        stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).end(Buffer.alloc(5));
+      });
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    using _ = { [Symbol.dispose]: () => void server.close() };
+    const target = { protocol: "etcd", ports: [(server.address() as { port: number }).port], valueBytes: 100 } as const;
+    const fill = () => generate(target, new Workload(10), { mix: "fill", clients: 2, depth: 1, requests: 10 });
+    await fill();
+    expect([...puts].sort()).toEqual(Array.from({ length: 10 }, (_, i) => `/etcdserverpb.KV/Put key:00000000000${i}`));
+    await expect(fill()).rejects.toThrow("refused");
+  }, 30_000);
+});
+
+describe("the commands", () => {
+  async function rowsOf(args: string): Promise<string[]> {
+    using directory = temporaryDirectory();
+    const run = await runMain(["bench", ...args.split(" ")], "", { TMPDIR: directory.path });
+    expect(run).toMatchObject({ code: 0 });
+    expect(readdirSync(directory.path)).toEqual([]);
+    return run.out.trim().split("\n").slice(2);
+  }
+
+  test("compare measures the selected rows and cleans up", async () => {
+    const only = "embedded-tables-get,ycsb-[de],tables-get-16,disk-space";
+    const rows = await rowsOf(`compare --only ${only} --peers sqlite --scale 0.0001 --seconds 0.01 --rounds 1`);
+    expect(rows.map((row) => row.split(" ")[1]).join()).toBe(only.replace("[de]", "d,ycsb-e"));
+    expect(rows[1]).toMatch(/k\/s +\| sqlite: .* k\/s +\| \d+\.\d\d /);
+  }, 120_000);
+
+  test("micro runs all its rows", async () => {
+    const rows = await rowsOf("micro --seconds 0.001 --keys 100");
+    expect(rows.length).toBeGreaterThan(15);
+    for (const row of rows) expect(row).toMatch(/^\| \S+ +\| +[1-9]/);
+  }, 60_000);
+
+  test.each([
+    ["--only nonsense", "No row matches"],
+    ["--list --write --short", "cannot be used with"],
+  ])(
+    "compare refuses %s",
+    async (flags, message) => {
+      const run = await runMain(["bench", "compare", ...flags.split(" ")]);
+      expect(run).toMatchObject({ code: 2, err: expect.stringContaining(message) });
+    },
+    30_000,
+  );
+});
