@@ -33,6 +33,12 @@ export function duration(text: string): number {
   return Number(match[1]) * unit;
 }
 
+export function separator(text: string): string {
+  if (text === "tab" || text === "\\t") return "\t";
+  if (text.length === 1) return text;
+  throw new InvalidArgumentError("It must be one character, or tab.");
+}
+
 export function targetList(text: string): readonly Target[] {
   try {
     return parseTargets(text, loginFromEnvironment(process.env));

@@ -28,19 +28,20 @@ export class Progress {
     const rate = ((count - this.#shownCount) * 1000) / (now - this.#shownAt);
     this.#shownAt = now;
     this.#shownCount = count;
-    this.#show(count, fraction, rate);
+    // An import may be interrupted after it has read all input, so only `finish` shows 100 %.
+    this.#show(count, fraction === null ? null : Math.min(fraction, 0.99), rate);
   }
 
   /** Prints a separate line between two updates. */
   note(text: string): void {
-    this.#endLine();
+    this.endLine();
     this.#out.write(`${text}\n`);
   }
 
   finish(count: number): void {
     const seconds = (performance.now() - this.#startedAt) / 1000;
     if (this.#out.isTTY) this.#show(count, 1, count / Math.max(seconds, 0.001));
-    this.#endLine();
+    this.endLine();
   }
 
   #show(count: number, fraction: number | null, rate: number): void {
@@ -56,7 +57,7 @@ export class Progress {
     this.#isLineOpen = true;
   }
 
-  #endLine(): void {
+  endLine(): void {
     if (this.#isLineOpen) this.#out.write("\n");
     this.#isLineOpen = false;
   }

@@ -3,6 +3,7 @@ import { unreachable } from "../core/assert.ts";
 import { utf8 } from "../core/bytes.ts";
 import { escapeInvisible, visibleJson, visibleLines } from "../core/visible-text.ts";
 import type { Reply } from "../client/reply.ts";
+import { isJson } from "../core/exact-json.ts";
 
 const DECODER = new TextDecoder("utf-8", { fatal: true });
 const LOSSY = new TextDecoder();
@@ -90,20 +91,9 @@ function quote(bytes: Uint8Array): string {
     return `"${Array.from(bytes, quoteByte).join("")}"`;
   }
   // Quotes would escape those of the JSON text.
-  if (isJsonDocument(text)) return visibleJson(text);
+  if (/^\s*[{[]/.test(text) && isJson(text)) return visibleJson(text);
   const quoted = text.replace(/["\\]/g, (letter) => NAMED_ESCAPES[letter] ?? letter);
   return `"${escapeInvisible(quoted, (letter) => Array.from(utf8(letter), quoteByte).join(""))}"`;
-}
-
-function isJsonDocument(text: string): boolean {
-  if (!/^\s*[{[]/.test(text)) return false;
-  try {
-    JSON.parse(text);
-    return true;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return false;
-    throw cause;
-  }
 }
 
 function quoteByte(byte: number): string {

@@ -31,6 +31,16 @@ export function parseExact(text: string): unknown {
   return MAY_CHANGE.test(text) ? EXACT.parse(text, keepDigits) : JSON.parse(text);
 }
 
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch (cause) {
+    if (cause instanceof SyntaxError) return false;
+    throw cause;
+  }
+}
+
 export function isRawNumber(value: unknown): value is RawNumber {
   return EXACT.isRawJSON(value);
 }

@@ -3,8 +3,9 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { jsonLines } from "../../src/cli/import/json-lines.ts";
+import { textLines } from "../../src/cli/import/text-lines.ts";
 import { jsonValues } from "../../src/cli/import/json-values.ts";
+import { Progress } from "../../src/cli/progress.ts";
 import { FakeServer } from "./fake-server.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 
@@ -156,7 +157,7 @@ test("where chunks end makes no difference", async () => {
     return found;
   };
   for (let size = 1; size <= values.length; size++) {
-    expect(await read(jsonLines, lines, size)).toEqual([
+    expect(await read(textLines, lines, size)).toEqual([
       '1 {"id":1}',
       "2 ",
       '3 {"id":"é"}',
@@ -170,4 +171,62 @@ test("where chunks end makes no difference", async () => {
       '3 {"id":1 2}',
     ]);
   }
+});
+
+describe("keys that may collide are announced", () => {
+  test.each([
+    ["{a}:{b}", '{"a":"x:y","b":"z"}\n{"a":"x","b":"y:z"}', 'field a contains the separator ":"'],
+    ["{a}{b}", '{"a":1,"b":23}\n{"a":12,"b":3}', "field a varies in length"],
+    ["a", '{"a":1}\n{"a":"1"}\n{"a":"2"}', "field a occurs with and without quotes"],
+  ])("%s", async (key, lines, reason) => {
+    const { code, said } = await load("in.jsonl", lines, [], key);
+    expect(code).toBe(0);
+    expect(said.match(/^warning: .*/gm)).toEqual([expect.stringContaining(reason)]);
+  });
+
+  test("but not those that cannot", async () => {
+    const lines = '{"a":"AT","b":1,"c":"x:y"}\n{"a":"DE","b":"none","c":"z"}';
+    const { stored, said } = await load("in.jsonl", lines, [], "k:{a}{b}:{c}:");
+    expect(Object.keys(stored)).toEqual(["k:AT1:x:y:", "k:DEnone:z:"]);
+    expect(said).not.toContain("warning");
+  });
+});
+
+test("columns of --types are found like those of the key, and a missing one is an error", async () => {
+  const { stored } = await load("in.csv", "ID,PRICE\na,1.5", ["--types", "price:number"]);
+  expect(stored).toEqual({ a: '{"id":"a","price":1.5}' });
+  const misspelt = await load("in.csv", "id,price\na,1.5", ["--types", "prize:number"]);
+  expect(misspelt.stored).toEqual({});
+  expect(misspelt.said).toContain("no column prize in the first 20 rows: the header seems to be id, price");
+});
+
+test("the key of a table is a column with a dot in its name, or a field of a JSON column", async () => {
+  const flat = await load("in.csv", "address.city,n\nGraz,1", [], "address.city");
+  const nested = await load("in.csv", 'address;n\n{"city":"Linz"};1', ["--types", "address:json"], "address.city");
+  expect(Object.keys({ ...flat.stored, ...nested.stored })).toEqual(["Graz", "Linz"]);
+});
+
+test.each([
+  ["in.jsonl", '\n{"id":"a"}\n{"id":"b","n":"LONG"}\n{"id":"c"}'],
+  ["in.csv", "id,n\na,1\nb,LONG\nc,3"],
+  ["quoted.csv", 'id,n\na,1\nb,"LONG\nstill,in the cell"\nc,3'],
+])("a line of %s that is too long is reported and skipped", async (name, text) => {
+  const { stored, said } = await load(name, text.replace("LONG", "x".repeat(65 * 1024 * 1024)));
+  expect(Object.keys(stored)).toEqual(["a", "c"]);
+  expect(said).toContain("line 3: longer than 64 MiB");
+});
+
+test("UTF-32 is named", async () => {
+  const bytes = Uint32Array.from(`\uFEFF${LINES}`, (letter) => letter.codePointAt(0));
+  expect((await load("in.jsonl", bytes)).said).toContain("the input is UTF-32");
+});
+
+test("only a finished command shows 100 %, not one that has read its input", async () => {
+  let shown = "";
+  const progress = new Progress("import", "records", { isTTY: true, write: (text) => (shown += text) });
+  await Bun.sleep(120);
+  progress.update(1, 1);
+  expect(shown).toContain(" 99% ");
+  progress.finish(2);
+  expect(shown).toContain(" 100% ");
 });

@@ -3,6 +3,7 @@
  * an option, because "1,234" means different numbers in different countries.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { isJson } from "../../core/exact-json.ts";
 
 const TYPES = ["text", "number", "boolean", "json", "auto"] as const;
 type CellType = (typeof TYPES)[number];
@@ -13,17 +14,25 @@ const MAYBE_COMMA_NUMBER = /^-?\d+,\d+$/;
 
 /** JSON text, or the problem of the cell. */
 type CellValue = { readonly json: string } | { readonly problem: string };
-export type CellReader = (column: string, text: string) => CellValue;
+
+export interface CellReader {
+  /** The columns that `--types` names. */
+  readonly columns: readonly string[];
+  typeOf(column: string): CellType;
+  read(column: string, text: string): CellValue;
+}
 
 /** `spec`: null, a type for all columns, or `price:number,active:boolean`. Throws INVALID_ARGUMENT. */
 export function cellReader(spec: string | null, hasDecimalComma: boolean): CellReader {
   const { byColumn, rest } = parseTypes(spec);
-  return (column, text) => {
-    const type = byColumn.get(column) ?? rest;
+  const typeOf = (column: string): CellType => byColumn.get(column) ?? rest;
+  const read = (column: string, text: string): CellValue => {
+    const type = typeOf(column);
     const value = typed(type, text.trim(), hasDecimalComma);
     if (value === "text") return { json: JSON.stringify(text) };
     return value === null ? { problem: `column ${column}: ${JSON.stringify(text)} is no ${type}` } : value;
   };
+  return { columns: [...byColumn.keys()], typeOf, read };
 }
 
 /** "text": the cell stays text; null if it is not of this type. */
@@ -48,16 +57,6 @@ function typed(type: CellType, text: string, hasDecimalComma: boolean): CellValu
 
 function withPoint(text: string): string | null {
   return COMMA_NUMBER.test(text) ? text.replaceAll(".", "").replace(",", ".") : null;
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return false;
-    throw cause;
-  }
 }
 
 function parseTypes(spec: string | null): { byColumn: ReadonlyMap<string, CellType>; rest: CellType } {

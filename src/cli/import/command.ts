@@ -1,11 +1,9 @@
 /** The subcommand `import`: its options, and their conversion for runImport. */
 import { type Command, Option } from "commander";
-import { duration, wholeNumber } from "../options.ts";
+import { duration, separator, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
-import { FORMATS, type InputFormat } from "./options.ts";
-import type { ImportOptions } from "./options.ts";
-import { separatorOf } from "./separator.ts";
+import { FORMATS, type ImportOptions, type InputFormat } from "./options.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const REPLY_TIMEOUT_MS = 15_000;
@@ -33,12 +31,12 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     )
     .option("--bucket <name>", "bucket to load into")
     .addOption(
-      new Option("--format <format>", "jsonl, json (an array or indented objects) or csv (default: found)").choices(
+      new Option("--format <format>", "jsonl, json (an array or indented objects) or csv (default: detected)").choices(
         FORMATS,
       ),
     )
     .option("--encoding <name>", "of text that is neither UTF-8 nor marked UTF-16: latin1, windows-1252, shift_jis, …")
-    .option("--separator <character>", "between the cells of a table, or tab (default: found)")
+    .option("--separator <character>", "between the cells of a table, or tab (default: detected)", separator)
     .option("--types <types>", "of cells: auto, or price:number,active:boolean (default: all are text)")
     .option("--decimal-comma", "numbers in a table are written 1.234,56", false)
     .option("--pipeline <count>", "limit of unacknowledged records", wholeNumber(1, 65_536), 256)
@@ -53,12 +51,8 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     .option("--verify-only", "only read back and compare", false)
     .action(async (file: string, flags: ImportFlags) => {
       const { runImport } = await import("./import.ts");
-      finish(
-        await runImport(
-          optionsOf(file, flags),
-          stopSignals([], (code) => process.exit(code)),
-        ),
-      );
+      const interrupted = stopSignals([], (code) => process.exit(code));
+      finish(await runImport(optionsOf(file, flags), interrupted));
     });
 }
 
@@ -72,7 +66,7 @@ function optionsOf(file: string, flags: ImportFlags): ImportOptions {
     checkpoint: checkpoint ?? null,
     format: format ?? null,
     encoding: encoding ?? null,
-    separator: separator === undefined ? null : separatorOf(separator),
+    separator: separator ?? null,
     types: types ?? null,
     giveUpAfterMs: giveUpAfter,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,

@@ -62,7 +62,7 @@ export async function runImport(options: ImportOptions, interrupted: AbortSignal
   }
   if (!options.verifyOnly) {
     const checkpoint = options.checkpoint ?? (isReadOnce ? null : `${options.file}.checkpoint`);
-    const code = await new Import(options, key, checkpoint).run(interrupted);
+    const code = await new Import(options, checkpoint).run(interrupted);
     if (code !== 0 || !options.verify) return code;
   }
   return verifyImport(options, key, interrupted);
@@ -86,18 +86,14 @@ class Import {
   readonly #saveFailure = Promise.withResolvers<never>();
   #noticedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(options: ImportOptions, key: KeyTemplate, checkpointPath: string | null) {
+  constructor(options: ImportOptions, checkpointPath: string | null) {
     this.#options = options;
-    this.#key = key;
+    this.#key = keyTemplate(options.key, (text) => this.#progress.note(text));
     this.#checkpointPath = checkpointPath;
     this.#state = this.#firstState();
     this.#pipeline = new ReliablePipeline({
-      targets: options.targets,
+      ...options,
       windowMax: options.pipeline,
-      bucket: options.bucket,
-      connectTimeoutMs: options.connectTimeoutMs,
-      replyTimeoutMs: options.replyTimeoutMs,
-      giveUpAfterMs: options.giveUpAfterMs,
       onAnswer: (sent, reply) => {
         if ("line" in sent) this.#answer(sent, reply);
         else this.#destination = destinationOf(reply);
@@ -109,7 +105,7 @@ class Import {
   async run(interrupted: AbortSignal): Promise<number> {
     const startedAt = performance.now();
     const note = (text: string): void => this.#progress.note(text);
-    const input = await openRecords(this.#options, this.#key.fields, note);
+    const input = await openRecords(this.#options, this.#key, note);
     const stop = whenAborted(interrupted).then(() => "interrupted" as const);
     const saving = setInterval(() => this.#save(), CHECKPOINT_EVERY_MS);
     try {
@@ -178,8 +174,7 @@ class Import {
         const isSent = this.#take(record, resumedAt);
         if (isSent && this.#state.database === undefined) await this.#noteDestination();
       }
-      const fraction = input.totalBytes === null ? null : input.bytesRead() / Math.max(1, input.totalBytes);
-      this.#progress.update(this.#state.acknowledged, fraction);
+      this.#progress.update(this.#state.acknowledged, input.fraction());
     }
     await this.#pipeline.drained();
     if (this.#readCount < resumedAt) throw otherInput(this.#checkpointPath);
@@ -261,7 +256,7 @@ class Import {
     this.#progress.note(`import stopped: ${why}`);
     this.#report(null);
     if (this.#checkpointPath !== null && this.#state.lines > 0) {
-      process.stderr.write(`go on with the same command and --resume (checkpoint: ${this.#checkpointPath})\n`);
+      process.stderr.write(`continue with the same command and --resume (checkpoint: ${this.#checkpointPath})\n`);
     }
     return 1;
   }

@@ -4,7 +4,7 @@
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { PassThrough, type Readable, type Transform } from "node:stream";
+import { pipeline, Readable, type Transform } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { EnvelopeError } from "../../core/errors.ts";
 import { peek } from "./peek.ts";
@@ -16,35 +16,22 @@ const STANDARD_INPUT = ["-", "/dev/stdin", "/dev/fd/0"];
 interface Packing {
   readonly magic: readonly number[];
   readonly name: string;
-  /** Null if the format is refused, with this advice. */
-  readonly unpack: (() => Transform) | null;
-  readonly advice: string;
+  /** The decompressor, or advice if the format is refused. */
+  readonly unpack: (() => Transform) | string;
 }
 
 const PACKINGS: readonly Packing[] = [
-  { magic: [0x1f, 0x8b], name: "gzip", unpack: createGunzip, advice: "" },
-  { magic: [0x28, 0xb5, 0x2f, 0xfd], name: "zstd", unpack: createZstdDecompress, advice: "" },
-  {
-    magic: [0xfd, 0x37, 0x7a, 0x58, 0x5a],
-    name: "xz",
-    unpack: null,
-    advice: "unpack it first: xz -dc FILE | … import -",
-  },
-  { magic: [0x42, 0x5a, 0x68], name: "bzip2", unpack: null, advice: "unpack it first: bzip2 -dc FILE | … import -" },
-  {
-    magic: [0x50, 0x4b, 0x03, 0x04],
-    name: "zip",
-    unpack: null,
-    advice: "unpack it first; a spreadsheet has to be saved as CSV",
-  },
-  { magic: [0x37, 0x7a, 0xbc, 0xaf], name: "7z", unpack: null, advice: "unpack it first" },
+  { magic: [0x1f, 0x8b], name: "gzip", unpack: createGunzip },
+  { magic: [0x28, 0xb5, 0x2f, 0xfd], name: "zstd", unpack: createZstdDecompress },
+  { magic: [0xfd, 0x37, 0x7a, 0x58, 0x5a], name: "xz", unpack: "unpack it first: xz -dc FILE | … import -" },
+  { magic: [0x42, 0x5a, 0x68], name: "bzip2", unpack: "unpack it first: bzip2 -dc FILE | … import -" },
+  { magic: [0x50, 0x4b, 0x03, 0x04], name: "zip", unpack: "unpack it first; a spreadsheet has to be saved as CSV" },
+  { magic: [0x37, 0x7a, 0xbc, 0xaf], name: "7z", unpack: "unpack it first" },
 ];
 
 export interface InputFile {
-  /** Length of the file on disk (compressed or not); null for a pipe. */
-  readonly totalBytes: number | null;
-  /** How many of these have been read. */
-  bytesRead(): number;
+  /** The part of the file that has been read, from 0 to 1; null for a pipe. */
+  fraction(): number | null;
   chunks(): AsyncGenerator<Uint8Array>;
 }
 
@@ -59,10 +46,18 @@ export async function openInput(path: string): Promise<InputFile> {
   const isStandard = STANDARD_INPUT.includes(path);
   const raw: Readable = isStandard ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES });
   let bytesRead = 0;
-  const count = (byteCount: number): void => {
-    bytesRead += byteCount;
-  };
-  return { totalBytes, bytesRead: () => bytesRead, chunks: () => unpacked(countedChunks(raw, path, count), path) };
+  async function* counted(): AsyncGenerator<Uint8Array> {
+    try {
+      for await (const chunk of raw as AsyncIterable<Uint8Array>) {
+        bytesRead += chunk.length;
+        yield chunk;
+      }
+    } catch (cause) {
+      throw unreadable(path, cause);
+    }
+  }
+  const fraction = (): number | null => (totalBytes === null ? null : bytesRead / Math.max(1, totalBytes));
+  return { fraction, chunks: () => unpacked(counted(), path) };
 }
 
 /** Null if the input has no length. */
@@ -77,64 +72,20 @@ async function fileBytes(path: string): Promise<number | null> {
   }
 }
 
-async function* countedChunks(
-  raw: Readable,
-  path: string,
-  count: (byteCount: number) => void,
-): AsyncGenerator<Uint8Array> {
-  try {
-    for await (const chunk of raw) {
-      const bytes = chunk as Uint8Array;
-      count(bytes.length);
-      yield bytes;
-    }
-  } catch (cause) {
-    throw unreadable(path, cause);
-  }
-}
-
 async function* unpacked(raw: AsyncGenerator<Uint8Array>, path: string): AsyncGenerator<Uint8Array> {
   const { head, chunks } = await peek(raw, MAGIC_BYTES);
   const packing = PACKINGS.find(({ magic }) => magic.every((byte, i) => head[i] === byte));
   if (packing === undefined) return yield* chunks;
-  const { name, unpack, advice } = packing;
-  if (unpack === null) throw new EnvelopeError("INVALID_ARGUMENT", `${path} is packed with ${name}: ${advice}`);
-  const transform = unpack();
-  const feed = new PassThrough({ highWaterMark: READ_BYTES });
-  feed.pipe(transform);
-  const pump = pumpInto(feed, chunks).catch((cause: unknown) => {
-    transform.destroy(cause instanceof Error ? cause : new Error(String(cause)));
-  });
+  const { name, unpack } = packing;
+  if (typeof unpack === "string")
+    throw new EnvelopeError("INVALID_ARGUMENT", `${path} is packed with ${name}: ${unpack}`);
   try {
-    for await (const chunk of transform) yield chunk as Uint8Array;
+    // The iteration throws the errors of both streams.
+    yield* pipeline(Readable.from(chunks), unpack(), () => undefined) as AsyncIterable<Uint8Array>;
   } catch (cause) {
     if (cause instanceof EnvelopeError) throw cause;
     throw new EnvelopeError("CORRUPTION", `${path} is not a whole ${name} stream: ${messageOf(cause)}`);
-  } finally {
-    feed.destroy();
-    transform.destroy();
   }
-  await pump;
-}
-
-async function pumpInto(feed: PassThrough, chunks: AsyncGenerator<Uint8Array>): Promise<void> {
-  for await (const chunk of chunks) {
-    if (feed.destroyed) return;
-    if (!feed.write(chunk)) await drainOrClose(feed);
-  }
-  feed.end();
-}
-
-function drainOrClose(feed: PassThrough): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      feed.off("drain", done);
-      feed.off("close", done);
-      resolve();
-    };
-    feed.on("drain", done);
-    feed.on("close", done);
-  });
 }
 
 function unreadable(path: string, cause: unknown): EnvelopeError {

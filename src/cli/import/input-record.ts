@@ -13,3 +13,16 @@ export type InputRecords = AsyncGenerator<readonly InputRecord[]>;
 /** A longer record is refused with its line number. */
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024;
 export const TOO_LONG = `longer than ${RECORD_BYTES_MAX / 1024 / 1024} MiB`;
+
+/** Finds the records in consecutive chunks. */
+export interface Splitter {
+  push(chunk: Uint8Array): InputRecord[];
+  /** The record that the end of the input completes, if any. */
+  end(): InputRecord | null;
+}
+
+export async function* splitRecords(chunks: AsyncGenerator<Uint8Array>, splitter: Splitter): InputRecords {
+  for await (const chunk of chunks) yield splitter.push(chunk);
+  const last = splitter.end();
+  if (last !== null) yield [last];
+}

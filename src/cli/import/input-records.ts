@@ -4,29 +4,27 @@
  */
 import type { ImportInput, InputFormat } from "./options.ts";
 import { cellReader } from "./cell-types.ts";
-import { openInput } from "./input-file.ts";
+import { type InputFile, openInput } from "./input-file.ts";
 import type { InputRecords } from "./input-record.ts";
-import { jsonLines } from "./json-lines.ts";
+import { textLines } from "./text-lines.ts";
 import { jsonValues } from "./json-values.ts";
 import { peek } from "./peek.ts";
 import { tableRecords } from "./table-records.ts";
 import { utf8Chunks } from "./text-encoding.ts";
+import type { KeyTemplate } from "./record-key.ts";
 
 const SNIFFED_BYTES = 4096;
 const TABLE_NAME = /\.(csv|tsv|tab)(\.(gz|zst))?$/i;
 const JSON_NAME = /\.(jsonl?|ndjson)(\.(gz|zst))?$/i;
 
-export interface InputReader {
-  /** Null for a pipe. */
-  readonly totalBytes: number | null;
-  bytesRead(): number;
+export interface InputReader extends Pick<InputFile, "fraction"> {
   records(): InputRecords;
 }
 
-/** `keyColumns`: the fields from which the key is made. Throws as `openInput` does. */
+/** Throws as `openInput` does. */
 export async function openRecords(
   input: ImportInput,
-  keyColumns: readonly string[],
+  key: KeyTemplate,
   note: (text: string) => void,
 ): Promise<InputReader> {
   const cells = cellReader(input.types, input.decimalComma);
@@ -34,10 +32,10 @@ export async function openRecords(
   async function* records(): InputRecords {
     const { head, chunks } = await peek(utf8Chunks(file.chunks(), input.encoding), SNIFFED_BYTES);
     const format = input.format ?? formatOf(new TextDecoder().decode(head), input.file);
-    if (format === "csv") yield* tableRecords(chunks, { keyColumns, separator: input.separator, cells, note });
-    else yield* format === "json" ? jsonValues(chunks) : jsonLines(chunks);
+    if (format === "csv") yield* tableRecords(chunks, { key, separator: input.separator, cells, note });
+    else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
   }
-  return { totalBytes: file.totalBytes, bytesRead: file.bytesRead, records };
+  return { fraction: file.fraction, records };
 }
 
 function formatOf(head: string, path: string): InputFormat {

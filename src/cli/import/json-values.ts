@@ -2,8 +2,15 @@
  * JSON values that are not on one line each: the elements of an array, or consecutive indented objects. A value is found by its
  * brackets and quotes; whether it is valid JSON is checked later, record by record. Line breaks within a value are removed.
  */
-import { utf8 } from "../../core/bytes.ts";
-import { type InputRecord, type InputRecords, RECORD_BYTES_MAX, TOO_LONG } from "./input-record.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
+import {
+  type InputRecord,
+  type InputRecords,
+  RECORD_BYTES_MAX,
+  splitRecords,
+  type Splitter,
+  TOO_LONG,
+} from "./input-record.ts";
 
 const LF = 0x0a;
 const CR = 0x0d;
@@ -16,19 +23,12 @@ const CLOSE_BRACKET = 0x5d;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 const STRUCTURE = utf8('{}[]:,"');
-const NOTHING = new Uint8Array(0);
 
-export async function* jsonValues(chunks: AsyncGenerator<Uint8Array>): InputRecords {
-  const values = new ValueSplitter();
-  for await (const chunk of chunks) {
-    const records = values.push(chunk);
-    if (records.length > 0) yield records;
-  }
-  const last = values.end();
-  if (last !== null) yield [last];
+export function jsonValues(chunks: AsyncGenerator<Uint8Array>): InputRecords {
+  return splitRecords(chunks, new ValueSplitter());
 }
 
-class ValueSplitter {
+class ValueSplitter implements Splitter {
   readonly #output = Buffer.allocUnsafe(64 * 1024);
   #pieces: Uint8Array[] = [];
   #outputBytes = 0;
@@ -112,7 +112,7 @@ class ValueSplitter {
   #take(): InputRecord {
     this.#spill();
     const isTooLong = this.#heldBytes > RECORD_BYTES_MAX;
-    const bytes = isTooLong ? NOTHING : Buffer.concat(this.#pieces);
+    const bytes = isTooLong ? EMPTY_BYTES : Buffer.concat(this.#pieces);
     const record = { line: this.#beganAt, bytes, problem: isTooLong ? TOO_LONG : null };
     this.#pieces = [];
     this.#heldBytes = 0;

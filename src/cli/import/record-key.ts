@@ -1,21 +1,21 @@
 /**
  * Determines the key of a JSON record. A key template is the path of a field (`id`, `address.city`, `tags[0]`, `["any.name"]`),
- * or text with such paths in braces (`city:{country}:{id}`). Records with different key fields never get the same key: a number
- * keeps its digits, and text that is no valid UTF-8 is refused.
+ * or text with such paths in braces (`city:{country}:{id}`). A number keeps its digits, and invalid UTF-8 is refused,
+ * so that different fields give different keys. The remaining cases get a warning (key-collisions.ts).
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isRawNumber, parseExact } from "../../core/exact-json.ts";
 import { parsePath, type PathStep } from "../../core/json-path.ts";
 import type { InputRecord } from "./input-record.ts";
 import { NOT_UTF8, strictText } from "./text-encoding.ts";
+import { CollisionCheck } from "./key-collisions.ts";
 
 export interface KeyProblem {
   readonly problem: string;
 }
 
 export interface KeyTemplate {
-  /** The first field of each path: these columns must exist in a table. */
-  readonly fields: readonly string[];
+  readonly paths: readonly FieldPath[];
   /** The key of a record in JSON text. */
   keyOf(record: string): string | KeyProblem;
 }
@@ -33,45 +33,51 @@ interface FieldPath {
   readonly steps: readonly PathStep[];
 }
 
-/** Throws INVALID_ARGUMENT for an invalid template. */
-export function keyTemplate(template: string): KeyTemplate {
-  const parts = template.includes("{") ? parseBraces(template) : [fieldPath(template, template)];
-  const paths = parts.filter((part) => typeof part !== "string");
-  return { fields: paths.map(({ steps }) => String(steps[0])), keyOf: (record) => keyIn(record, parts) };
+interface KeyField extends FieldPath {
+  /** The template's text after the field. */
+  readonly suffix: string;
+  /** Null after its warning. */
+  check: CollisionCheck | null;
 }
 
-function keyIn(record: string, parts: readonly (string | FieldPath)[]): string | KeyProblem {
+type Warn = (text: string) => void;
+
+/** Throws INVALID_ARGUMENT for an invalid template. */
+export function keyTemplate(template: string, warn: Warn = () => undefined): KeyTemplate {
+  if (/\{[^}]*$/.test(template)) {
+    throw new EnvelopeError("INVALID_ARGUMENT", `key template ${JSON.stringify(template)}: { without }`);
+  }
+  // After the prefix, paths and literal texts alternate.
+  const [prefix = "", ...parts] = template.includes("{") ? template.split(/\{([^}]*)\}/) : ["", template, ""];
+  const fields: KeyField[] = [];
+  for (let i = 0; i < parts.length; i += 2) {
+    const suffix = parts[i + 1]!;
+    const check = new CollisionCheck(i + 2 < parts.length ? suffix : null);
+    fields.push({ ...fieldPath(parts[i]!, template), suffix, check });
+  }
+  return { paths: fields, keyOf: (record) => keyIn(record, prefix, fields, warn) };
+}
+
+function keyIn(record: string, prefix: string, fields: readonly KeyField[], warn: Warn): string | KeyProblem {
   let document: unknown;
   try {
     document = parseExact(record);
   } catch (cause) {
-    return { problem: `not JSON: ${cause instanceof Error ? cause.message : String(cause)}` };
+    return { problem: `not JSON: ${(cause as Error).message}` };
   }
-  let key = "";
-  for (const part of parts) {
-    const piece = typeof part === "string" ? part : textAt(document, part);
-    if (typeof piece !== "string") return piece;
-    key += piece;
+  let key = prefix;
+  for (const field of fields) {
+    const value = valueAt(document, field);
+    if (value === undefined) return { problem: `no field ${field.text}${likeness(document, field)}` };
+    const text = textOf(value, field);
+    if (typeof text !== "string") return text;
+    key += text + field.suffix;
+    const risk = field.check?.add(text, typeof value === "string") ?? null;
+    if (risk === null) continue;
+    field.check = null;
+    warn(`warning: field ${field.text} ${risk}, so different records may get the same key; the later one wins`);
   }
   return key === "" ? { problem: "the key is empty" } : key;
-}
-
-function parseBraces(template: string): (string | FieldPath)[] {
-  const parts: (string | FieldPath)[] = [];
-  let rest = template;
-  while (rest.length > 0) {
-    const open = rest.indexOf("{");
-    const close = rest.indexOf("}", open);
-    if (open < 0) {
-      parts.push(rest);
-      break;
-    }
-    if (close < 0) throw new EnvelopeError("INVALID_ARGUMENT", `key template ${JSON.stringify(template)}: { without }`);
-    if (open > 0) parts.push(rest.slice(0, open));
-    parts.push(fieldPath(rest.slice(open + 1, close), template));
-    rest = rest.slice(close + 1);
-  }
-  return parts;
 }
 
 function fieldPath(text: string, template: string): FieldPath {
@@ -81,9 +87,7 @@ function fieldPath(text: string, template: string): FieldPath {
   throw new EnvelopeError("INVALID_ARGUMENT", `key template ${JSON.stringify(template)}: ${form}`);
 }
 
-function textAt(document: unknown, path: FieldPath): string | KeyProblem {
-  const value = valueAt(document, path);
-  if (value === undefined) return { problem: `no field ${path.text}${likeness(document, path)}` };
+function textOf(value: unknown, path: FieldPath): string | KeyProblem {
   if (isRawNumber(value)) return value.rawJSON;
   if (typeof value === "number" || typeof value === "boolean") return String(value);
   if (typeof value !== "string") return { problem: `field ${path.text} is not text, number or boolean` };

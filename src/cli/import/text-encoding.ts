@@ -8,6 +8,7 @@ import { peek } from "./peek.ts";
 
 const HEAD_BYTES = 4;
 const UTF8_MARK = [0xef, 0xbb, 0xbf] as const;
+const UTF32_MARKS = ["fffe0000", "0000feff"];
 const STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Throws INVALID_ARGUMENT for an unknown encoding. */
@@ -16,6 +17,9 @@ export async function* utf8Chunks(
   encoding: string | null,
 ): AsyncGenerator<Uint8Array> {
   const { head, chunks } = await peek(source, HEAD_BYTES);
+  if (UTF32_MARKS.includes(head.subarray(0, HEAD_BYTES).toHex())) {
+    throw new EnvelopeError("INVALID_ARGUMENT", "the input is UTF-32: save it as UTF-8");
+  }
   const found = markedEncoding(head) ?? decoderName(encoding ?? "utf-8");
   if (found === "utf-8") return yield* withoutMark(chunks);
   const decoder = decoderOf(found);

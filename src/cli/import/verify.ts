@@ -67,12 +67,9 @@ async function verifyAt(
   let readCount = 0;
   let unreadable = 0;
   const pipeline = new ReliablePipeline<Expected>({
+    ...options,
     targets: [target],
     windowMax: options.pipeline,
-    bucket: options.bucket,
-    connectTimeoutMs: options.connectTimeoutMs,
-    replyTimeoutMs: options.replyTimeoutMs,
-    giveUpAfterMs: options.giveUpAfterMs,
     onAnswer: (expected, reply) => {
       readCount += 1;
       const what = difference(expected.value, reply);
@@ -82,7 +79,7 @@ async function verifyAt(
     onRetry: () => undefined,
   });
   try {
-    const input = await openRecords(options, template.fields, () => undefined);
+    const input = await openRecords(options, template, () => undefined);
     for await (const batch of input.records()) {
       for (const record of batch) {
         const key = keyOf(record, template);
@@ -97,11 +94,12 @@ async function verifyAt(
       if (interrupted.aborted) throw new EnvelopeError("SHUTTING_DOWN", "interrupted");
       if (wrong.size > WRONG_KEYS_MAX)
         throw new EnvelopeError("TOO_LARGE", `more than ${WRONG_KEYS_MAX} records are wrong`);
-      progress.update(readCount, input.totalBytes === null ? null : input.bytesRead() / Math.max(1, input.totalBytes));
+      progress.update(readCount, input.fraction());
     }
     await pipeline.drained();
-  } finally {
     progress.finish(readCount);
+  } finally {
+    progress.endLine();
     pipeline.close();
   }
   return { readCount, unreadable, wrong };

@@ -1,25 +1,26 @@
 /**
- * JSON lines: one record per line. A line ends with LF, CRLF or CR, which strings in JSON text cannot contain. The last line may
- * lack its end.
+ * Splits JSON lines and tables into lines, which end with LF, CRLF, CR or the input. A line that is too long is dropped, except
+ * for an unpaired quote: the parser of tables needs it to find the end of a cell that spans several lines.
  */
-import { type InputRecord, type InputRecords, RECORD_BYTES_MAX, TOO_LONG } from "./input-record.ts";
+import {
+  type InputRecord,
+  type InputRecords,
+  RECORD_BYTES_MAX,
+  splitRecords,
+  type Splitter,
+  TOO_LONG,
+} from "./input-record.ts";
 import { unmarked } from "./text-encoding.ts";
 
 const LF = 10;
 const CR = 13;
-const NOTHING = new Uint8Array(0);
+const QUOTE = 0x22;
 
-export async function* jsonLines(chunks: AsyncGenerator<Uint8Array>): InputRecords {
-  const lines = new LineSplitter();
-  for await (const chunk of chunks) {
-    const records = lines.push(chunk);
-    if (records.length > 0) yield records;
-  }
-  const last = lines.end();
-  if (last !== null) yield [last];
+export function textLines(chunks: AsyncGenerator<Uint8Array>): InputRecords {
+  return splitRecords(chunks, new LineSplitter());
 }
 
-class LineSplitter {
+class LineSplitter implements Splitter {
   #line = 1;
   #pieces: Uint8Array[] = [];
   #heldBytes = 0;
@@ -44,21 +45,20 @@ class LineSplitter {
     return records;
   }
 
-  /** The rest after the last line end, if there is any. */
   end(): InputRecord | null {
     return this.#heldBytes === 0 ? null : this.#take();
   }
 
   #hold(piece: Uint8Array): void {
     this.#heldBytes += piece.length;
-    if (this.#heldBytes > RECORD_BYTES_MAX) this.#pieces = [];
-    else if (piece.length > 0) this.#pieces.push(piece);
+    if (piece.length > 0) this.#pieces.push(piece);
+    if (this.#heldBytes > RECORD_BYTES_MAX) this.#pieces = hasUnpairedQuote(this.#pieces) ? [Uint8Array.of(QUOTE)] : [];
   }
 
   /** Copies the line, so that it does not keep its chunk in memory. */
   #take(): InputRecord {
     const isTooLong = this.#heldBytes > RECORD_BYTES_MAX;
-    const bytes = isTooLong ? NOTHING : unmarked(Buffer.concat(this.#pieces));
+    const bytes = unmarked(Buffer.concat(this.#pieces));
     const record = { line: this.#line, bytes, problem: isTooLong ? TOO_LONG : null };
     this.#line += 1;
     this.#pieces = [];
@@ -71,4 +71,12 @@ class LineSplitter {
 function endAt(chunk: Uint8Array, byte: number, from: number): number {
   const found = chunk.indexOf(byte, from);
   return found < 0 ? chunk.length : found;
+}
+
+function hasUnpairedQuote(pieces: readonly Uint8Array[]): boolean {
+  let count = 0;
+  for (const piece of pieces) {
+    for (let at = piece.indexOf(QUOTE); at >= 0; at = piece.indexOf(QUOTE, at + 1)) count += 1;
+  }
+  return count % 2 === 1;
 }
