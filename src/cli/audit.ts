@@ -59,7 +59,7 @@ function headIn(directory: string): AuditHead | null {
 function notedHead(text: string): AuditHead {
   const [, sequence = "", hash = ""] = /^(\d{1,15})[ :]([0-9a-f]{64})$/.exec(text.trim()) ?? [];
   if (hash !== "") return { sequence: Number(sequence), hash, first: 0 };
-  throw new EnvelopeError("INVALID_ARGUMENT", `${text} is no sequence and hash as this command prints them`);
+  throw new EnvelopeError("INVALID_ARGUMENT", `${text} is not of the form <sequence>:<hash>`);
 }
 
 /** Oldest first. */

@@ -5,7 +5,7 @@
  *   DIR/ca.pem  ca-key.pem        the authority
  *   DIR/n1.pem  n1-key.pem …      nodes, and clients: the certificate and its key
  */
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import { nodeHost } from "../core/node-host.ts";
@@ -88,14 +88,11 @@ function save(out: string, name: string, { certificate, key }: Certificate): voi
 }
 
 function create(path: string, text: string): void {
-  let file: number;
   try {
-    file = openSync(path, "wx", OWNER_ONLY);
+    writeFileSync(path, text, { flag: "wx", mode: OWNER_ONLY });
   } catch (cause) {
     throw new EnvelopeError("CONFIG", `${path} cannot be created: ${(cause as NodeJS.ErrnoException).code}`);
   }
-  writeSync(file, text);
-  closeSync(file);
 }
 
 function advice({ out, nodes, clients }: CertsOptions): string {
@@ -112,7 +109,7 @@ function advice({ out, nodes, clients }: CertsOptions): string {
 nodes:
 ${each.join("")}
 clients (their certificate is needed with --tls-client required):
-  envelopedb cli --tls-authority ${ca}${pair}
+  ${typedCommand("cli")} --tls-authority ${ca}${pair}
   redis-cli --tls --cacert ${ca}
 `;
 }

@@ -1,5 +1,5 @@
 /**
- * `cluster status`, `add`, `remove`, `transfer` and `replication`: the members of a running cluster, through any of its nodes.
+ * `cluster status`, `add`, `remove`, `transfer` and `replicas`: the members of a running cluster, through any of its nodes.
  * The changes return when they have been decided; `status` shows their progress.
  */
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../core/errors.ts";

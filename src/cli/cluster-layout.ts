@@ -6,6 +6,7 @@ const HOST = "127.0.0.1";
 const PEER_OFFSET = 100;
 const HTTP_OFFSET = 200;
 
+/** The fields are settings of the node. */
 export interface NodePlace {
   readonly id: string;
   readonly client: string;
@@ -35,14 +36,8 @@ export function layOutCluster(nodeCount: number, basePort: number, data: string)
 /** The flags of `node` for one of the nodes, which share the machine's cores. */
 export function nodeFlags(place: NodePlace, all: readonly NodePlace[], machineCores: number): string[] {
   const peers = all.map((other) => `${other.id}=${other.peer}`).join(",");
-  return ["--id", place.id, "--client", place.client, "--peer", place.peer, "--http", place.http].concat([
-    "--data",
-    place.data,
-    "--peers",
-    peers,
-    "--cores",
-    String(Math.max(1, Math.floor(machineCores / all.length))),
-  ]);
+  const cores = Math.max(1, Math.floor(machineCores / all.length));
+  return Object.entries({ ...place, peers, cores }).flatMap(([name, value]) => [`--${name}`, String(value)]);
 }
 
 /** Throws CONFIG with the port if one of them is in use, before anything is deleted or started. */

@@ -3,6 +3,7 @@
  * candidates, so they support all subcommands and options of the installed version.
  */
 import { Argument, type Command, type Option } from "commander";
+import { typedCommand } from "./own-command.ts";
 
 const SCRIPTS = {
   bash: `_envelopedb() {
@@ -32,7 +33,7 @@ type Shell = keyof typeof SCRIPTS;
 export function addCompletion(program: Command): void {
   program
     .command("completion")
-    .description("print a completion script: envelopedb completion bash >> ~/.bashrc")
+    .description(`print a completion script: ${typedCommand("completion bash")} >> ~/.bashrc`)
     .addArgument(new Argument("<shell>").choices(Object.keys(SCRIPTS)))
     .action((shell: Shell) => void process.stdout.write(SCRIPTS[shell]));
   program

@@ -56,7 +56,7 @@ function adviceFor(path: string, { code, message }: EnvelopeError): string | nul
   if (code !== "INVALID_ARGUMENT") return null;
   const directory = dirname(path);
   if (/^audit\.(log(\.\d+)?|head)$/.test(basename(path))) {
-    return `${path} is of the audit log, which is text: read it as it is, or check it with ${typedCommand(`audit verify ${directory}`)}`;
+    return `${path} belongs to the audit log, which is text: read it as it is, or check it with ${typedCommand(`audit verify ${directory}`)}`;
   }
   return basename(path) === "LOCK" ? `${path} only marks the data directory as in use` : null;
 }

@@ -44,6 +44,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addCerts, addAudit, addTune]) add(program, finish);
   try {
+    checkSubcommand(program, args);
     // -v is common in other programs, and easily mistyped for -V.
     await program.parseAsync(args[0] === "-v" ? ["--version"] : args, { from: "user" });
     return exitCode;
@@ -52,12 +53,23 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   }
 }
 
+/** Commander suggests a subcommand only if its parent has no action, so a parent without one checks the word. */
+function checkSubcommand(program: Command, [name, word = "-"]: readonly string[]): void {
+  const subcommands = program.commands.find((one) => one.name() === name)?.commands ?? [];
+  if (subcommands.length === 0 || word.startsWith("-") || word === "help") return;
+  const parent = new Command().exitOverride();
+  for (const one of subcommands) parent.command(one.name());
+  parent.parse([word], { from: "user" });
+}
+
 /** Prints the error and returns its exit code. */
 function failure(cause: unknown): number {
   if (cause instanceof CommanderError) {
     // Commander has already printed its message. A request for help is no failure.
     return cause.exitCode === 0 ? 0 : EXIT_USAGE;
   }
+  // A failed system call names its file and is no defect, so it needs no stack.
+  if (cause instanceof Error && "syscall" in cause) return failure(new EnvelopeError("IO", cause.message));
   if (!(cause instanceof EnvelopeError)) {
     process.stderr.write(`${cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)}\n`);
     return EXIT_FAILED;

@@ -76,11 +76,8 @@ export class PromptSession {
   /** Requests the names of commands and buckets. Without an answer there is no completion. */
   async learnNames(): Promise<void> {
     const [commands, buckets] = await Promise.all([this.#ask("COMMAND"), this.#ask("LIST", "BUCKETS")]);
-    const found = commands.map((entry) => ("items" in entry ? firstText(entry.items) : replyText(entry)));
-    this.#commandNames = found.filter((name) => name !== null).map((name) => name.toUpperCase());
-    this.#bucketNames = buckets
-      .map((entry) => ("items" in entry ? firstText(entry.items) : replyText(entry)))
-      .filter((name) => name !== null);
+    this.#commandNames = commands.flatMap(nameOf).map((name) => name.toUpperCase());
+    this.#bucketNames = buckets.flatMap(nameOf);
   }
 
   /** Whether the bucket was in the list that `learnNames` got. */
@@ -126,7 +123,7 @@ export class PromptSession {
   }
 }
 
-function firstText(items: readonly Reply[]): string | null {
-  const first = items[0];
-  return first === undefined ? null : replyText(first);
+/** The text of an entry, or of its first item. */
+function nameOf(entry: Reply): string[] {
+  return "items" in entry ? entry.items.slice(0, 1).flatMap(nameOf) : [replyText(entry) ?? ""];
 }

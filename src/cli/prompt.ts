@@ -14,7 +14,7 @@ import { asTyped, TerminalInput } from "./terminal-input.ts";
 
 const HISTORY_LINES_MAX = 1_000;
 /** Lines that may contain passwords or tokens are not stored. */
-const HOLDS_SECRETS = /^\s*(auth|hello|user|acl|token)\b/i;
+const HOLDS_SECRETS = /^\s*(auth|hello|user|acl|token)\b|requirepass/i;
 const HISTORY_NAME = ".envelopedb_history";
 
 const GREETING = "Type a command, help for a list, or Ctrl-D to leave.\n";
@@ -109,7 +109,7 @@ async function converse(session: PromptSession, historyFile: string | null): Pro
       }
       const topic = /^\s*(?:help|\?)\s*(.*)$/i.exec(line);
       input.pause();
-      if (!HOLDS_SECRETS.test(line)) keepHistory(historyPath, line);
+      keepHistory(historyPath, line);
       void (topic === null ? session.run(line) : session.help(topic[1] ?? "")).then((outcome) => {
         show(outcome);
         input.resume();

@@ -1,17 +1,9 @@
 /** The security subcommands: `certs` creates certificates, `audit` verifies the audit log. */
 import type { Command } from "commander";
 import { nameList, wholeNumber } from "./options.ts";
+import type { CertsOptions } from "./certs.ts";
 
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
-
-interface CertsFlags {
-  readonly out: string;
-  readonly cluster: string;
-  readonly nodes: readonly string[];
-  readonly hosts: readonly string[];
-  readonly clients: readonly string[];
-  readonly days: number;
-}
 
 export function addCerts(parent: Command, finish: (exitCode: number) => void): void {
   parent
@@ -23,7 +15,7 @@ export function addCerts(parent: Command, finish: (exitCode: number) => void): v
     .option("--hosts <names>", "host names and addresses of the nodes for clients, by commas", nameList, LOCAL_HOSTS)
     .option("--clients <names>", "common names of client certificates, by commas", nameList, ["client"])
     .option("--days <count>", "how long they are valid", wholeNumber(1, 3_650), 365)
-    .action(async (flags: CertsFlags) => {
+    .action(async (flags: CertsOptions) => {
       const { runCerts } = await import("./certs.ts");
       finish(await runCerts(flags));
     });

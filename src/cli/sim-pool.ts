@@ -44,15 +44,15 @@ async function runThread(code: URL, { next, report, lost, runMsMax }: PoolOption
 /** The report, or the reason why there is none. */
 function ask(worker: Worker, order: RunOrder, msMax: number): Promise<RunReport | string> {
   return new Promise((resolve) => {
-    const settle = (answer: RunReport | string): void => {
+    const finish = (answer: RunReport | string): void => {
       clearTimeout(timer);
       worker.removeAllListeners();
       resolve(answer);
     };
-    const timer = setTimeout(() => settle(`did not end within ${msMax / 1000} s`), msMax);
-    worker.on("message", (report: RunReport) => settle(report));
-    worker.on("error", (error: unknown) => settle(`ended its thread: ${String(error)}`));
-    worker.on("exit", (code: number) => settle(`ended its thread with exit code ${code}`));
+    const timer = setTimeout(() => finish(`did not end within ${msMax / 1000} s`), msMax);
+    worker.on("message", (report: RunReport) => finish(report));
+    worker.on("error", (error: unknown) => finish(`ended its thread: ${String(error)}`));
+    worker.on("exit", (code: number) => finish(`ended its thread with exit code ${code}`));
     worker.postMessage(order);
   });
 }

@@ -40,8 +40,8 @@ function afterWaitingSignals(ms: number, run: () => void): void {
 /** Resolves with the reason when the signal is aborted. */
 export function whenAborted(signal: AbortSignal): Promise<string> {
   return new Promise((resolve) => {
-    const settle = (): void => resolve(String(signal.reason));
-    if (signal.aborted) settle();
-    else signal.addEventListener("abort", settle, { once: true });
+    const onAbort = (): void => resolve(String(signal.reason));
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort, { once: true });
   });
 }

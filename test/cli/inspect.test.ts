@@ -174,7 +174,7 @@ test("what a data directory holds beside files with parts is named, with what to
   writeFileSync(join(home.path, "audit.log"), '{"sequence":1}\n');
   writeFileSync(join(home.path, "LOCK"), "");
   const inspected = async (name: string) => (await runMain(["inspect", join(home.path, name)])).err;
-  expect(await inspected("audit.log")).toMatch(/^[^\n]*is of the audit log[^\n]*audit verify \/[^\n]*\n$/);
+  expect(await inspected("audit.log")).toMatch(/^[^\n]*belongs to the audit log[^\n]*audit verify \/[^\n]*\n$/);
   expect(await inspected("LOCK")).toContain("marks the data directory as in use");
   expect(await inspected("")).toContain("is a directory");
   expect(await inspected("missing/audit.log")).toContain("MISSING_FILE: cannot open");

@@ -41,6 +41,10 @@ describe("the command line", () => {
 
   test.each([
     [["nonsense"], "unknown command"],
+    [["cluster", "stauts"], "Did you mean status?"],
+    [["cluster", "stauts", "--json"], "Did you mean status?"],
+    [["cluster", "--nonsense"], "unknown option"],
+    [["bench", "engin"], "Did you mean engine?"],
     [["node", "--nonsense"], "unknown option"],
     [["node", "--heartbeat-ms", "x"], "heartbeatMs (from --heartbeat-ms)"],
     [["node", "--config", "/no/such/file.toml"], "/no/such/file.toml"],
@@ -64,6 +68,23 @@ describe("the command line", () => {
     expect(run.err).toContain(reason);
     expect(run.code).toBe(2);
     expect(run.out).toBe("");
+  });
+
+  test.each([
+    [["audit", "verify", "/no/such/directory"]],
+    [["certs", "--out", join(import.meta.path, "below-a-file")]],
+  ])("%j reports the system's error in one line", async (args) => {
+    const { code, err } = await runMain(args);
+    expect(err).toMatch(/^envelopedb: IO: .*\n$/);
+    expect(err).toContain(args[2]);
+    expect(code).toBe(1);
+  });
+
+  test("hints can be typed in a checkout", async () => {
+    using directory = temporaryDirectory();
+    const names = (await runMain(["complete", "--", ""])).out.trim().split("\n");
+    expect(names.filter((name) => !(name in packageJson.scripts))).toEqual(["version", "help"]);
+    expect((await runMain(["certs", "--out", directory.path])).out).toContain("  npx bun run cli --tls-authority");
   });
 
   test("a setting from the environment is blamed on its variable", async () => {
