@@ -50,3 +50,14 @@ test.each(["BUCKET", "MEMBER", "USER", "TOKEN", "READ"])("%s HELP lists its subc
   expect(entry?.subcommands.length).toBeGreaterThan(2);
   for (const one of entry?.subcommands ?? []) expect(help).toContain(`+${one.name.toUpperCase()}`);
 });
+
+test("INFO and CLIENT INFO show a bucket under its number", async () => {
+  await say("BUCKET CREATE orders", "BUCKET NUMBER orders 3", "SELECT 3", "SET k v");
+  expect(await say("INFO keyspace")).toContain("db3:keys=1,");
+  expect(await say("SELECT 3", "CLIENT INFO")).toContain(" db=3 ");
+});
+
+test("ROLE has the HELP that its errors point to", async () => {
+  expect(await say("ROLE nonsense")).toContain("Try ROLE HELP");
+  expect(await say("ROLE HELP")).toContain("+DEL <name> [FORCE]");
+});

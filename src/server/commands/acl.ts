@@ -1,10 +1,10 @@
 /**
- * ACL: users as Redis speaks of them, as far as that can be said in its words.
+ * ACL: manages users in Redis's syntax, which covers a part of what USER can do.
  *
  *   ACL WHOAMI | USERS | LIST | CAT | GETUSER <name> | DELUSER <name> [<name> …]
  *   ACL SETUSER <name> [reset] [on|off] [><password>|resetpass] [~<prefix>*|allkeys] [+@read] [+@write] [+@admin] [+@all] [-@all] [bucket=<name>|nobucket]
  *   ACL DRYRUN <name> <command> [<argument> …]   whether the user may run it, in the bucket of this connection
- *   ACL LOG [<count>|RESET]                      what this node has refused lately
+ *   ACL LOG [<count>|RESET]                      recent refusals of this node
  *
  * +@admin is the rights admin and cluster. SETUSER changes users whose grants are for all buckets and have the same rights, as
  * those that it made itself; others are for USER SET. No answer holds a password or its hash.
@@ -12,7 +12,6 @@
 import { utf8 } from "../../core/bytes.ts";
 import { ALL_RIGHTS, type Grant, type UserRecord } from "../../record/access-format.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
-import type { RespWriter } from "../../wire/resp-writer.ts";
 import { aclTexts, CATEGORIES, userText } from "../access/acl-text.ts";
 import { deniedKey, fullName, judge } from "../access/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
@@ -21,22 +20,22 @@ import { changeUserHere } from "./kit/user-bucket.ts";
 import { removeUser } from "../access/user-changes.ts";
 import { NO_OPTIONS, passwordOf, type UserOptions } from "../access/user-options.ts";
 import { bucketName } from "../bucket-name.ts";
-import { replyWhenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { containerCommand, hasArity, subcommand, subcommandProblem } from "./kit/subcommands.ts";
 import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, wrongArity } from "../texts.ts";
+import { reply, replyLater, replyWhenDone } from "./kit/replies.ts";
 
 export const ACL_COMMANDS: readonly CommandEntry[] = [
   {
-    ...containerCommand("acl", "Users in Redis's words", [
+    ...containerCommand("acl", "Manages users in Redis's syntax", [
       subcommand("whoami", 2, "", "The user of this connection.", (client) =>
-        replyText(client, client.login.principal.name),
+        reply(client, client.login.principal.name),
       ),
       subcommand("users", 2, "", "The names of all users.", users),
       subcommand("list", 2, "", "All users with their rights.", list),
-      subcommand("cat", -2, "", "The categories that rights are given by.", (client) =>
-        replyTexts(
+      subcommand("cat", -2, "", "The categories of rights.", (client) =>
+        reply(
           client,
           CATEGORIES.map(([name]) => name),
         ),
@@ -45,40 +44,23 @@ export const ACL_COMMANDS: readonly CommandEntry[] = [
       subcommand("setuser", -3, "<name> [<rule> ...]", "Make or change a user.", setUser),
       subcommand("deluser", -3, "<name> [<name> ...]", "Remove users.", deleteUsers),
       subcommand("dryrun", -4, "<name> <command> [<arg> ...]", "Whether a user may run a command.", dryRun),
-      subcommand("log", -2, "[<count>|RESET]", "What was refused lately.", log),
+      subcommand("log", -2, "[<count>|RESET]", "Recent refusals.", log),
     ]),
     flags: ["admin"],
     exclusive: true,
   },
 ];
 
-const GETUSER_FIELDS = 5;
-const LOG_FIELDS = 10;
 const LOG_COUNT = 10n;
-const UNSAYABLE = "ERR the rights of this user cannot be said in Redis's words, use USER SET";
-/** The command that DRYRUN is about: one set of arguments for the whole thread. */
+const NOT_EXPRESSIBLE = "ERR the rights of this user cannot be expressed as ACL rules, use USER SET";
+/** The arguments of the command after DRYRUN, one object for each thread. */
 const INNER = new RequestArguments();
-
-function replyText(client: ConnectedClient, text: string): void {
-  client.begin().bulkText(text);
-  client.end();
-}
-
-function replyTexts(client: ConnectedClient, texts: readonly string[]): void {
-  writeTexts(client.begin(), texts);
-  client.end();
-}
-
-function writeTexts(reply: RespWriter, texts: readonly string[]): void {
-  reply.array(texts.length);
-  for (const text of texts) reply.bulkText(text);
-}
 
 function users(client: ConnectedClient): void {
   const { access } = client.port;
   const names = new Set(access.content.users.keys());
   if (access.isOpen) names.add(ANYBODY.name);
-  replyTexts(client, [...names].sort());
+  reply(client, [...names].sort());
 }
 
 function list(client: ConnectedClient): void {
@@ -86,7 +68,7 @@ function list(client: ConnectedClient): void {
   const records = new Map(access.content.users);
   if (access.isOpen) records.set(ANYBODY.name, OPEN_DEFAULT);
   const names = [...records].sort(([one], [other]) => (one < other ? -1 : 1));
-  replyTexts(
+  reply(
     client,
     names.map(([name, record]) => userText(name, record, access.grantsOf(record))),
   );
@@ -96,43 +78,21 @@ function getUser(client: ConnectedClient, request: RequestArguments): void {
   const { access } = client.port;
   const name = request.text(2);
   const record = name === ANYBODY.name && access.isOpen ? OPEN_DEFAULT : access.content.users.get(name);
-  const reply = client.begin();
-  if (record === undefined) reply.nil();
-  else {
-    const { keys, commands } = aclTexts(access.grantsOf(record));
-    reply.map(GETUSER_FIELDS + (record.bucket === undefined ? 0 : 1));
-    reply.bulkText("flags");
-    writeTexts(reply, [record.enabled ? "on" : "off", ...(record === OPEN_DEFAULT ? ["nopass"] : [])]);
-    reply.bulkText("passwords");
-    reply.array(0);
-    reply.bulkText("roles");
-    writeTexts(reply, givenRoles(record));
-    reply.bulkText("commands");
-    reply.bulkText(commands);
-    reply.bulkText("keys");
-    reply.bulkText(keys);
-    if (record.bucket !== undefined) {
-      reply.bulkText("bucket");
-      reply.bulkText(record.bucket);
-    }
-  }
-  client.end();
+  if (record === undefined) return reply(client, null);
+  const { keys, commands } = aclTexts(access.grantsOf(record));
+  const flags = [record.enabled ? "on" : "off", ...(record === OPEN_DEFAULT ? ["nopass"] : [])];
+  reply(client, { flags, passwords: [], roles: givenRoles(record), commands, keys, bucket: record.bucket });
 }
 
-/** Answers how many were there. One that has to stay ends it. */
+/** Answers the number of removed users. Stops at the first that cannot be removed. */
 function deleteUsers(client: ConnectedClient, request: RequestArguments): void {
   const { access } = client.port;
   const names = Array.from({ length: request.count - 2 }, (_, at) => request.text(at + 2));
-  const slot = client.defer();
+  const answer = replyLater(client);
   let count = 0;
   const next = (error: string | null): void => {
     const name = error === null ? names.shift() : undefined;
-    if (name === undefined) {
-      return client.answer(slot, (reply) => {
-        if (error === null) reply.integer(count);
-        else reply.error(error);
-      });
-    }
+    if (name === undefined) return answer(error, count);
     const known = access.content.users.get(name);
     if (known === undefined) return next(null);
     count += 1;
@@ -157,7 +117,7 @@ function dryRun(client: ConnectedClient, request: RequestArguments): void {
   if (verdict === "allowed") return client.replyOk();
   const key = verdict === "key" ? deniedKey(principal, bucket, entry, INNER) : null;
   const what = verdict === "command" ? `run the '${fullName(entry, INNER)}' command` : "access the whole bucket";
-  replyText(client, `User ${name} has no permissions to ${key === null ? what : `access the '${key}' key`}`);
+  reply(client, `User ${name} has no permissions to ${key === null ? what : `access the '${key}' key`}`);
 }
 
 function log(client: ConnectedClient, request: RequestArguments): void {
@@ -169,31 +129,20 @@ function log(client: ConnectedClient, request: RequestArguments): void {
   }
   const count = request.count === 3 ? request.integer(2) : LOG_COUNT;
   if (count === null || count < 0n) return client.replyError(NOT_AN_INTEGER);
-  const entries = denials.entries.slice(0, Number(count));
   const nowMs = client.coordinator.wallMs();
-  const reply = client.begin();
-  reply.array(entries.length);
-  for (const { id, count: times, reason, object, username, address, createdMs, updatedMs } of entries) {
-    reply.map(LOG_FIELDS);
-    const fields: readonly (readonly [string, string | number])[] = [
-      ["count", times],
-      ["reason", reason],
-      ["context", "toplevel"],
-      ["object", object],
-      ["username", username],
-      ["age-seconds", ((nowMs - createdMs) / 1000).toFixed(3)],
-      ["client-info", `addr=${address}`],
-      ["entry-id", id],
-      ["timestamp-created", createdMs],
-      ["timestamp-last-updated", updatedMs],
-    ];
-    for (const [field, value] of fields) {
-      reply.bulkText(field);
-      if (typeof value === "number") reply.integer(value);
-      else reply.bulkText(value);
-    }
-  }
-  client.end();
+  const entries = denials.entries.slice(0, Number(count)).map((entry) => ({
+    count: entry.count,
+    reason: entry.reason,
+    context: "toplevel",
+    object: entry.object,
+    username: entry.username,
+    "age-seconds": ((nowMs - entry.createdMs) / 1000).toFixed(3),
+    "client-info": `addr=${entry.address}`,
+    "entry-id": entry.id,
+    "timestamp-created": entry.createdMs,
+    "timestamp-last-updated": entry.updatedMs,
+  }));
+  reply(client, entries);
 }
 
 /** How `default` is shown while it is open. */
@@ -205,7 +154,7 @@ const CHANNELS = /^(allchannels|resetchannels|&.*)$/;
 interface Wanted {
   rights: number;
   prefixes: Uint8Array[];
-  /** Whether rights or keys were spoken of. */
+  /** Whether a rule has named rights or keys. */
   isChanged: boolean;
 }
 
@@ -234,13 +183,13 @@ function setUser(client: ConnectedClient, request: RequestArguments): void {
   changeUserHere(client, name, known, options, replyWhenDone(client));
 }
 
-/** Behind the last RESET, which leaves nothing of the rules before it. */
+/** The index after the last RESET, which cancels the rules before it. */
 function firstRule(request: RequestArguments): number {
   for (let i = request.count - 1; i >= 3; i--) if (request.word(i) === "reset") return i + 1;
   return 3;
 }
 
-/** Null: what the user may do cannot be said so. */
+/** Null if ACL rules cannot express the user's rights. */
 function wantedOf(record: UserRecord): Wanted | null {
   const { grants } = record;
   const rights = grants[0]?.rights ?? 0;
@@ -260,7 +209,7 @@ function takePassword(given: Uint8Array, options: UserOptions): string | null {
   return null;
 }
 
-/** One modifier; an error reply where it is none of ours. */
+/** Applies one rule. Returns an error reply if it is not supported. */
 function take(word: string, options: UserOptions, wanted: Wanted | null): string | null {
   const lower = word.toLowerCase();
   if (lower === "on" || lower === "off") {
@@ -277,7 +226,7 @@ function take(word: string, options: UserOptions, wanted: Wanted | null): string
     options.bucket = lower === "nobucket" ? "" : bucketName(utf8(word.slice("bucket=".length)));
     return options.bucket === null ? INVALID_BUCKET_NAME : null;
   }
-  if (wanted === null) return UNSAYABLE;
+  if (wanted === null) return NOT_EXPRESSIBLE;
   wanted.isChanged = true;
   if (takeRights(word, lower, wanted)) return null;
   return `ERR Error in ACL SETUSER modifier '${word.slice(0, 64)}': Syntax error`;

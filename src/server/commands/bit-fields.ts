@@ -64,7 +64,7 @@ function read(client: CommandClient, request: RequestArguments, operations: read
   });
 }
 
-/** A text: what is wrong with the request. */
+/** Returns the operations, or an error reply. */
 function parse(request: RequestArguments, bitsMax: bigint): readonly BitFieldOperation[] | string {
   const operations: BitFieldOperation[] = [];
   let overflow: Overflow = Overflow.wrap;

@@ -1,16 +1,15 @@
 /** Commands on buckets: choose, list, create, drop, empty; and maintenance of the node. */
 import { Right } from "../../record/access-format.ts";
 import { durabilityText } from "../../record/durability.ts";
-import type { PageResult } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { bucketName } from "../bucket-name.ts";
 import { type BucketOptions, createOptions, quotaOptions } from "./kit/bucket-options.ts";
-import { type Done, emptyBuckets, replyWhenDone, whenDone } from "./kit/bucket-steps.ts";
+import { countBucket, emptyBuckets, NUMBERED_BUCKETS, numberedBucket, whenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry, type CommandHandler } from "../command-table.ts";
-import { KeyWalk } from "../key-walk.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { ACT_NOT_RECORDED, INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../texts.ts";
+import { type Done, replyLater, replyWhenDone } from "./kit/replies.ts";
 
 export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   bucketCommand("select", 2, "Chooses a numbered bucket, 0 to 15", select, ["fast"]),
@@ -30,21 +29,18 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   },
   bucketCommand("flushdb", -1, "Removes all keys of the bucket", flushdb, ["write"]),
   bucketCommand("flushall", -1, "Removes all keys of all buckets", flushall, ["write"]),
-  bucketCommand("flush", 1, "Memtables of this node to tables", maintain("flush"), ["admin"]),
+  bucketCommand("flush", 1, "Writes the memtables of this node to tables", maintain("flush"), ["admin"]),
   bucketCommand("merge", 1, "Compacts the tables of this node", maintain("compact"), ["admin"]),
 ];
 
-const NUMBERED_BUCKETS = 16;
 const NOT_AN_INT32 = "ERR value is out of range, value must between -2147483648 and 2147483647";
 
 function select(client: ConnectedClient, request: RequestArguments): void {
   const number = request.integer(1);
   if (number === null) client.replyError(NOT_AN_INTEGER);
   else if (BigInt.asIntN(32, number) !== number) client.replyError(NOT_AN_INT32);
-  else if (number < 0n || number >= BigInt(NUMBERED_BUCKETS)) client.replyError("ERR DB index is out of range");
-  else {
-    selectNumber(client, String(number));
-  }
+  else if (number < 0n || number >= NUMBERED_BUCKETS.length) client.replyError("ERR DB index is out of range");
+  else selectNumber(client, String(number));
 }
 
 /**
@@ -55,13 +51,13 @@ function selectNumber(client: ConnectedClient, number: string): void {
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const choose: Done = () => {
-    const found = coordinator.bucket(coordinator.bucket(number).selects ?? number);
+    const found = numberedBucket(coordinator, number);
     if (found.id === 0) coordinator.refreshBucket(found.name, whenDone(use), 0);
     else use(null);
   };
   const use: Done = (error) => {
     if (error !== null) return done(error);
-    const found = coordinator.bucket(coordinator.bucket(number).selects ?? number);
+    const found = numberedBucket(coordinator, number);
     if (!client.login.principal.sees(found.name)) {
       client.login.refused("select", found.name, "command");
       return done(noPermission("command", "select"));
@@ -78,8 +74,8 @@ function numberBucket(client: ConnectedClient, request: RequestArguments): void 
   const name = bucketName(request.view(2));
   const number = request.integer(3);
   if (name === null) return client.replyError(INVALID_BUCKET_NAME);
-  if (number === null || number < 1n || number >= BigInt(NUMBERED_BUCKETS)) {
-    return client.replyError(`ERR the number of a bucket is 1 to ${NUMBERED_BUCKETS - 1}`);
+  if (number === null || number < 1n || number >= NUMBERED_BUCKETS.length) {
+    return client.replyError(`ERR the number of a bucket is 1 to ${NUMBERED_BUCKETS.length - 1}`);
   }
   const { coordinator } = client;
   const done = replyWhenDone(client);
@@ -92,10 +88,7 @@ function numberBucket(client: ConnectedClient, request: RequestArguments): void 
 
 function use(client: ConnectedClient, request: RequestArguments): void {
   const name = bucketName(request.view(1));
-  if (name === null) {
-    client.replyError(INVALID_BUCKET_NAME);
-    return;
-  }
+  if (name === null) return client.replyError(INVALID_BUCKET_NAME);
   const { coordinator } = client;
   if (coordinator.bucket(name).id !== 0) {
     client.useBucket(coordinator.bucket(name));
@@ -133,19 +126,13 @@ function list(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function listBuckets(client: ConnectedClient): void {
-  const { coordinator } = client;
-  const slot = client.defer();
-  const done: Done = (error) =>
-    client.answer(slot, (reply) => {
-      if (error !== null) {
-        reply.error(error);
-        return;
-      }
-      const { principal } = client.login;
-      const buckets = coordinator.buckets().filter(({ name }) => principal.sees(name));
-      reply.array(buckets.length);
-      for (const { name } of buckets) reply.bulkText(name);
-    });
+  const { coordinator, login } = client;
+  const answer = replyLater(client);
+  const done: Done = (error) => {
+    const names = coordinator.buckets().map(({ name }) => name);
+    const visible = names.filter((name) => login.principal.sees(name));
+    answer(error, visible);
+  };
   coordinator.refreshBuckets(whenDone(done), 0);
 }
 
@@ -174,47 +161,17 @@ function createBucket(client: ConnectedClient, name: string, { durability, quota
 
 function bucketInfo(client: ConnectedClient, name: string): void {
   const { coordinator } = client;
-  const slot = client.defer();
-  let keyCount = 0;
-  let byteCount = 0;
-  const finish = (error: string | null): void => {
+  const answer = replyLater(client);
+  const finish = (error: string | null, keys = 0, bytes = 0): void => {
     const { id, durability, quota } = coordinator.bucket(name);
-    client.answer(slot, (reply) => {
-      const problem = error ?? (id === 0 ? noSuchBucket(name) : null);
-      if (problem !== null) {
-        reply.error(problem);
-        return;
-      }
-      const fields: readonly (readonly [string, string | number])[] = [
-        ["name", name],
-        ["id", id],
-        ["durability", durabilityText(durability)],
-        ["keys", keyCount],
-        ["bytes", byteCount],
-        ["quota-bytes", quota.bytes],
-        ["quota-keys", quota.keys],
-        ["rate", quota.rate],
-      ];
-      reply.map(fields.length);
-      for (const [field, value] of fields) {
-        reply.bulkText(field);
-        if (typeof value === "number") reply.integer(value);
-        else reply.bulkText(value);
-      }
-    });
-  };
-  const visitor = {
-    onPage(page: PageResult): boolean {
-      keyCount += page.matchCount;
-      byteCount += page.byteCount;
-      return true;
-    },
-    onEnd: finish,
+    const limits = { "quota-bytes": quota.bytes, "quota-keys": quota.keys, rate: quota.rate };
+    const info = { name, id, durability: durabilityText(durability), keys, bytes, ...limits };
+    answer(error ?? (id === 0 ? noSuchBucket(name) : null), info);
   };
   const count: Done = (error) => {
     const found = coordinator.bucket(name);
     if (error !== null || found.id === 0) finish(error);
-    else new KeyWalk(coordinator, found, null, "count", visitor, client.share).start();
+    else countBucket(client, found, finish);
   };
   coordinator.refreshBucket(name, whenDone(count, "NO_BUCKET"), 0);
 }
@@ -225,15 +182,12 @@ function flushdb(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function flushall(client: ConnectedClient, request: RequestArguments): void {
-  if (!isFlushOption(request)) {
-    client.replyError(SYNTAX);
-    return;
-  }
+  if (!isFlushOption(request)) return client.replyError(SYNTAX);
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const empty: Done = (error) => {
     const names = new Set(coordinator.buckets().map((info) => info.name));
-    for (let i = 0; i < NUMBERED_BUCKETS; i++) names.add(String(i));
+    for (const number of NUMBERED_BUCKETS) names.add(number);
     if (error === null) emptyBuckets(coordinator, [...names], done);
     else done(error);
   };

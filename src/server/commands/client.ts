@@ -6,33 +6,34 @@ import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../texts.ts";
+import { reply, setOf, verbatim } from "./kit/replies.ts";
 
 const TRACKING_NEEDED =
   "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled";
 const NAME_LENGTH_MAX = 1_024;
-const PAUSE_REFUSED = "ERR CLIENT PAUSE is not supported: clients of the other nodes would write on";
+const PAUSE_REFUSED = "ERR CLIENT PAUSE is not supported: clients of the other nodes would continue to write";
 
 export const CLIENT_COMMANDS: readonly CommandEntry[] = [
   containerCommand("client", "About this connection and the others", [
-    subcommand("id", 2, "", "The number of this connection.", (self) => replyInteger(self, self.id)),
-    subcommand("getname", 2, "", "The name of this connection.", getName),
+    subcommand("id", 2, "", "The number of this connection.", (self) => reply(self, self.id)),
+    subcommand("getname", 2, "", "The name of this connection.", (self) => reply(self, self.session.name || null)),
     subcommand("setname", 3, "<name>", "Give this connection a name.", setName),
     subcommand("setinfo", 4, "<LIB-NAME|LIB-VER> <value>", "Say which library this is.", setInfo),
-    subcommand("info", 2, "", "What is known of this connection.", (self) =>
-      replyVerbatim(self, `${describe(self.port, self)}\n`),
+    subcommand("info", 2, "", "Describe this connection.", (self) =>
+      reply(self, verbatim(`${describe(self.port, self)}\n`)),
     ),
-    subcommand("list", -2, "[TYPE <type>] [ID <id> ...]", "What is known of all connections.", list),
+    subcommand("list", -2, "[TYPE <type>] [ID <id> ...]", "Describe all connections.", list),
     subcommand("kill", -3, "<addr:port>|<filter> <value> ...", "Close connections.", kill),
     subcommand("reply", 3, "(ON|OFF|SKIP)", "Whether commands are answered.", setReplies),
     subcommand("no-evict", 3, "(ON|OFF)", "Accepted: nothing is evicted here.", acceptSwitch),
     subcommand("no-touch", 3, "(ON|OFF)", "Accepted: keys have no time of last use here.", acceptSwitch),
     subcommand("unblock", -3, "<id> [TIMEOUT|ERROR]", "0: no command blocks here.", unblock),
     subcommand("pause", -3, "<timeout> [WRITE|ALL]", "Refused.", pause),
-    subcommand("unpause", 2, "", "Accepted: nobody is paused.", (self) => self.replyOk()),
+    subcommand("unpause", 2, "", "Accepted: clients are never paused.", (self) => self.replyOk()),
     subcommand("tracking", -3, "(ON|OFF) ...", "ON is refused.", tracking),
-    subcommand("trackinginfo", 2, "", "That there is no tracking.", trackingInfo),
-    subcommand("getredir", 2, "", "-1: there is no tracking.", (self) => replyInteger(self, -1)),
-    subcommand("caching", 3, "(YES|NO)", "Refused: there is no tracking.", caching),
+    subcommand("trackinginfo", 2, "", "Tracking is always off.", trackingInfo),
+    subcommand("getredir", 2, "", "-1: there is no tracking.", (self) => reply(self, -1)),
+    subcommand("caching", 3, "(YES|NO)", "Refused: there is no tracking.", (self) => self.replyError(TRACKING_NEEDED)),
   ]),
 ];
 
@@ -42,30 +43,10 @@ export function nameProblem(name: string): string | null {
   return /^[!-~]*$/.test(name) ? null : "ERR Client names cannot contain spaces, newlines or special characters.";
 }
 
-function replyInteger(self: ConnectedClient, value: number): void {
-  self.begin().integer(value);
-  self.end();
-}
-
-function replyVerbatim(self: ConnectedClient, text: string): void {
-  self.begin().verbatim(text);
-  self.end();
-}
-
-function getName(self: ConnectedClient): void {
-  const reply = self.begin();
-  if (self.session.name === "") reply.nil();
-  else reply.bulkText(self.session.name);
-  self.end();
-}
-
 function setName(self: ConnectedClient, request: RequestArguments): void {
   const name = request.text(2);
   const problem = nameProblem(name);
-  if (problem !== null) {
-    self.replyError(problem);
-    return;
-  }
+  if (problem !== null) return self.replyError(problem);
   self.session.name = name;
   self.replyOk();
 }
@@ -89,24 +70,18 @@ function setInfo(self: ConnectedClient, request: RequestArguments): void {
 function list(self: ConnectedClient, request: RequestArguments): void {
   const lines = clientLines(self.port, request);
   if (lines.error !== null) self.replyError(lines.error);
-  else replyVerbatim(self, lines.text);
+  else reply(self, verbatim(lines.text));
 }
 
 /** The old form (an address) answers OK, the new one (filters) the number of closed connections. */
 function kill(self: ConnectedClient, request: RequestArguments): void {
   const filter = killFilter(self, request);
-  if (typeof filter === "string") {
-    self.replyError(filter);
-    return;
-  }
+  if (typeof filter === "string") return self.replyError(filter);
   const victims = self.port.connections().filter(filter);
   const isOldForm = request.count === 3;
-  if (isOldForm && victims.length === 0) {
-    self.replyError("ERR No such client");
-    return;
-  }
+  if (isOldForm && victims.length === 0) return self.replyError("ERR No such client");
   if (isOldForm) self.replyOk();
-  else replyInteger(self, victims.length);
+  else reply(self, victims.length);
   for (const victim of victims) {
     if (victim.id === self.id) victim.finish();
     else victim.abort(`killed by client ${self.id}`);
@@ -116,10 +91,7 @@ function kill(self: ConnectedClient, request: RequestArguments): void {
 /** Within a transaction it would leave gaps in the common reply. */
 function setReplies(self: ConnectedClient, request: RequestArguments): void {
   const { session } = self;
-  if (self.transactions.isGathering) {
-    self.replyError("ERR CLIENT REPLY is not allowed inside a transaction");
-    return;
-  }
+  if (self.transactions.isGathering) return self.replyError("ERR CLIENT REPLY is not allowed inside a transaction");
   const mode = request.word(2);
   if (mode === "on") {
     session.replies = "on";
@@ -143,7 +115,7 @@ function unblock(self: ConnectedClient, request: RequestArguments): void {
   else if (reason !== "timeout" && reason !== "error") {
     self.replyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   } else if (request.integer(2) === null) self.replyError(NOT_AN_INTEGER);
-  else replyInteger(self, 0);
+  else reply(self, 0);
 }
 
 function pause(self: ConnectedClient, request: RequestArguments): void {
@@ -177,18 +149,5 @@ function isTracking(request: RequestArguments): boolean {
 }
 
 function trackingInfo(self: ConnectedClient): void {
-  const reply = self.begin();
-  reply.map(3);
-  reply.bulkText("flags");
-  reply.set(1);
-  reply.bulkText("off");
-  reply.bulkText("redirect");
-  reply.integer(-1);
-  reply.bulkText("prefixes");
-  reply.array(0);
-  self.end();
-}
-
-function caching(self: ConnectedClient): void {
-  self.replyError(TRACKING_NEEDED);
+  reply(self, { flags: setOf(["off"]), redirect: -1, prefixes: [] });
 }

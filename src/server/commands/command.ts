@@ -1,21 +1,20 @@
-/** COMMAND, derived from the command table and from what Redis tells about its own (command-details.ts). */
+/** COMMAND, derived from the command table and Redis's metadata (command-details.ts). */
 import { utf8 } from "../../core/bytes.ts";
 import { globMatches } from "../../core/glob.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
-import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import { type CommandDetails, detailsOf } from "./kit/command-details.ts";
+import { detailsOf } from "./kit/command-details.ts";
 import type { CommandInfo, CommandKeys, SubcommandInfo } from "../command-info.ts";
 import { type CommandEntry, NO_KEYS } from "../command-table.ts";
 import { containerCommand, hasArity, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX } from "../texts.ts";
+import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "./kit/replies.ts";
 
 const INFO = subcommand("info", -2, "[<command-name> ...]", "What clients need to know about commands.", info);
 const CONTAINER = containerCommand("command", "The commands and their forms", [
-  subcommand("count", 2, "", "How many commands there are.", (client) => {
-    client.begin().integer(client.port.commands.entries.length);
-    client.end();
-  }),
+  subcommand("count", 2, "", "How many commands there are.", (client) =>
+    reply(client, client.port.commands.entries.length),
+  ),
   subcommand("list", -2, "[FILTERBY (MODULE|ACLCAT|PATTERN) <value>]", "The names of the commands.", list),
   INFO,
   subcommand("docs", -2, "[<command-name> ...]", "What commands do.", docs),
@@ -32,15 +31,11 @@ export const COMMAND_COMMANDS: readonly CommandEntry[] = [
   },
 ];
 
-const DETAIL_FIELDS = 10;
-
 function list(client: ConnectedClient, request: RequestArguments): void {
   const isFiltered = request.count === 5 && request.word(2) === "filterby";
   const kind = isFiltered ? request.word(3) : "";
-  if ((request.count > 2 && !isFiltered) || (isFiltered && !["module", "aclcat", "pattern"].includes(kind))) {
-    client.replyError(SYNTAX);
-    return;
-  }
+  if ((request.count > 2 && !isFiltered) || (isFiltered && !["module", "aclcat", "pattern"].includes(kind)))
+    return client.replyError(SYNTAX);
   const isChosen = (name: string, entry: CommandInfo, keys: CommandKeys): boolean => {
     if (kind === "module") return false;
     if (kind === "pattern") return globMatches(utf8(request.word(4)), utf8(name));
@@ -54,32 +49,20 @@ function list(client: ConnectedClient, request: RequestArguments): void {
       if (isChosen(full, entry, keys)) chosen.push(full);
     }
   }
-  const reply = client.begin();
-  reply.array(chosen.length);
-  for (const name of chosen) reply.bulkText(name);
-  client.end();
+  reply(client, chosen);
 }
 
 function info(client: ConnectedClient, request: RequestArguments): void {
-  const entries = chosenEntries(client, request);
-  const reply = client.begin();
-  reply.array(entries.length);
-  for (const entry of entries) {
-    if (entry === null) reply.nil();
-    else writeEntry(reply, entry);
-  }
-  client.end();
+  const entries = chosenEntries(client, request).map((entry) => (entry === null ? null : infoOf(entry)));
+  reply(client, entries);
 }
 
 function docs(client: ConnectedClient, request: RequestArguments): void {
   const entries = chosenEntries(client, request).filter((entry) => entry !== null);
-  const reply = client.begin();
-  reply.map(entries.length);
-  for (const entry of entries) writeDocs(reply, entry);
-  client.end();
+  reply(client, mapOf(entries.map((entry) => [entry.name, docsOf(entry)])));
 }
 
-/** Those named behind the subcommand (null: no such command), or all. */
+/** The commands named in the request (null for an unknown one), or all. */
 function chosenEntries(client: ConnectedClient, request: RequestArguments): readonly (CommandInfo | null)[] {
   const { commands } = client.port;
   if (request.count <= 2) return commands.entries;
@@ -90,135 +73,65 @@ function chosenEntries(client: ConnectedClient, request: RequestArguments): read
   return chosen;
 }
 
-function writeEntry(reply: RespWriter, entry: CommandInfo): void {
-  const keys = entry.subcommands.length > 0 ? NO_KEYS : entry.keys;
-  writeDetails(reply, entry.name, entry.arity, keys, detailsOf(entry.name, entry, keys));
-  if (entry.subcommands.length === 0) reply.set(0);
-  else reply.array(entry.subcommands.length);
-  for (const inner of entry.subcommands) {
-    const name = `${entry.name}|${inner.name}`;
-    writeDetails(reply, name, inner.arity, inner.keys, detailsOf(name, entry, inner.keys));
-    reply.set(0);
-  }
-}
-
-/** The ten fields of Redis 7 but the last, which are the subcommands. */
-function writeDetails(
-  reply: RespWriter,
-  name: string,
-  arity: number,
-  keys: CommandKeys,
-  { flags, categories, tips, keySpecs }: CommandDetails,
-): void {
-  reply.array(DETAIL_FIELDS);
-  reply.bulkText(name);
-  reply.integer(arity);
-  reply.set(flags.length);
-  for (const flag of flags) reply.simple(flag);
-  for (const position of keys) reply.integer(position);
-  reply.set(categories.length);
-  for (const category of categories) reply.simple(`@${category}`);
-  reply.set(tips.length);
-  for (const tip of tips) reply.bulkText(tip);
-  reply.set(keySpecs.length);
-  for (const spec of keySpecs) writeKeySpec(reply, spec);
-}
-
-function writeKeySpec(reply: RespWriter, spec: CommandDetails["keySpecs"][number]): void {
-  reply.map(spec.notes === null ? 3 : 4);
-  if (spec.notes !== null) {
-    reply.bulkText("notes");
-    reply.bulkText(spec.notes);
-  }
-  reply.bulkText("flags");
-  reply.set(spec.flags.length);
-  for (const flag of spec.flags) reply.simple(flag);
-  writeSearch(reply, "begin_search", "index", [["index", spec.first]]);
-  writeSearch(reply, "find_keys", "range", [
-    ["lastkey", spec.last],
-    ["keystep", spec.step],
-    ["limit", 0],
+function infoOf(entry: CommandInfo): ReplyValue {
+  const subcommands = entry.subcommands.map((inner) => [
+    ...infoFields(entry, `${entry.name}|${inner.name}`, inner.arity, inner.keys),
+    setOf([]),
   ]);
+  if (subcommands.length > 0) return [...infoFields(entry, entry.name, entry.arity, NO_KEYS), subcommands];
+  return [...infoFields(entry, entry.name, entry.arity, entry.keys), setOf([])];
 }
 
-function writeSearch(reply: RespWriter, name: string, type: string, fields: readonly [string, number][]): void {
-  reply.bulkText(name);
-  reply.map(2);
-  reply.bulkText("type");
-  reply.bulkText(type);
-  reply.bulkText("spec");
-  reply.map(fields.length);
-  for (const [field, value] of fields) {
-    reply.bulkText(field);
-    reply.integer(value);
-  }
+/** The first nine fields of Redis 7. The tenth has the subcommands. */
+function infoFields(entry: CommandInfo, name: string, arity: number, keys: CommandKeys): ReplyValue[] {
+  const { flags, categories, tips, keySpecs } = detailsOf(name, entry, keys);
+  const marked = categories.map((category) => status(`@${category}`));
+  const specs = keySpecs.map((spec) => ({
+    notes: spec.notes ?? undefined,
+    flags: setOf(spec.flags.map(status)),
+    begin_search: { type: "index", spec: { index: spec.first } },
+    find_keys: { type: "range", spec: { lastkey: spec.last, keystep: spec.step, limit: 0 } },
+  }));
+  return [name, arity, setOf(flags.map(status)), ...keys, setOf(marked), setOf(tips), setOf(specs)];
 }
 
-function writeDocs(reply: RespWriter, entry: CommandInfo): void {
-  const { subcommands } = entry;
-  const isContainer = subcommands.length > 0;
-  writeDoc(reply, entry.name, entry.summary, detailsOf(entry.name, entry, entry.keys), isContainer);
-  if (!isContainer) return;
-  reply.bulkText("subcommands");
-  reply.map(subcommands.length);
-  for (const { name, summary, keys } of subcommands) {
-    const fullName = `${entry.name}|${name}`;
-    writeDoc(reply, fullName, summary, detailsOf(fullName, entry, keys), false);
-  }
+function docsOf(entry: CommandInfo): ReplyMap {
+  const fields = (name: string, { summary, keys }: CommandInfo | SubcommandInfo): ReplyMap => {
+    const { since, group, complexity } = detailsOf(name, entry, keys);
+    return { summary, since: since || undefined, group: group || undefined, complexity: complexity || undefined };
+  };
+  const subcommands = entry.subcommands.map((inner) => {
+    const name = `${entry.name}|${inner.name}`;
+    return [name, fields(name, inner)] as const;
+  });
+  return { ...fields(entry.name, entry), subcommands: subcommands.length > 0 ? mapOf(subcommands) : undefined };
 }
 
-/** A field more follows when there are subcommands. */
-function writeDoc(
-  reply: RespWriter,
-  name: string,
-  summary: string,
-  details: CommandDetails,
-  isContainer: boolean,
-): void {
-  reply.bulkText(name);
-  const given: readonly (readonly [string, string])[] = [
-    ["summary", summary],
-    ["since", details.since],
-    ["group", details.group],
-    ["complexity", details.complexity],
-  ];
-  const fields = given.filter(([, value]) => value !== "");
-  reply.map(fields.length + (isContainer ? 1 : 0));
-  for (const [field, value] of fields) {
-    reply.bulkText(field);
-    reply.bulkText(value);
-  }
-}
-
-/** The command behind the subcommand: one set of arguments for the whole thread. */
+/** The arguments of the command after GETKEYS, one object for each thread. */
 const INNER = new RequestArguments();
 
 function getKeys(client: ConnectedClient, request: RequestArguments): void {
   INNER.take(request, 2);
   const found = innerCommand(client);
-  if (typeof found === "string") {
-    client.replyError(found);
-    return;
-  }
+  if (typeof found === "string") return client.replyError(found);
   const { keys, name, entry } = found;
   const flags = detailsOf(name, entry, keys).keySpecs.map((spec) => spec.flags);
   const [first, end, step] = keys;
   const last = end < 0 ? INNER.count + end : end;
   const withFlags = request.word(1) === "getkeysandflags";
-  const reply = client.begin();
-  reply.array(Math.floor((last - first) / step) + 1);
+  const to = client.begin();
+  to.array(Math.floor((last - first) / step) + 1);
   for (let i = first; i <= last; i += step) {
-    if (withFlags) reply.array(2);
-    reply.bulk(INNER.view(i));
+    if (withFlags) to.array(2);
+    to.bulk(INNER.view(i));
     if (!withFlags) continue;
     const own = flags[Math.min((i - first) / step, flags.length - 1)] ?? [];
-    reply.set(own.length);
-    for (const flag of own) reply.simple(flag);
+    writeReply(to, setOf(own.map(status)));
   }
   client.end();
 }
 
-/** The command in `INNER` and where its keys are, or what is wrong with it. */
+/** The command in `INNER` and the positions of its keys, or an error reply. */
 function innerCommand(client: ConnectedClient): { entry: CommandInfo; name: string; keys: CommandKeys } | string {
   const entry = client.port.commands.find(INNER.bytes, INNER.starts[0]!, INNER.ends[0]!);
   const inner: SubcommandInfo | null = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;

@@ -1,4 +1,4 @@
-/** CONFIG: how this node behaves, told and, where that is possible, changed. */
+/** CONFIG: shows the settings of this node, and changes the live ones. */
 import { utf8 } from "../../core/bytes.ts";
 import { globMatches } from "../../core/glob.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -7,20 +7,20 @@ import type { CommandEntry } from "../command-table.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { changeUser } from "../access/user-changes.ts";
 import { NO_OPTIONS, passwordOf } from "../access/user-options.ts";
-import { replyWhenDone } from "./kit/bucket-steps.ts";
 import { applyChange, type Change, changeOf, isRefused, settingText, settingTexts } from "./kit/live-settings.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { echo, SYNTAX } from "../texts.ts";
+import { mapOf, reply, replyWhenDone } from "./kit/replies.ts";
 
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
   containerCommand("config", "Settings of this node, under their own names and under Redis's", [
     subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", configGet),
     subcommand("set", -4, "<name> <value> [<name> <value> ...]", "Change settings until the node stops.", configSet),
-    subcommand("resetstat", 2, "", "Begin to count anew what INFO counts.", (client) => {
+    subcommand("resetstat", 2, "", "Reset the counters of INFO.", (client) => {
       client.port.resetCounters();
       client.replyOk();
     }),
-    subcommand("rewrite", 2, "", "Refused: settings files are written by people.", (client) =>
+    subcommand("rewrite", 2, "", "Refused: the node never writes its settings file.", (client) =>
       client.replyError("ERR The server is running without a config file"),
     ),
   ]),
@@ -34,34 +34,19 @@ function configGet(client: ConnectedClient, request: RequestArguments): void {
   const chosen = settingTexts(client.port).filter(([name]) =>
     patterns.some((pattern) => globMatches(pattern, utf8(name.toLowerCase()))),
   );
-  const reply = client.begin();
-  reply.map(chosen.length);
-  for (const [name, value] of chosen) {
-    reply.bulkText(name);
-    reply.bulkText(value);
-  }
-  client.end();
+  reply(client, mapOf(chosen));
 }
 
 /** All of the changes, or none. */
 function configSet(client: ConnectedClient, request: RequestArguments): void {
-  if (request.count % 2 !== 0) {
-    client.replyError(SYNTAX);
-    return;
-  }
+  if (request.count % 2 !== 0) return client.replyError(SYNTAX);
   if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3));
   const problem = namesProblem(client, request);
-  if (problem !== null) {
-    client.replyError(problem);
-    return;
-  }
+  if (problem !== null) return client.replyError(problem);
   const changes: Change[] = [];
   for (let i = 2; i < request.count; i += 2) {
     const change = changeOf(client.port, request.word(i), request.text(i + 1));
-    if (typeof change === "string") {
-      client.replyError(failed(request, i, change));
-      return;
-    }
+    if (typeof change === "string") return client.replyError(failed(request, i, change));
     if (change !== null) changes.push(change);
   }
   for (const change of changes) applyChange(client.port, change);
@@ -81,7 +66,7 @@ function requirePassword(client: ConnectedClient, given: Uint8Array): void {
   changeUser(access, ANYBODY.name, known, options, replyWhenDone(client));
 }
 
-/** The first name that cannot be set, in Redis's words. */
+/** Redis's error for the first name that cannot be set. */
 function namesProblem(client: ConnectedClient, request: RequestArguments): string | null {
   const seen = new Set<string>();
   for (let i = 2; i < request.count; i += 2) {

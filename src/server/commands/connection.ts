@@ -4,35 +4,28 @@ import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, controlCommand, sessionCommand } from "../command-table.ts";
 import { FIRST_BUCKET, LINEARIZABLE } from "../session.ts";
 import { wrongArity } from "../texts.ts";
+import { reply, status } from "./kit/replies.ts";
 
 /** The version of Redis that clients see, because some choose features by it. */
 export const REDIS_VERSION = "7.0.15";
+const PONG = status("PONG");
 
 export const CONNECTION_COMMANDS: readonly CommandEntry[] = [
   sessionCommand("ping", -1, "PONG, or the argument", ping),
-  sessionCommand("echo", 2, "The argument", (client, request) => {
-    client.begin().bulk(request.view(1));
-    client.end();
-  }),
+  sessionCommand("echo", 2, "The argument", (client, request) => reply(client, request.view(1))),
   controlCommand("quit", -1, "Closes the connection", (client) => {
     client.replyOk();
     client.finish();
   }),
   controlCommand("reset", 1, "The connection as if it were new", reset),
   sessionCommand("time", 1, "The wall clock of this node", time),
-  sessionCommand("post", -1, "Somebody takes this for an HTTP port: closed", (client) => client.finish()),
-  sessionCommand("host:", -1, "Somebody takes this for an HTTP port: closed", (client) => client.finish()),
+  sessionCommand("post", -1, "Closes the connection of an HTTP client", (client) => client.finish()),
+  sessionCommand("host:", -1, "Closes the connection of an HTTP client", (client) => client.finish()),
 ];
 
 function ping(client: ConnectedClient, request: RequestArguments): void {
-  if (request.count > 2) {
-    client.replyError(wrongArity("ping"));
-    return;
-  }
-  const reply = client.begin();
-  if (request.count === 1) reply.simple("PONG");
-  else reply.bulk(request.view(1));
-  client.end();
+  if (request.count > 2) return client.replyError(wrongArity("ping"));
+  reply(client, request.count === 1 ? PONG : request.view(1));
 }
 
 function reset(client: ConnectedClient): void {
@@ -45,15 +38,10 @@ function reset(client: ConnectedClient): void {
   client.transactions.drop();
   client.login.logOut();
   client.setReadMode(LINEARIZABLE);
-  client.begin().simple("RESET");
-  client.end();
+  reply(client, status("RESET"));
 }
 
 function time(client: ConnectedClient): void {
   const nowMs = client.coordinator.wallMs();
-  const reply = client.begin();
-  reply.array(2);
-  reply.bulkText(String(Math.floor(nowMs / 1000)));
-  reply.bulkText(String((nowMs % 1000) * 1000));
-  client.end();
+  reply(client, [String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
 }

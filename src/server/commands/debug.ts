@@ -1,11 +1,12 @@
 /** DEBUG: for tests of clients, and only where the setting `debugCommands` allows it. */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { replyWhenDone, whenDone } from "./kit/bucket-steps.ts";
+import { whenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import { type CommandEntry, NO_KEYS, sessionCommand, type Subcommand } from "../command-table.ts";
+import { type CommandEntry, sessionCommand, type Subcommand } from "../command-table.ts";
 import { protocolSample, SAMPLE_NAMES } from "./kit/protocol-samples.ts";
 import { hasArity, replyHelp, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, unknownForm } from "../texts.ts";
+import { replyWhenDone } from "./kit/replies.ts";
 
 const REFUSED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
@@ -13,12 +14,12 @@ const SLEEP_SECONDS_MAX = 60;
 
 const SUBCOMMANDS: readonly Subcommand[] = [
   subcommand("error", 3, "<message>", "Reply with an error.", (client, request) => client.replyError(request.text(2))),
-  subcommand("sleep", 3, "<seconds>", "Answer so much later; others are not held up.", sleep),
+  subcommand("sleep", 3, "<seconds>", "Delay this reply; other clients do not wait.", sleep),
   subcommand("protocol", 3, "<type>", "Reply with a value of this type of the protocol.", protocol),
-  subcommand("reload", -2, "...", "Memtables of this node to tables.", reload),
+  subcommand("reload", -2, "...", "Write the memtables of this node to tables.", reload),
   subcommand("loadaof", 2, "", "The same.", reload),
   subcommand("set-active-expire", 3, "<0|1>", "Accepted: expired keys are never seen.", setActiveExpire),
-  { ...subcommand("help", 2, "", "Print this help.", help), keys: NO_KEYS },
+  subcommand("help", 2, "", "Print this help.", (client) => replyHelp(client, "debug", SUBCOMMANDS)),
 ];
 
 export const DEBUG_COMMANDS: readonly CommandEntry[] = [
@@ -26,10 +27,7 @@ export const DEBUG_COMMANDS: readonly CommandEntry[] = [
 ];
 
 function debug(client: ConnectedClient, request: RequestArguments): void {
-  if (!client.port.settings.debugCommands) {
-    client.replyError(REFUSED);
-    return;
-  }
+  if (!client.port.settings.debugCommands) return client.replyError(REFUSED);
   const word = request.word(1);
   const found = SUBCOMMANDS.find(({ name, arity }) => name === word && hasArity(request, arity));
   if (found !== undefined) found.handler(client, request);
@@ -52,10 +50,8 @@ function reload(client: ConnectedClient): void {
 
 function sleep(client: ConnectedClient, request: RequestArguments): void {
   const seconds = Number(request.text(2));
-  if (!(seconds >= 0 && seconds <= SLEEP_SECONDS_MAX)) {
-    client.replyError(`ERR the seconds are 0 to ${SLEEP_SECONDS_MAX}`);
-    return;
-  }
+  if (!(seconds >= 0 && seconds <= SLEEP_SECONDS_MAX))
+    return client.replyError(`ERR the seconds are 0 to ${SLEEP_SECONDS_MAX}`);
   const slot = client.defer();
   client.port.clock.after(seconds * 1000, () => client.answer(slot, (reply) => reply.ok()));
 }
@@ -63,8 +59,4 @@ function sleep(client: ConnectedClient, request: RequestArguments): void {
 function setActiveExpire(client: ConnectedClient, request: RequestArguments): void {
   if (request.integer(2) === null) client.replyError(NOT_AN_INTEGER);
   else client.replyOk();
-}
-
-function help(client: ConnectedClient): void {
-  replyHelp(client, "debug", SUBCOMMANDS);
 }

@@ -42,10 +42,7 @@ function expireCommand(name: string, option: ExpiryOption, summary: string): Key
 
 function expire(client: CommandClient, request: RequestArguments, name: string, option: ExpiryOption): void {
   const modifiers = modifiersOf(request);
-  if (typeof modifiers === "string") {
-    client.replyError(modifiers);
-    return;
-  }
+  if (typeof modifiers === "string") return client.replyError(modifiers);
   const expiry = absoluteExpiry(request.integer(2), option, client.timeOf(request, 1), name, false);
   if (typeof expiry === "string") client.replyError(expiry);
   else client.write(CommandType.expire, modifiers, request, 1, 0, expiry, ReplyShape.plain);

@@ -1,16 +1,16 @@
 /**
  * INFO: Redis's sections, as far as they mean something here, and two of our own. Many clients ask for it at every
- * connect, so keys are counted (section keyspace) and shards asked (section shards) only for those who name the section.
+ * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the section.
  */
 import type { BucketRef, MemberStatus, ShardStats } from "../../cluster/coordinator.ts";
 import { Right } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { ConnectedClient } from "../command-client.ts";
-import type { CommandPort } from "../command-client.ts";
+import type { CommandPort, ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, sessionCommand } from "../command-table.ts";
-import { KeyWalk } from "../key-walk.ts";
 import { REDIS_VERSION } from "./connection.ts";
 import { portOf } from "./kit/live-settings.ts";
+import { countBucket, NUMBERED_BUCKETS, numberedBucket } from "./kit/bucket-steps.ts";
+import { reply, verbatim } from "./kit/replies.ts";
 
 export const INFO_COMMANDS: readonly CommandEntry[] = [
   sessionCommand("info", -1, "The state of the node; counts keys when asked for keyspace", info),
@@ -34,7 +34,7 @@ const SECTIONS: ReadonlyMap<
   ["keyspace", ["Keyspace", () => []]],
   ["envelopedb", ["EnvelopeDB", envelopeFields]],
 ]);
-/** Their fields take a while to find. */
+/** Sections that need answers from the shards. */
 const SLOW_SECTIONS: ReadonlyMap<
   string,
   readonly [title: string, find: (client: ConnectedClient, done: (fields: Fields) => void) => void]
@@ -43,7 +43,6 @@ const SLOW_SECTIONS: ReadonlyMap<
   ["shards", ["Shards", askShards]],
 ]);
 const WIDE = new Set(["all", "everything", "default"]);
-const NUMBERED_BUCKETS = 16;
 
 function info(client: ConnectedClient, request: RequestArguments): void {
   const asked = new Set<string>();
@@ -56,15 +55,11 @@ function info(client: ConnectedClient, request: RequestArguments): void {
     if ((isWide || asked.has(name)) && !comesLater)
       pieces.push(section(title, fields(client.port, client.session.bucket)));
   }
-  if (slow.length === 0) {
-    client.begin().verbatim(pieces.join("\r\n"));
-    client.end();
-    return;
-  }
+  if (slow.length === 0) return reply(client, verbatim(pieces.join("\r\n")));
   const slot = client.defer();
   const next = (): void => {
     const one = slow.shift();
-    if (one === undefined) return client.answer(slot, (reply) => reply.verbatim(pieces.join("\r\n")));
+    if (one === undefined) return client.answer(slot, (to) => to.verbatim(pieces.join("\r\n")));
     const [, [title, find]] = one;
     find(client, (fields) => {
       pieces.push(section(title, fields));
@@ -222,24 +217,13 @@ function sinceWhen({ unreachableSince }: MemberStatus): string {
 function countKeys(client: ConnectedClient, done: (fields: Fields) => void): void {
   const fields: (readonly [string, string])[] = [];
   const countFrom = (number: number): void => {
-    if (number === NUMBERED_BUCKETS) {
-      done(fields);
-      return;
-    }
-    const bucket: BucketRef = client.coordinator.bucket(String(number));
+    if (number === NUMBERED_BUCKETS.length) return done(fields);
+    const bucket = numberedBucket(client.coordinator, String(number));
     if (!client.login.principal.may(Right.read, bucket.name, null)) return countFrom(number + 1);
-    let total = 0;
-    const visitor = {
-      onPage(page: { readonly matchCount: number }): boolean {
-        total += page.matchCount;
-        return true;
-      },
-      onEnd(error: string | null): void {
-        if (error === null && total > 0) fields.push([`db${number}`, `keys=${total},expires=0,avg_ttl=0`]);
-        countFrom(number + 1);
-      },
-    };
-    new KeyWalk(client.coordinator, bucket, null, "count", visitor, client.share).start();
+    countBucket(client, bucket, (error, total) => {
+      if (error === null && total > 0) fields.push([`db${number}`, `keys=${total},expires=0,avg_ttl=0`]);
+      countFrom(number + 1);
+    });
   };
   countFrom(0);
 }

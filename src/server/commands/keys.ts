@@ -18,8 +18,8 @@ export const KEY_COMMANDS: readonly KeyCommand[] = [
   writeCommand("mset", -3, "Sets several keys", mset, [1, -1, 2]),
   writeCommand("del", -2, "Removes keys", remove, ALL_KEYS),
   writeCommand("unlink", -2, "Removes keys", remove, ALL_KEYS),
-  readCommand("exists", -2, "How many of the keys are there", exists, ALL_KEYS),
-  readCommand("touch", -2, "How many of the keys are there", exists, ALL_KEYS),
+  readCommand("exists", -2, "Counts the keys that exist", exists, ALL_KEYS),
+  readCommand("touch", -2, "Counts the keys that exist", exists, ALL_KEYS),
   readCommand("type", 2, "The type of a key", (client, request) => client.read(request, 1, ReplyShape.type)),
 ];
 
@@ -29,10 +29,7 @@ function mget(client: CommandClient, request: RequestArguments): void {
 }
 
 function mset(client: CommandClient, request: RequestArguments): void {
-  if (request.count % 2 === 0) {
-    client.replyError(wrongArity("mset"));
-    return;
-  }
+  if (request.count % 2 === 0) return client.replyError(wrongArity("mset"));
   const gather = new GatherOk(client, (request.count - 1) / 2);
   gather.run((place) => {
     const write = WRITE.set(CommandType.put, KEY.point(request, 1 + 2 * place), VALUE.point(request, 2 + 2 * place));

@@ -10,6 +10,7 @@ import { type KeyCommand, readCommand } from "../command-table.ts";
 import { commonSubsequence, tableBytes } from "./kit/common-subsequence.ts";
 import { GatherValues } from "./kit/gather.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
+import { writeReply } from "./kit/replies.ts";
 
 export const LCS_COMMANDS: readonly KeyCommand[] = [
   {
@@ -69,21 +70,10 @@ function writeCommon(reply: RespWriter, a: Uint8Array, b: Uint8Array, options: L
   if (options.wants === "length") return reply.integer(bytes.length);
   if (options.wants === "bytes") return reply.bulk(bytes);
   const shown = runs.filter(({ aFirst, aLast }) => BigInt(aLast - aFirst + 1) >= options.leastBytes);
-  reply.map(2);
-  reply.bulkText("matches");
-  reply.array(shown.length);
-  for (const { aFirst, aLast, bFirst, bLast } of shown) {
-    reply.array(options.withLengths ? 3 : 2);
-    writePair(reply, aFirst, aLast);
-    writePair(reply, bFirst, bLast);
-    if (options.withLengths) reply.integer(aLast - aFirst + 1);
-  }
-  reply.bulkText("len");
-  reply.integer(bytes.length);
-}
-
-function writePair(reply: RespWriter, first: number, last: number): void {
-  reply.array(2);
-  reply.integer(first);
-  reply.integer(last);
+  const matches = shown.map(({ aFirst, aLast, bFirst, bLast }) => [
+    [aFirst, aLast],
+    [bFirst, bLast],
+    ...(options.withLengths ? [aLast - aFirst + 1] : []),
+  ]);
+  writeReply(reply, { matches, len: bytes.length });
 }

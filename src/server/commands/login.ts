@@ -10,7 +10,7 @@
  * out of the request, and overwritten after the check.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { RespVersion, RespWriter } from "../../wire/resp-writer.ts";
+import type { RespVersion } from "../../wire/resp-writer.ts";
 import type { LoginOutcome } from "../access/access.ts";
 import { startInBucketOf } from "./kit/user-bucket.ts";
 import type { ConnectedClient } from "../command-client.ts";
@@ -18,6 +18,7 @@ import { type CommandEntry, sessionCommand } from "../command-table.ts";
 import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../texts.ts";
 import { nameProblem } from "./client.ts";
 import { REDIS_VERSION } from "./connection.ts";
+import { type Done, reply, replyLater, type ReplyMap, replyWhenDone } from "./kit/replies.ts";
 
 export const LOGIN_COMMANDS: readonly CommandEntry[] = [
   { ...sessionCommand("hello", -1, "Chooses the protocol, RESP2 or RESP3; may log in", hello), exclusive: true },
@@ -30,19 +31,13 @@ const DEFAULT_NEEDS_NONE =
   "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?";
 const HELLO_FIRST =
   "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
-const NOT_KNOWN_YET = "TRYAGAIN who may come in is not known to this node yet";
+const NOT_KNOWN_YET = "TRYAGAIN this node has not loaded the users yet";
 
 function auth(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) return client.replyError(SYNTAX);
   const user = request.count === 3 ? request.text(1) : DEFAULT_USER;
   if (client.port.access.isOpenTo(user)) return replyOpen(client, request.count === 2, user);
-  const slot = client.defer();
-  logIn(client, user, request.copy(request.count - 1), (problem) =>
-    client.answer(slot, (reply) => {
-      if (problem === null) reply.ok();
-      else reply.error(problem);
-    }),
-  );
+  logIn(client, user, request.copy(request.count - 1), replyWhenDone(client));
 }
 
 /** As in a Redis without passwords, whose only user needs none. */
@@ -52,12 +47,7 @@ function replyOpen(client: ConnectedClient, isUnnamed: boolean, user: string): v
   else client.replyError(WRONG_PASSWORD);
 }
 
-function logIn(
-  client: ConnectedClient,
-  user: string,
-  password: Uint8Array,
-  done: (problem: string | null) => void,
-): void {
+function logIn(client: ConnectedClient, user: string, password: Uint8Array, done: Done): void {
   const before = client.login.principal.name;
   client.login.logIn(user, password, (outcome) => {
     // Clients repeat the login of an open connection when their token is renewed.
@@ -91,20 +81,16 @@ function hello(client: ConnectedClient, request: RequestArguments): void {
   if (needsNoLogin) {
     if (client.login.isStranger) return client.replyError(HELLO_FIRST);
     greet(client, greeting);
-    writeHello(client, client.begin());
-    return client.end();
+    return reply(client, helloReply(client));
   }
   // The reply uses the requested version; an error is the same in both.
   const before = session.version;
   session.version = greeting.version;
-  const slot = client.defer();
+  const answer = replyLater(client);
   session.version = before;
   logIn(client, user, request.copy(passwordIndex), (problem) => {
     if (problem === null) greet(client, greeting);
-    client.answer(slot, (reply) => {
-      if (problem === null) writeHello(client, reply);
-      else reply.error(problem);
-    });
+    answer(problem, helloReply(client));
   });
 }
 
@@ -136,20 +122,7 @@ function greet({ session }: ConnectedClient, { version, name }: Greeting): void 
   if (name !== null) session.name = name;
 }
 
-function writeHello(client: ConnectedClient, reply: RespWriter): void {
-  reply.map(7);
-  for (const [field, value] of [
-    ["server", "redis"],
-    ["version", REDIS_VERSION],
-    ["proto", client.session.version],
-    ["id", client.id],
-    ["mode", "standalone"],
-    ["role", "master"],
-  ] as const) {
-    reply.bulkText(field);
-    if (typeof value === "number") reply.integer(value);
-    else reply.bulkText(value);
-  }
-  reply.bulkText("modules");
-  reply.array(0);
+function helloReply({ id, session }: ConnectedClient): ReplyMap {
+  const proto = session.version;
+  return { server: "redis", version: REDIS_VERSION, proto, id, mode: "standalone", role: "master", modules: [] };
 }

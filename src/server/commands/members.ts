@@ -12,78 +12,43 @@ import { isAddress } from "../../core/address.ts";
 import { isMemberName, isReplicationFactor } from "../../record/member-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { text } from "../../core/bytes.ts";
-import { replyWhenDone, whenDone } from "./kit/bucket-steps.ts";
+import { whenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../texts.ts";
+import { reply, replyWhenDone } from "./kit/replies.ts";
 
 export const MEMBER_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("member", "Who belongs to the cluster", [
+  containerCommand("member", "Manages the members of the cluster", [
     subcommand("list", 2, "", "A map for each member.", list),
-    subcommand("shards", 2, "", "A map for each shard: who leads it, votes in it, learns it.", shards),
-    subcommand("add", 4, "<name> <host:port>", "Keep the name for a node that is to join from there.", add),
-    subcommand("remove", -3, "<name> [FORCE]", "The member gives away what it has and is forgotten.", remove),
+    subcommand("shards", 2, "", "A map for each shard: its leader, voters and learners.", shards),
+    subcommand("add", 4, "<name> <host:port>", "Reserve the name for a node that will join from there.", add),
+    subcommand("remove", -3, "<name> [FORCE]", "Move the member's replicas to others, then remove it.", remove),
     subcommand("transfer", 4, "<shard> <name>", "Let a member that votes in the shard lead it.", transfer),
-    subcommand("replicas", 3, "<count>", "Give each shard so many replicas.", replicas),
+    subcommand("replicas", 3, "<count>", "Set the number of replicas of each shard.", replicas),
   ]),
 ];
 
-const MEMBER_FIELDS = 9;
-const SHARD_FIELDS = 5;
-
 function list(client: ConnectedClient): void {
-  const members = client.coordinator.members();
-  const reply = client.begin();
-  reply.array(members.length);
-  for (const { id, name, peerAddress, rack, state, connected, unreachableSince, suspicion, report } of members) {
-    reply.map(MEMBER_FIELDS);
-    reply.bulkText("id");
-    reply.integer(id);
-    reply.bulkText("name");
-    reply.bulkText(name);
-    reply.bulkText("peer");
-    reply.bulkText(peerAddress);
-    reply.bulkText("rack");
-    reply.bulkText(rack);
-    reply.bulkText("state");
-    reply.bulkText(state);
-    reply.bulkText("connected");
-    reply.integer(connected ? 1 : 0);
-    reply.bulkText("unreachable_since");
-    if (unreachableSince === null) reply.nil();
-    else reply.bulkText(unreachableSince);
-    reply.bulkText("suspicion");
-    reply.bulkText(String(suspicion));
-    reply.bulkText("leading");
-    reply.integer(report?.leads.length ?? 0);
-  }
-  client.end();
+  const members = client.coordinator.members().map((member) => ({
+    id: member.id,
+    name: member.name,
+    peer: member.peerAddress,
+    rack: member.rack,
+    state: member.state,
+    connected: member.connected ? 1 : 0,
+    unreachable_since: member.unreachableSince,
+    suspicion: String(member.suspicion),
+    leading: member.report?.leads.length ?? 0,
+  }));
+  reply(client, members);
 }
 
 function shards(client: ConnectedClient): void {
   const all = client.coordinator.shards();
-  const reply = client.begin();
-  reply.array(all.length);
-  for (const { shard, leader, term, voters, learners } of all) {
-    reply.map(SHARD_FIELDS);
-    reply.bulkText("shard");
-    reply.integer(shard);
-    reply.bulkText("leader");
-    if (leader === null) reply.nil();
-    else reply.bulkText(leader);
-    reply.bulkText("term");
-    reply.integer(term);
-    for (const [role, names] of [
-      ["voters", voters],
-      ["learners", learners],
-    ] as const) {
-      reply.bulkText(role);
-      reply.array(names.length);
-      for (const name of names) reply.bulkText(name);
-    }
-  }
-  client.end();
+  const shown = all.map(({ shard, leader, term, voters, learners }) => ({ shard, leader, term, voters, learners }));
+  reply(client, shown);
 }
 
 function add(client: ConnectedClient, request: RequestArguments): void {

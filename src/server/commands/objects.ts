@@ -1,34 +1,32 @@
-/** OBJECT and MEMORY: how a value is kept. A value here has neither references nor a time of last use. */
-import type { Waiter } from "../../cluster/coordinator.ts";
 import type { Result, VersionResult } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { parseI64 } from "../../wire/resp-integer.ts";
-import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandClient } from "../command-client.ts";
 import type { CommandKeys } from "../command-info.ts";
 import type { CommandEntry, KeyHandler } from "../command-table.ts";
-import { errorReply } from "../error-reply.ts";
+import { errorOf } from "../error-reply.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
+import { reply, replyLater, type ReplyValue, verbatim } from "./kit/replies.ts";
 
 const SECOND: CommandKeys = [2, 2, 1];
 
 export const OBJECT_COMMANDS: readonly CommandEntry[] = [
   containerCommand("object", "How the value of a key is kept", [
-    subcommand("encoding", 3, "<key>", "int, embstr or raw, by the value alone.", about(false, writeEncoding), SECOND),
-    subcommand("freq", 3, "<key>", "Refused: accesses are not counted.", about(true, writeFrequency), SECOND),
-    subcommand("idletime", 3, "<key>", "0: times of access are not kept.", about(true, writeInteger(0)), SECOND),
-    subcommand("refcount", 3, "<key>", "1: values are not shared.", about(true, writeInteger(1)), SECOND),
+    subcommand("encoding", 3, "<key>", "int, embstr or raw, by the value alone.", about(false, encoding), SECOND),
+    subcommand("freq", 3, "<key>", "Refused: accesses are not counted.", about(true, noFrequency), SECOND),
+    subcommand("idletime", 3, "<key>", "0: times of access are not kept.", about(true, constant(0)), SECOND),
+    subcommand("refcount", 3, "<key>", "1: values are not shared.", about(true, constant(1)), SECOND),
   ]),
-  containerCommand("memory", "What keys and the node take up", [
+  containerCommand("memory", "Memory use of keys and of the node", [
     subcommand("usage", -3, "<key> [SAMPLES <count>]", "Bytes of a key in a memtable.", usage, SECOND),
-    subcommand("doctor", 2, "", "Whether memory is in order.", (client) => {
-      client
-        .begin()
-        .verbatim("Memory is planned and bounded: see memoryBytes in the settings, and the figures of INFO.\n");
-      client.end();
-    }),
-    subcommand("stats", 2, "", "What the process has.", stats),
+    subcommand("doctor", 2, "", "Whether memory is in order.", (client) =>
+      reply(
+        client,
+        verbatim("Memory is planned and bounded: see memoryBytes in the settings, and the figures of INFO.\n"),
+      ),
+    ),
+    subcommand("stats", 2, "", "Memory use of the process.", stats),
     subcommand("purge", 2, "", "Accepted: memory is given back as it becomes free.", (client) => client.replyOk()),
   ]),
 ];
@@ -44,44 +42,27 @@ const WORD_BYTES = 4;
 const NODE_WORDS = 8;
 const VERSION_WORDS = 7;
 
-type WriteAbout = (reply: RespWriter, version: VersionResult) => void;
-
-class AboutKey implements Waiter {
-  readonly #client: CommandClient;
-  readonly #slot: number;
-  readonly #write: WriteAbout;
-
-  constructor(client: CommandClient, write: WriteAbout) {
-    this.#client = client;
-    this.#slot = client.defer();
-    this.#write = write;
-  }
-
-  resolve(_tag: number, result: Result): void {
-    this.#client.answer(this.#slot, (reply) => {
-      if (result.kind === "version") this.#write(reply, result);
-      else if (result.kind === "error") reply.error(errorReply(result.code, result.message));
-      else reply.nil();
-    });
-  }
+/** A handler that reads the key in the third argument and describes it. A missing key gives nil. */
+function about(metadataOnly: boolean, describe: (version: VersionResult) => ReplyValue): KeyHandler {
+  return (client, request) => {
+    const answer = replyLater(client);
+    const resolve = (_: number, result: Result): void =>
+      answer(errorOf(result), result.kind === "version" ? describe(result) : null);
+    client.readFor(request, 2, metadataOnly, { resolve }, 0);
+  };
 }
 
-/** Reads the key in the third argument, its value too or not, and tells something of it; nil: there is none. */
-function about(metadataOnly: boolean, write: WriteAbout): KeyHandler {
-  return (client, request) => client.readFor(request, 2, metadataOnly, new AboutKey(client, write), 0);
+function constant(value: number): () => number {
+  return () => value;
 }
 
-function writeEncoding(reply: RespWriter, { value, valueBytes }: VersionResult): void {
+function noFrequency(): ReplyValue {
+  return (reply) => reply.error(NO_FREQUENCY);
+}
+
+function encoding({ value, valueBytes }: VersionResult): string {
   const isInteger = valueBytes <= INTEGER_BYTES_MAX && parseI64(value, 0, value.length) !== null;
-  reply.bulkText(isInteger ? "int" : valueBytes <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
-}
-
-function writeFrequency(reply: RespWriter): void {
-  reply.error(NO_FREQUENCY);
-}
-
-function writeInteger(value: number): WriteAbout {
-  return (reply) => reply.integer(value);
+  return isInteger ? "int" : valueBytes <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
 function usage(client: CommandClient, request: RequestArguments): void {
@@ -92,9 +73,9 @@ function usage(client: CommandClient, request: RequestArguments): void {
     if (samples < 0n) return client.replyError(SYNTAX);
   }
   const keyWords = wordsOf(request.byteCount(2));
-  const write: WriteAbout = (reply, { valueBytes }) =>
-    reply.integer(WORD_BYTES * (NODE_WORDS + keyWords + VERSION_WORDS + wordsOf(valueBytes)));
-  client.readFor(request, 2, true, new AboutKey(client, write), 0);
+  const size = ({ valueBytes }: VersionResult): number =>
+    WORD_BYTES * (NODE_WORDS + keyWords + VERSION_WORDS + wordsOf(valueBytes));
+  about(true, size)(client, request);
 }
 
 function wordsOf(byteCount: number): number {
@@ -103,12 +84,5 @@ function wordsOf(byteCount: number): number {
 
 function stats(client: CommandClient): void {
   const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
-  const fields = { "total.allocated": rss, "heap.used": heapUsed, "heap.total": heapTotal, external };
-  const reply = client.begin();
-  reply.map(Object.keys(fields).length);
-  for (const [name, value] of Object.entries(fields)) {
-    reply.bulkText(name);
-    reply.integer(value);
-  }
-  client.end();
+  reply(client, { "total.allocated": rss, "heap.used": heapUsed, "heap.total": heapTotal, external });
 }

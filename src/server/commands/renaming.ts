@@ -12,7 +12,7 @@ export const RENAMING_COMMANDS: readonly KeyCommand[] = [
   writeCommand(
     "renamenx",
     3,
-    "Gives a key another name, if nothing has that",
+    "Gives a key another name, if that name is free",
     (client, request) => rename(client, request, MODIFIER_NX),
     [1, 2, 1],
   ),

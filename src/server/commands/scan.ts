@@ -1,20 +1,21 @@
-/** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
-import type { Waiter } from "../../cluster/coordinator.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry } from "../command-table.ts";
-import { errorReply } from "../error-reply.ts";
+import { errorOf } from "../error-reply.ts";
 import { hashPage, LeastHashes } from "./kit/hash-page.ts";
 import { KeyWalk, pagedKeys } from "../key-walk.ts";
 import type { ScanPosition } from "../scan-cursors.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
+import { countBucket } from "./kit/bucket-steps.ts";
+import { randomKey } from "./kit/random-key.ts";
+import { reply, replyLater } from "./kit/replies.ts";
 
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
-  bucketCommand("scan", -2, "Some keys and the cursor that goes on behind them", scan),
+  bucketCommand("scan", -2, "A page of keys, and the cursor of the next", scan),
   bucketCommand("keys", 2, "All keys that match a pattern", keys),
   bucketCommand("dbsize", 1, "How many keys there are, counted", dbsize),
-  bucketCommand("randomkey", 1, "Some key", (client) => new RandomKey(client).ask()),
+  bucketCommand("randomkey", 1, "A random key", randomKey),
 ];
 
 const U64_RANGE = 2n ** 64n;
@@ -31,24 +32,11 @@ interface ScanOptions {
 
 function scan(client: ConnectedClient, request: RequestArguments): void {
   const cursor = scanCursor(request);
-  if (cursor === null) {
-    client.replyError("ERR invalid cursor");
-    return;
-  }
+  if (cursor === null) return client.replyError("ERR invalid cursor");
   const options = scanOptions(request);
-  if (typeof options === "string") {
-    client.replyError(options);
-    return;
-  }
-  if (options.type !== "string") {
-    const reply = client.begin();
-    reply.array(2);
-    reply.bulkText("0");
-    reply.array(0);
-    client.end();
-    return;
-  }
-  new ScanStep(client).ask(cursor, options);
+  if (typeof options === "string") return client.replyError(options);
+  if (options.type !== "string") return reply(client, ["0", []]);
+  scanPage(client, cursor, options);
 }
 
 /** The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53. */
@@ -78,76 +66,36 @@ function scanOptions(request: RequestArguments): ScanOptions | string {
   return options;
 }
 
-class ScanStep implements Waiter {
-  readonly #client: ConnectedClient;
-  readonly #slot: number;
-  #shard = 0;
-
-  constructor(client: ConnectedClient) {
-    this.#client = client;
-    this.#slot = client.defer();
-  }
-
-  ask(cursor: number, options: ScanOptions): void {
-    const { coordinator, port, session } = this.#client;
-    const found = port.cursors.position(session.bucket.name, cursor);
-    const isShard = found.shard < coordinator.shardCount;
-    this.#shard = isShard ? found.shard : 0;
-    if (found.order === "keys") {
-      const after = isShard ? found.after : null;
-      const examineMax = pagedKeys(this.#client.share, options.count);
-      coordinator.page(
-        session.bucket,
-        this.#shard,
-        { after, examineMax, pattern: options.pattern, mode: "keys" },
-        this,
-        0,
-      );
-      return;
-    }
+function scanPage(client: ConnectedClient, cursor: number, { pattern, count }: ScanOptions): void {
+  const { coordinator, port, share } = client;
+  const { bucket } = client.session;
+  const answer = replyLater(client);
+  const found = port.cursors.position(bucket.name, cursor);
+  const isShard = found.shard < coordinator.shardCount;
+  const shard = isShard ? found.shard : 0;
+  // `further` null: the shard has no more keys.
+  const finish = (error: string | null, page: readonly Uint8Array[], further: ScanPosition | null): void => {
+    if (error !== null) return answer(error, null);
+    const next: ScanPosition = further ?? { order: "keys", shard: shard + 1, after: null };
+    answer(null, [String(next.shard < coordinator.shardCount ? port.cursors.remember(bucket.name, next) : 0), page]);
+  };
+  if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);
-    hashPage(coordinator, session.bucket, this.#shard, options.pattern, hashes, this.#client.share, (error) => {
-      const { next } = hashes;
-      const further: ScanPosition | null = next === null ? null : { order: "hashes", shard: this.#shard, from: next };
-      this.#answer(error, hashes.keys(), further);
-    });
+    return hashPage(coordinator, bucket, shard, pattern, hashes, share, (error) =>
+      finish(error, hashes.keys(), hashes.next === null ? null : { order: "hashes", shard, from: hashes.next }),
+    );
   }
-
-  resolve(_tag: number, result: Result): void {
-    if (result.kind === "error") {
-      this.#answer(errorReply(result.code, result.message), [], null);
-      return;
-    }
-    const next = result.kind === "page" ? result.next : null;
-    const keys = result.kind === "page" ? result.keys : [];
-    this.#answer(null, keys, next === null ? null : { order: "keys", shard: this.#shard, after: next.slice() });
-  }
-
-  /** `further` null: the shard has no more keys. */
-  #answer(error: string | null, keys: readonly Uint8Array[], further: ScanPosition | null): void {
-    this.#client.answer(this.#slot, (reply) => {
-      if (error !== null) {
-        reply.error(error);
-        return;
-      }
-      reply.array(2);
-      reply.bulkText(String(this.#nextCursor(further)));
-      reply.array(keys.length);
-      for (const key of keys) reply.bulk(key);
-    });
-  }
-
-  #nextCursor(further: ScanPosition | null): number {
-    const { coordinator, port, session } = this.#client;
-    if (further !== null) return port.cursors.remember(session.bucket.name, further);
-    const shard = this.#shard + 1;
-    if (shard >= coordinator.shardCount) return 0;
-    return port.cursors.remember(session.bucket.name, { order: "keys", shard, after: null });
-  }
+  const resolve = (_: number, result: Result): void => {
+    if (result.kind !== "page") return finish(errorOf(result), [], null);
+    finish(null, result.keys, result.next === null ? null : { order: "keys", shard, after: result.next.slice() });
+  };
+  const after = isShard ? found.after : null;
+  const examineMax = pagedKeys(share, count);
+  coordinator.page(bucket, shard, { after, examineMax, pattern, mode: "keys" }, { resolve }, 0);
 }
 
 function keys(client: ConnectedClient, request: RequestArguments): void {
-  const slot = client.defer();
+  const answer = replyLater(client);
   const found: Uint8Array[] = [];
   const bytesMax = client.port.settings.outputBytesMax;
   let byteCount = 0;
@@ -161,68 +109,12 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
     },
     onEnd(error: string | null): void {
       const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
-      client.answer(slot, (reply) => {
-        const problem = error ?? tooLarge;
-        if (problem !== null) {
-          reply.error(problem);
-          return;
-        }
-        reply.array(found.length);
-        for (const key of found) reply.bulk(key);
-      });
+      answer(error ?? tooLarge, found);
     },
   };
   new KeyWalk(client.coordinator, client.session.bucket, request.copy(1), "keys", visitor, client.share).start();
 }
 
 function dbsize(client: ConnectedClient): void {
-  const slot = client.defer();
-  let total = 0;
-  const visitor = {
-    onPage(page: PageResult): boolean {
-      total += page.matchCount;
-      return true;
-    },
-    onEnd(error: string | null): void {
-      client.answer(slot, (reply) => {
-        if (error === null) reply.integer(total);
-        else reply.error(error);
-      });
-    },
-  };
-  new KeyWalk(client.coordinator, client.session.bucket, null, "count", visitor, client.share).start();
-}
-
-/** Asks one shard after another until one has a key. */
-class RandomKey implements Waiter {
-  readonly #client: ConnectedClient;
-  readonly #slot: number;
-  /** The first shard changes each time. Keys are spread evenly over the shards, so each key has the same probability. */
-  readonly #first: number;
-  #asked = 0;
-
-  constructor(client: ConnectedClient) {
-    this.#client = client;
-    this.#slot = client.defer();
-    this.#first = client.port.samplesAsked++;
-  }
-
-  ask(): void {
-    const { coordinator, session } = this.#client;
-    const shard = (this.#first + this.#asked) % coordinator.shardCount;
-    this.#asked += 1;
-    coordinator.sample(session.bucket, shard, this, 0);
-  }
-
-  resolve(_tag: number, result: Result): void {
-    if (result.kind === "nil" && this.#asked < this.#client.coordinator.shardCount) {
-      this.ask();
-      return;
-    }
-    this.#client.answer(this.#slot, (reply) => {
-      if (result.kind === "error") reply.error(errorReply(result.code, result.message));
-      else if (result.kind === "bytes") reply.bulk(result.bytes);
-      else reply.nil();
-    });
-  }
+  countBucket(client, client.session.bucket, replyLater(client));
 }

@@ -1,11 +1,12 @@
 /**
- * FUNCTION and SCRIPT on a node without scripts: clients and test suites empty the libraries and caches before they begin, which
- * is done here by definition. What would load a script is refused.
+ * FUNCTION and SCRIPT on a node without scripts. Clients and test suites flush libraries and caches before they begin,
+ * so flushing succeeds. Loading a script is refused.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry, CommandHandler } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
+import { reply } from "./kit/replies.ts";
 
 const NO_SCRIPTS = "ERR scripts are not supported";
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
@@ -17,7 +18,7 @@ const replyNotBusy: CommandHandler = (client) => client.replyError(NOT_BUSY);
 export const SCRIPTING_COMMANDS: readonly CommandEntry[] = [
   containerCommand("function", "No libraries of functions, and none can be loaded", [
     subcommand("flush", -2, "[ASYNC|SYNC]", "Accepted: there are none.", flush(FUNCTION_FLUSH)),
-    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", (client) => replyEmptyArray(client)),
+    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", (client) => reply(client, [])),
     subcommand("kill", 2, "", "Nothing runs.", replyNotBusy),
     subcommand("load", -3, "[REPLACE] <code>", "Refused.", refuse),
     subcommand("restore", -3, "<dump>", "Refused.", refuse),
@@ -38,14 +39,6 @@ function flush(refusal: string): CommandHandler {
   };
 }
 
-function replyEmptyArray(client: ConnectedClient): void {
-  client.begin().array(0);
-  client.end();
-}
-
 function exists(client: ConnectedClient, request: RequestArguments): void {
-  const reply = client.begin();
-  reply.array(request.count - 2);
-  for (let i = 2; i < request.count; i++) reply.integer(0);
-  client.end();
+  reply(client, new Array<number>(request.count - 2).fill(0));
 }

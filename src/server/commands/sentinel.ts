@@ -4,10 +4,10 @@
  */
 import type { MemberStatus } from "../../cluster/coordinator.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import type { CommandEntry } from "../command-table.ts";
+import type { CommandEntry, CommandHandler } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
+import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "./kit/replies.ts";
 
 /** The name of the service, which the examples of all clients use. */
 const MASTER = "mymaster";
@@ -16,48 +16,34 @@ const WILDCARD_HOSTS = ["0.0.0.0", "[::]"];
 
 export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
   containerCommand("sentinel", "The nodes, as Redis clients ask Sentinels for them", [
-    subcommand("get-master-addr-by-name", 3, "<master>", "Host and port of a node that lives.", masterAddress),
-    subcommand("masters", 2, "", "The service, which is one.", (client) => {
-      const reply = client.begin();
-      reply.array(1);
-      writeFields(reply, masterFields(client));
-      client.end();
-    }),
-    subcommand("master", 3, "<master>", "The service.", (client, request) => {
-      if (!isMaster(request)) return client.replyError(NO_MASTER);
-      writeFields(client.begin(), masterFields(client));
-      client.end();
-    }),
-    subcommand("replicas", 3, "<master>", "The other nodes.", (client, request) =>
-      replyOthers(client, request, "slave"),
-    ),
-    subcommand("slaves", 3, "<master>", "The other nodes.", (client, request) => replyOthers(client, request, "slave")),
-    subcommand("sentinels", 3, "<master>", "The other nodes.", (client, request) =>
-      replyOthers(client, request, "sentinel"),
-    ),
-    subcommand("ckquorum", 3, "<master>", "Whether writes are taken.", (client, request) =>
-      isMaster(request) ? client.replyOk() : client.replyError(NO_MASTER),
+    subcommand("get-master-addr-by-name", 3, "<master>", "Host and port of a live node.", masterAddress),
+    subcommand("masters", 2, "", "The only service.", (client) => reply(client, [masterFields(client)])),
+    subcommand("master", 3, "<master>", "The service.", aboutMaster(masterFields)),
+    subcommand("replicas", 3, "<master>", "The other nodes.", aboutMaster(replicas)),
+    subcommand("slaves", 3, "<master>", "The other nodes.", aboutMaster(replicas)),
+    subcommand("sentinels", 3, "<master>", "The other nodes.", aboutMaster(sentinels)),
+    subcommand(
+      "ckquorum",
+      3,
+      "<master>",
+      "Always OK.",
+      aboutMaster(() => status("OK")),
     ),
   ]),
 ];
 
 function masterAddress(client: ConnectedClient, request: RequestArguments): void {
   const own = isMaster(request) ? ownPlace(client) : null;
-  const reply = client.begin();
-  if (own === null) reply.nullArray();
-  else {
-    reply.array(2);
-    reply.bulkText(own.host);
-    reply.bulkText(own.port);
-  }
-  client.end();
+  reply(client, own === null ? NULL_ARRAY : [own.host, own.port]);
 }
 
 function isMaster(request: RequestArguments): boolean {
   return request.text(2) === MASTER;
 }
 
-type Field = readonly [name: string, value: string | number];
+function aboutMaster(describe: (client: ConnectedClient) => ReplyValue): CommandHandler {
+  return (client, request) => (isMaster(request) ? reply(client, describe(client)) : client.replyError(NO_MASTER));
+}
 
 interface Place {
   readonly name: string;
@@ -87,42 +73,27 @@ function otherPlaces({ coordinator }: ConnectedClient): readonly Place[] {
   return others.map(placeOf).filter((place) => place !== null);
 }
 
-function masterFields(client: ConnectedClient): readonly Field[] {
+function masterFields(client: ConnectedClient): ReplyMap {
   const own = ownPlace(client);
   const others = otherPlaces(client).length;
   const place = { name: MASTER, host: own?.host ?? "", port: own?.port ?? "0", isAlive: true };
   const quorum = Math.floor((others + 1) / 2) + 1;
-  return [...fieldsOf(place, "master"), ["num-slaves", others], ["num-other-sentinels", others], ["quorum", quorum]];
+  const counts = { "num-slaves": `${others}`, "num-other-sentinels": `${others}`, quorum: `${quorum}` };
+  return { ...fieldsOf(place, "master"), ...counts };
 }
 
-function replyOthers(client: ConnectedClient, request: RequestArguments, role: "slave" | "sentinel"): void {
-  if (!isMaster(request)) return client.replyError(NO_MASTER);
-  const others = otherPlaces(client);
-  const reply = client.begin();
-  reply.array(others.length);
-  for (const place of others) {
-    const link: readonly Field[] = role === "slave" ? [["master-link-status", place.isAlive ? "ok" : "err"]] : [];
-    writeFields(reply, [...fieldsOf(place, role), ...link]);
-  }
-  client.end();
+function replicas(client: ConnectedClient): ReplyValue {
+  return otherPlaces(client).map((place) => ({
+    ...fieldsOf(place, "slave"),
+    "master-link-status": place.isAlive ? "ok" : "err",
+  }));
 }
 
-function fieldsOf({ name, host, port, isAlive }: Place, role: string): readonly Field[] {
+function sentinels(client: ConnectedClient): ReplyValue {
+  return otherPlaces(client).map((place) => fieldsOf(place, "sentinel"));
+}
+
+function fieldsOf({ name, host, port, isAlive }: Place, role: string): ReplyMap {
   const flags = isAlive ? role : `${role},s_down,disconnected`;
-  return [
-    ["name", name],
-    ["ip", host],
-    ["port", port],
-    ["runid", name],
-    ["flags", flags],
-    ["role-reported", role],
-  ];
-}
-
-function writeFields(reply: RespWriter, fields: readonly Field[]): void {
-  reply.map(fields.length);
-  for (const [name, value] of fields) {
-    reply.bulkText(name);
-    reply.bulkText(String(value));
-  }
+  return { name, ip: host, port, runid: name, flags, "role-reported": role };
 }

@@ -5,6 +5,7 @@ import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, unknownForm } from "../texts.ts";
+import { reply, status, verbatim } from "./kit/replies.ts";
 
 const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
 const refuseClusterMode: CommandHandler = (client) => client.replyError(NO_CLUSTER_MODE);
@@ -14,19 +15,18 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
   // Exclusive, because they concern or end all earlier commands.
   { ...sessionCommand("wait", 3, "How many other nodes surely have what was written before", wait), exclusive: true },
   { ...sessionCommand("waitaof", 4, "Whether it is on this disk, and on how many others", waitaof), exclusive: true },
-  // Every answered write is saved, so the last save is now.
   sessionCommand("lastsave", 1, "Now: every answered write is saved", (client) =>
-    replyInteger(client, Math.floor(client.coordinator.wallMs() / 1000)),
+    reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
   ),
   {
     ...sessionCommand("save", 1, "Accepted: every answered write is saved", (client) => client.replyOk()),
     exclusive: true,
   },
   sessionCommand("bgsave", -1, "Accepted: every answered write is saved", (client) =>
-    replySimple(client, "Background saving started"),
+    reply(client, status("Background saving started")),
   ),
   sessionCommand("bgrewriteaof", 1, "Accepted: the log is kept short by itself", (client) =>
-    replySimple(client, "Background append only file rewriting started"),
+    reply(client, status("Background append only file rewriting started")),
   ),
   { ...sessionCommand("shutdown", -1, "Stops the node", shutdown), exclusive: true },
   sessionCommand("readonly", 1, "Refused: for Redis Cluster", refuseClusterMode),
@@ -41,40 +41,24 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
   ),
   containerCommand("slowlog", "An empty log: slow commands are not kept", [
     subcommand("get", -2, "[<count>]", "No commands.", slowlogGet),
-    subcommand("len", 2, "", "0.", (client) => replyInteger(client, 0)),
+    subcommand("len", 2, "", "0.", (client) => reply(client, 0)),
     subcommand("reset", 2, "", "Accepted.", (client) => client.replyOk()),
   ]),
   containerCommand("latency", "Nothing: latencies are not kept by event", [
-    subcommand("latest", 2, "", "No events.", replyNothing),
-    subcommand("history", 3, "<event>", "No samples.", replyNothing),
-    subcommand("reset", -2, "[<event> ...]", "0.", (client) => replyInteger(client, 0)),
-    subcommand("doctor", 2, "", "Where latencies are to be found.", (client) => {
-      client.begin().verbatim("Latencies are not kept by event here; see the figures of INFO.\n");
-      client.end();
-    }),
+    subcommand("latest", 2, "", "No events.", (client) => reply(client, [])),
+    subcommand("history", 3, "<event>", "No samples.", (client) => reply(client, [])),
+    subcommand("reset", -2, "[<event> ...]", "0.", (client) => reply(client, 0)),
+    subcommand("doctor", 2, "", "Where latencies are to be found.", (client) =>
+      reply(client, verbatim("Latencies are not kept by event here; see the figures of INFO.\n")),
+    ),
   ]),
 ];
-
-function replyInteger(client: ConnectedClient, value: number): void {
-  client.begin().integer(value);
-  client.end();
-}
-
-function replySimple(client: ConnectedClient, text: string): void {
-  client.begin().simple(text);
-  client.end();
-}
-
-function replyNothing(client: ConnectedClient): void {
-  client.begin().array(0);
-  client.end();
-}
 
 /** WAIT numreplicas timeout. It never waits, because a write is answered only when a majority has it. */
 function wait(client: ConnectedClient, request: RequestArguments): void {
   const problem = (request.integer(1) === null ? NOT_AN_INTEGER : null) ?? timeoutProblem(request, 2);
   if (problem !== null) client.replyError(problem);
-  else replyInteger(client, certainReplicas(client));
+  else reply(client, certainReplicas(client));
 }
 
 /** WAITAOF numlocal numreplicas timeout. */
@@ -82,18 +66,11 @@ function waitaof(client: ConnectedClient, request: RequestArguments): void {
   const [local, others] = [request.integer(1), request.integer(2)];
   const isOutside = local === null || others === null || local < 0n || local > 1n || others < 0n;
   const problem = timeoutProblem(request, 3) ?? (isOutside ? "ERR value is out of range, must be positive" : null);
-  if (problem !== null) {
-    client.replyError(problem);
-    return;
-  }
+  if (problem !== null) return client.replyError(problem);
   const replicas = certainReplicas(client);
   // A single node may answer before the data is on disk; with other members it never does.
   const isOnDisk = replicas > 0 || client.session.bucket.durability === SYNC;
-  const reply = client.begin();
-  reply.array(2);
-  reply.integer(isOnDisk ? 1 : 0);
-  reply.integer(replicas);
-  client.end();
+  reply(client, [isOnDisk ? 1 : 0, replicas]);
 }
 
 function timeoutProblem(request: RequestArguments, index: number): string | null {
@@ -112,7 +89,7 @@ function slowlogGet(client: ConnectedClient, request: RequestArguments): void {
   const count = request.count > 2 ? request.integer(2) : 10n;
   if (request.count > 3) client.replyError(unknownForm(request, "SLOWLOG"));
   else if (count === null || count < -1n) client.replyError("ERR count should be greater than or equal to -1");
-  else replyNothing(client);
+  else reply(client, []);
 }
 
 /** Every answered write is safe already, so all options are equivalent. */

@@ -16,18 +16,18 @@ import { revocationText, revokeToken, revokeTokensOf } from "../access/token-rev
 import { readToken, signingKey, signToken, TOKEN_BYTES_MAX, TOKEN_SECONDS_MAX } from "../access/tokens.ts";
 import { errorOf } from "../error-reply.ts";
 import { parseGrants } from "../access/user-options.ts";
-import { type Done, replyWhenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX, wrongArity } from "../texts.ts";
+import { type Done, reply, replyLater, replyWhenDone } from "./kit/replies.ts";
 
 export const TOKEN_COMMANDS: readonly CommandEntry[] = [
   {
-    ...containerCommand("token", "What stands for a user for a while", [
+    ...containerCommand("token", "Manages temporary credentials of users", [
       subcommand("issue", -4, "<user> <seconds> [GRANT <bucket> <prefix>* <rights> ...]", "Make a token.", issue),
       subcommand("revoke", -3, "<token or id> | USER <user>", "End a token, or all that a user has.", revokeAny),
-      subcommand("rotate", -2, "[NOW]", "Sign with a new key; NOW: the old ones check no more.", rotate),
+      subcommand("rotate", -2, "[NOW]", "Sign with a new key; NOW: tokens of older keys become invalid.", rotate),
       subcommand("list", 2, "", "The ids of the keys, and what is revoked.", list),
     ]),
     exclusive: true,
@@ -54,10 +54,9 @@ function issue(client: ConnectedClient, request: RequestArguments): void {
   if (seconds === null || seconds < 1n || seconds > BigInt(TOKEN_SECONDS_MAX)) return client.replyError(LIFETIME);
   const grants = parseGrants(request, 4);
   if (typeof grants === "string") return client.replyError(grants);
-  const slot = client.defer();
-  const refuse = (problem: string): void => client.answer(slot, (reply) => reply.error(problem));
+  const answer = replyLater(client);
   withSigningKey(client, (keyId, key) => {
-    if (key === null) return refuse(keyId);
+    if (key === null) return answer(keyId, null);
     const nowMs = client.coordinator.wallMs();
     const id = randomHex();
     const revision = access.content.version;
@@ -67,17 +66,9 @@ function issue(client: ConnectedClient, request: RequestArguments): void {
     signToken(keyId, key.secret, claims, nowMs).then(
       (signed) => {
         act?.add({ token: id });
-        client.answer(slot, (reply) => {
-          reply.map(3);
-          reply.bulkText("id");
-          reply.bulkText(id);
-          reply.bulkText("token");
-          reply.bulkText(signed);
-          reply.bulkText("expires");
-          reply.integer(Math.floor(expiresMs / 1000));
-        });
+        answer(null, { id, token: signed, expires: Math.floor(expiresMs / 1000) });
       },
-      () => refuse("ERR the token could not be signed"),
+      () => answer("ERR the token could not be signed", null),
     );
   });
 }
@@ -107,11 +98,11 @@ function revoke(client: ConnectedClient, given: string): void {
   if (isAccessName(given) && !given.includes(".")) {
     return revokeToken(access, given, nowMs + TOKEN_SECONDS_MAX * 1000, done);
   }
-  if (given.length > TOKEN_BYTES_MAX) return done("ERR this is no token of ours that is still good");
+  if (given.length > TOKEN_BYTES_MAX) return done("ERR the token is invalid or has expired");
   const { act } = client.login;
   readToken(access.content, given, nowMs).then(
     (claims) => {
-      if (claims === null) return done("ERR this is no token of ours that is still good");
+      if (claims === null) return done("ERR the token is invalid or has expired");
       act?.add({ token: claims.id });
       revokeToken(access, claims.id, claims.expiresMs, done);
     },
@@ -149,15 +140,10 @@ function list(client: ConnectedClient): void {
   const { content } = client.port.access;
   const { tokenKeys, revocations } = content;
   const signs = signingKey(content)?.id;
-  const reply = client.begin();
-  reply.map(2);
-  reply.bulkText("keys");
-  reply.array(tokenKeys.size);
-  for (const id of [...tokenKeys.keys()].sort()) reply.bulkText(`${id} ${id === signs ? "signs" : "checks"}`);
-  reply.bulkText("revoked");
-  reply.array(revocations.size);
-  for (const entry of [...revocations.keys()].sort()) reply.bulkText(revocationText(content, entry));
-  client.end();
+  reply(client, {
+    keys: [...tokenKeys.keys()].sort().map((id) => `${id} ${id === signs ? "signs" : "checks"}`),
+    revoked: [...revocations.keys()].sort().map((entry) => revocationText(content, entry)),
+  });
 }
 
 function randomHex(): string {

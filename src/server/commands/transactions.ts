@@ -7,8 +7,9 @@ import type { Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { ALL_KEYS, type CommandEntry, controlCommand, sessionCommand } from "../command-table.ts";
-import { errorReply } from "../error-reply.ts";
+import { errorOf } from "../error-reply.ts";
 import { WatchList } from "./kit/watch-list.ts";
+import { NULL_ARRAY, reply, replyWhenDone } from "./kit/replies.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [
   controlCommand("multi", 1, "Begins a transaction: commands are queued until EXEC", multi),
@@ -41,8 +42,7 @@ function exec(client: ConnectedClient): void {
   if (watches !== null && watches.bucket.name !== client.session.bucket.name) return client.replyError(OTHER_BUCKET);
   const conditions = watches === null ? [] : watches.conditions;
   if (conditions !== null) return client.transactions.run(queue, conditions);
-  client.begin().nullArray();
-  client.end();
+  reply(client, NULL_ARRAY);
 }
 
 function discard(client: ConnectedClient): void {
@@ -65,35 +65,17 @@ function watch(client: ConnectedClient, request: RequestArguments): void {
     if (watches.add(key)) keys.push(key);
   }
   if (keys.length === 0) return client.replyOk();
-  const waiter = new WatchReply(client, watches, keys);
+  const done = replyWhenDone(client);
+  let missing = keys.length;
+  let error: string | null = null;
+  const waiter: Waiter = {
+    resolve(place: number, result: Result): void {
+      // After an error the transaction fails too, in case the client ignores this reply.
+      watches.found(keys[place]!, result);
+      error ??= errorOf(result);
+      missing -= 1;
+      if (missing === 0) done(error);
+    },
+  };
   for (const [i, key] of keys.entries()) client.coordinator.watch(client.session.ordering, bucket, key, waiter, i);
-}
-
-/** OK when all versions are known. If one cannot be read, the transaction fails too, in case the client ignores the error. */
-class WatchReply implements Waiter {
-  readonly #client: ConnectedClient;
-  readonly #watches: WatchList;
-  readonly #keys: readonly Uint8Array[];
-  readonly #tag: number;
-  #missing: number;
-  #error: string | null = null;
-
-  constructor(client: ConnectedClient, watches: WatchList, keys: readonly Uint8Array[]) {
-    this.#client = client;
-    this.#watches = watches;
-    this.#keys = keys;
-    this.#missing = keys.length;
-    this.#tag = client.defer();
-  }
-
-  resolve(place: number, result: Result): void {
-    this.#watches.found(this.#keys[place]!, result);
-    if (result.kind === "error") this.#error ??= errorReply(result.code, result.message);
-    this.#missing -= 1;
-    if (this.#missing > 0) return;
-    this.#client.answer(this.#tag, (reply) => {
-      if (this.#error === null) reply.ok();
-      else reply.error(this.#error);
-    });
-  }
 }

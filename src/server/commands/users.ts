@@ -12,9 +12,8 @@
  *
  * access/user-options.ts describes the options. No answer contains a password or its hash.
  */
-import type { Grant } from "../../record/access-format.ts";
+import type { Grant, UserRecord } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { RespWriter } from "../../wire/resp-writer.ts";
 import { BUILT_IN_ROLES, givenRoles } from "../access/roles.ts";
 import { hostOf } from "../access/access.ts";
 import { hashesOf } from "../access/password-checks.ts";
@@ -30,22 +29,30 @@ import {
   takePasswordOption,
   type UserOptions,
 } from "../access/user-options.ts";
-import { replyWhenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry } from "../command-table.ts";
-import { containerCommand, subcommand } from "./kit/subcommands.ts";
+import { containerCommand, replyHelp, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX, unknownSubcommand, wrongArity } from "../texts.ts";
+import { reply, replyWhenDone } from "./kit/replies.ts";
 
 const USER_OPTIONS =
   "[ROLES <role>,...] [GRANT <bucket> <prefix>* <rights> ...] [ENABLED|DISABLED] [RATE <commands a second>] [BUCKET <name>|NOBUCKET]";
 
+const ROLE_FORMS = [
+  subcommand("list", 2, "", "The names of all roles.", role),
+  subcommand("info", -3, "<name>", "The rights of a role.", role),
+  subcommand("add", -3, "<name> GRANT <bucket> <prefix>* <rights> ...", "Add a role.", role),
+  subcommand("set", -3, "<name> GRANT <bucket> <prefix>* <rights> ...", "Replace the rights of a role.", role),
+  subcommand("del", -3, "<name> [FORCE]", "Remove a role.", role),
+];
+
 export const USER_COMMANDS: readonly CommandEntry[] = [
   {
-    ...containerCommand("user", "Who may come in", [
+    ...containerCommand("user", "Manages users", [
       subcommand("list", -2, "", "The names of all users.", user),
-      subcommand("info", -3, "<name>", "What is known of a user.", user),
+      subcommand("info", -3, "<name>", "Describe a user.", user),
       subcommand("rights", -2, "[<name>]", "All rights of a user, those of roles among them.", user),
-      subcommand("add", -3, `<name> PASSWORD <password> ${USER_OPTIONS}`, "Enter a user.", user),
+      subcommand("add", -3, `<name> PASSWORD <password> ${USER_OPTIONS}`, "Add a user.", user),
       subcommand("set", -3, `<name> [PASSWORD <password>] ${USER_OPTIONS}`, "Change a user.", user),
       subcommand("del", -3, "<name>", "Remove a user.", user),
       subcommand("unlock", -3, "<name>", "Forget failed logins.", user),
@@ -54,13 +61,7 @@ export const USER_COMMANDS: readonly CommandEntry[] = [
     exclusive: true,
     flags: ["admin"],
   },
-  bucketCommand(
-    "role",
-    -1,
-    "The role of this node, as Redis tells it; ROLE LIST, INFO, ADD, SET, DEL: rights that users share",
-    role,
-    ["admin"],
-  ),
+  bucketCommand("role", -1, "The role of this node; with arguments, manages roles of users", role, ["admin"]),
 ];
 
 function user(client: ConnectedClient, request: RequestArguments): void {
@@ -73,7 +74,7 @@ function user(client: ConnectedClient, request: RequestArguments): void {
   const known = access.content.users.get(name) ?? null;
   if (action !== "add" && known === null) return client.replyError("ERR there is no such user");
   if (action === "add" && known !== null) return client.replyError("ERR there is such a user already");
-  if (action === "info") return userInfo(client, name);
+  if (action === "info") return userInfo(client, name, known!);
   if (action === "del") return removeUser(access, name, known!, replyWhenDone(client));
   if (action === "unlock") return unlockUser(access, name, known!, replyWhenDone(client));
   const options = parseUserOptions(request, 3);
@@ -98,23 +99,15 @@ function ownPassword(client: ConnectedClient, request: RequestArguments): void {
   changeOwnPassword(access, name, host, request.copy(2), options, replyWhenDone(client));
 }
 
-/** Every node accepts every command, so each looks like a primary without replicas to a Redis client. */
-function nodeRole(client: ConnectedClient): void {
-  const reply = client.begin();
-  reply.array(3);
-  reply.bulkText("master");
-  reply.integer(0);
-  reply.array(0);
-  client.end();
-}
-
 function role(client: ConnectedClient, request: RequestArguments): void {
-  if (request.count === 1) return nodeRole(client);
+  // Every node accepts every command, so to a Redis client it is a primary.
+  if (request.count === 1) return reply(client, ["master", 0, []]);
   const { access } = client.port;
   const { roles } = access.content;
   const action = request.word(1);
   if (action === "list") return replyNames(client, request, [...BUILT_IN_ROLES.keys(), ...roles.keys()]);
-  if (!isAction(action)) return client.replyError(unknownSubcommand(request, "ROLE"));
+  if (action === "help") return replyHelp(client, "role", ROLE_FORMS);
+  if (!ROLE_FORMS.some(({ name }) => name === action)) return client.replyError(unknownSubcommand(request, "ROLE"));
   if (request.count < 3) return client.replyError(wrongArity(`role|${action}`));
   const name = request.text(2);
   const known = roles.get(name) ?? null;
@@ -131,42 +124,15 @@ function role(client: ConnectedClient, request: RequestArguments): void {
   changeRole(access, name, known, grants, replyWhenDone(client));
 }
 
-type Action = "info" | "add" | "set" | "del";
-
-function isAction(word: string): word is Action {
-  return word === "info" || word === "add" || word === "set" || word === "del";
-}
-
 function replyNames(client: ConnectedClient, request: RequestArguments, names: readonly string[]): void {
   if (request.count !== 2) return client.replyError(SYNTAX);
-  const reply = client.begin();
-  reply.array(names.length);
-  for (const name of [...names].sort()) reply.bulkText(name);
-  client.end();
+  reply(client, names.toSorted());
 }
 
-function userInfo(client: ConnectedClient, name: string): void {
-  const record = client.port.access.content.users.get(name);
-  if (record === undefined) return client.replyError("ERR there is no such user");
-  const reply = client.begin();
-  reply.map(5 + (record.bucket === undefined ? 0 : 1));
-  reply.bulkText("name");
-  reply.bulkText(name);
-  reply.bulkText("enabled");
-  reply.integer(record.enabled ? 1 : 0);
-  reply.bulkText("roles");
-  const roles = givenRoles(record);
-  reply.array(roles.length);
-  for (const one of roles) reply.bulkText(one);
-  reply.bulkText("grants");
-  writeGrants(reply, record.grants);
-  reply.bulkText("rate");
-  reply.integer(record.rate ?? 0);
-  if (record.bucket !== undefined) {
-    reply.bulkText("bucket");
-    reply.bulkText(record.bucket);
-  }
-  client.end();
+function userInfo(client: ConnectedClient, name: string, record: UserRecord): void {
+  const { enabled, rate = 0, bucket } = record;
+  const grants = record.grants.map(grantText);
+  reply(client, { name, enabled: enabled ? 1 : 0, roles: givenRoles(record), grants, rate, bucket });
 }
 
 /** Includes the rights of roles. `limits`: those of the token with which the connection has logged in. */
@@ -177,26 +143,15 @@ function userRights(client: ConnectedClient, request: RequestArguments): void {
   const name = request.count === 3 ? request.text(2) : principal.name;
   const record = access.content.users.get(name);
   if (record === undefined && principal !== ANYBODY) return client.replyError("ERR there is no such user");
-  const reply = client.begin();
-  reply.map(4);
-  reply.bulkText("name");
-  reply.bulkText(name);
-  reply.bulkText("passwords");
-  reply.integer(record === undefined ? 0 : hashesOf(record).length);
-  reply.bulkText("rights");
-  writeGrants(reply, record === undefined ? principal.grants : access.grantsOf(record));
-  reply.bulkText("limits");
-  writeGrants(reply, (name === principal.name ? limits : null) ?? []);
-  client.end();
-}
-
-function writeGrants(reply: RespWriter, grants: readonly Grant[]): void {
-  reply.array(grants.length);
-  for (const grant of grants) reply.bulkText(grantText(grant));
+  reply(client, {
+    name,
+    passwords: record === undefined ? 0 : hashesOf(record).length,
+    rights: (record === undefined ? principal.grants : access.grantsOf(record)).map(grantText),
+    limits: ((name === principal.name ? limits : null) ?? []).map(grantText),
+  });
 }
 
 function roleInfo(client: ConnectedClient, grants: readonly Grant[] | null): void {
   if (grants === null) return client.replyError("ERR there is no such role");
-  writeGrants(client.begin(), grants);
-  client.end();
+  reply(client, grants.map(grantText));
 }

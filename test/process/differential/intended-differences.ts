@@ -52,7 +52,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
       !redis.includes("$0\r\n\r\n"),
   },
   {
-    what: "CLIENT PAUSE of more than 0 ms is refused, because clients of other nodes would write on.",
+    what: "CLIENT PAUSE of more than 0 ms is refused, because clients of other nodes would continue to write.",
     omits: (step) =>
       wordAt(step, 0) === "client" && wordAt(step, 1) === "pause" && /^0*[1-9]\d*$/.test(textAt(step, 2)),
   },

@@ -225,7 +225,7 @@ test("users, roles and tokens from the first command to the last", async () => {
   const KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n";
   expect(answer).toBe(`+OK\r\n$3\r\nbob\r\n+OK\r\n$-1\r\n${KEY}${KEY}`);
   expect(await say(root, `TOKEN REVOKE ${token}`, `TOKEN REVOKE ${token}x`)).toBe(
-    "+OK\r\n-ERR this is no token of ours that is still good\r\n",
+    "+OK\r\n-ERR the token is invalid or has expired\r\n",
   );
   await client.untilClosed();
   const again = await open();
@@ -252,7 +252,7 @@ test("ACL says what can be said in Redis's words", async () => {
   expect(answer).toBe(
     [
       "+OK\r\n+OK\r\n+OK\r\n-ERR Error in ACL SETUSER modifier '+get': Syntax error\r\n-ERR Error in ACL SETUSER modifier '~a*b': Syntax error\r\n",
-      "-ERR a password has 8 to 1024 bytes\r\n-ERR the rights of this user cannot be said in Redis's words, use USER SET\r\n+OK\r\n",
+      "-ERR a password has 8 to 1024 bytes\r\n-ERR the rights of this user cannot be expressed as ACL rules, use USER SET\r\n+OK\r\n",
       "*3\r\n$3\r\nann\r\n$3\r\ncat\r\n$7\r\ndefault\r\n:0\r\n",
     ].join(""),
   );

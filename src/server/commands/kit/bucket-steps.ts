@@ -1,21 +1,18 @@
 /** Operations on buckets and members with several steps. Each ends in one call of `done`, with null or an error reply. */
-import type { Coordinator, Waiter } from "../../../cluster/coordinator.ts";
+import type { BucketRef, Coordinator, Waiter } from "../../../cluster/coordinator.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
-import type { Result } from "../../../record/result.ts";
+import type { PageResult, Result } from "../../../record/result.ts";
 import type { ConnectedClient } from "../../command-client.ts";
 import { errorReply } from "../../error-reply.ts";
 import { KeyWalk } from "../../key-walk.ts";
+import type { Done } from "./replies.ts";
 
-export type Done = (error: string | null) => void;
+/** Redis's databases are the buckets 0 to 15. */
+export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_, number) => String(number));
 
-/** Answers with OK or the error at the end. */
-export function replyWhenDone(client: ConnectedClient): Done {
-  const slot = client.defer();
-  return (error) =>
-    client.answer(slot, (reply) => {
-      if (error === null) reply.ok();
-      else reply.error(error);
-    });
+/** The bucket that SELECT of this number chooses, as far as this node knows. */
+export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {
+  return coordinator.bucket(coordinator.bucket(number).selects ?? number);
 }
 
 /** A waiter that only needs the error of one result. `accepted`: an error code that counts as success. */
@@ -26,6 +23,20 @@ export function whenDone(done: Done, accepted: ErrorCode | null = null): Waiter 
       done(isProblem ? errorReply(result.code, result.message) : null);
     },
   };
+}
+
+type Counted = (error: string | null, keyCount: number, byteCount: number) => void;
+
+export function countBucket(client: ConnectedClient, bucket: BucketRef, done: Counted): void {
+  let keyCount = 0;
+  let byteCount = 0;
+  const onPage = (page: PageResult): boolean => {
+    keyCount += page.matchCount;
+    byteCount += page.byteCount;
+    return true;
+  };
+  const onEnd: Done = (error) => done(error, keyCount, byteCount);
+  new KeyWalk(client.coordinator, bucket, null, "count", { onPage, onEnd }, client.share).start();
 }
 
 /** Empties these buckets one after another. Those without keys are skipped, because a fence in every shard is expensive. */

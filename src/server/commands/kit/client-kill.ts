@@ -1,9 +1,8 @@
 /** The selection of connections for CLIENT KILL: an address, or filters that must all match. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { ConnectedClient } from "../../command-client.ts";
+import type { ConnectedClient, ListedClient } from "../../command-client.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { CLIENT_TYPES } from "./client-list.ts";
-import type { ListedClient } from "../../command-client.ts";
 import { echo, SYNTAX } from "../../texts.ts";
 
 type Filter = (connection: ListedClient) => boolean;

@@ -1,18 +1,20 @@
 /**
- * Connections as CLIENT LIST shows them: one line each, `field=value`. Programs read the fields by name and take a missing one for a
- * broken answer, so all of Redis are there, in Redis's order; what has no meaning here has the value that it has in an idle Redis.
+ * Connections as CLIENT LIST shows them: one line each, `field=value`. Libraries fail on a missing field, so all of Redis's are
+ * present, in its order. Fields without a meaning here have the values of an idle Redis.
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { CommandPort } from "../../command-client.ts";
-import type { ListedClient } from "../../command-client.ts";
+import type { CommandPort, ListedClient } from "../../command-client.ts";
 import { echo, SYNTAX } from "../../texts.ts";
+import { NUMBERED_BUCKETS, numberedBucket } from "./bucket-steps.ts";
 
-/** All here are normal; the others are there to be asked for. */
+/** Every connection is "normal". The other types are valid filters that match nothing. */
 export const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
 
 export function describe(port: CommandPort, about: ListedClient): string {
   const now = port.clock.monotonicMs();
   const { name, bucket, lastCommand, library, protocol, inputBytes, queuedCount, queuedBytes } = about.shown;
+  const isSelectedBy = (one: string): boolean => numberedBucket(port.coordinator, one).name === bucket;
+  const number = /^\d+$/.test(bucket) ? bucket : NUMBERED_BUCKETS.find(isSelectedBy);
   return [
     `id=${about.id}`,
     `addr=${about.remoteAddress}`,
@@ -22,7 +24,7 @@ export function describe(port: CommandPort, about: ListedClient): string {
     `age=${seconds(now - about.openedMs)}`,
     `idle=${seconds(now - about.lastInputMs)}`,
     `flags=${queuedCount === null ? "N" : "x"}`,
-    `db=${/^\d+$/.test(bucket) ? bucket : -1}`,
+    `db=${number ?? -1}`,
     "sub=0 psub=0 ssub=0",
     `multi=${queuedCount ?? -1}`,
     `qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${queuedBytes}`,
@@ -42,7 +44,7 @@ function seconds(ms: number): number {
   return Math.floor(ms / 1000);
 }
 
-/** The lines that CLIENT LIST [TYPE type] [ID id …] asks for, or what is wrong with it. */
+/** The lines that CLIENT LIST [TYPE type] [ID id …] asks for, or an error reply. */
 export function clientLines(port: CommandPort, request: RequestArguments): { text: string; error: string | null } {
   const isTyped = request.count === 4 && request.word(2) === "type";
   const isById = request.count > 3 && request.word(2) === "id";

@@ -4,7 +4,7 @@ import { invalidExpiry, NOT_AN_INTEGER } from "../../texts.ts";
 
 export type ExpiryOption = "ex" | "px" | "exat" | "pxat";
 
-/** A time at or before the epoch is as much in the past as any: 0 would mean "none". */
+/** Replaces times up to the epoch, because 0 means "no expiry". */
 const LONG_AGO_MS = 1;
 
 export function isExpiryOption(word: string): word is ExpiryOption {
@@ -12,8 +12,8 @@ export function isExpiryOption(word: string): word is ExpiryOption {
 }
 
 /**
- * The time as milliseconds since 1970, or the text of an error: no integer (null), not above zero where that is asked
- * for, or beyond 2^63 − 1 ms. Here the calendar ends at 2^53 − 1 ms, in the year 287396, and what expires later does so then.
+ * The time as milliseconds since 1970, or the text of an error: no integer (null), not positive though required, or beyond
+ * 2^63 − 1 ms. Times beyond 2^53 − 1 ms (the year 287396) are reduced to that.
  */
 export function absoluteExpiry(
   value: bigint | null,

@@ -6,20 +6,8 @@ import type { CommandPort } from "../../command-client.ts";
 import { REDIS_TUNING } from "./redis-tuning.ts";
 import type { ClientPortSettings } from "../../settings.ts";
 
-/** What may change. Everything else is fixed for the life of the node. */
-type LiveName =
-  | "outputBytesMax"
-  | "outputIdleMs"
-  | "clientMemoryBytes"
-  | "requestsPerSecond"
-  | "rateDelayMs"
-  | "requestsInflightMax"
-  | "connectionsMax"
-  | "frameIdleMs"
-  | "bucketsCreateByUse"
-  | "logLevel";
-
-const LIVE: ReadonlySet<string> = new Set<LiveName>([
+/** The settings that may change while the node runs. */
+const LIVE = [
   "outputBytesMax",
   "outputIdleMs",
   "clientMemoryBytes",
@@ -30,7 +18,8 @@ const LIVE: ReadonlySet<string> = new Set<LiveName>([
   "frameIdleMs",
   "bucketsCreateByUse",
   "logLevel",
-]);
+] as const;
+type LiveName = (typeof LIVE)[number];
 
 /** A name of Redis for a setting of ours, and how its values are written there. */
 interface Alias {
@@ -119,23 +108,23 @@ export type Change =
   | { readonly name: LiveName; readonly value: unknown }
   | { readonly tuning: string; readonly value: string };
 
-/** What setting `name` (lower case) to `text` would change, or Redis's words for what is wrong; null: nothing changes. */
+/** What setting `name` (lower case) to `text` would change, or Redis's error text; null: nothing changes. */
 export function changeOf(port: CommandPort, name: string, text: string): Change | string | null {
   if (REDIS_TUNING.has(name)) return { tuning: name, value: text };
   const alias = ALIASES[name];
   if (settingText(port, name) === text) return null;
-  const own = alias?.name ?? [...LIVE].find((live) => live.toLowerCase() === name);
+  const own = alias?.name ?? LIVE.find((live) => live.toLowerCase() === name);
   if (own === undefined) return "can't set immutable config";
   const meant = alias === undefined ? text : alias.meant(text);
   if (meant === null) return name === "maxclients" ? NOT_A_NUMBER : "argument is not understood";
   const parsed = port.control.parseSetting(own, meant);
   if ("problem" in parsed) return `argument ${parsed.problem}`;
-  return { name: own as LiveName, value: parsed.value };
+  return { name: own, value: parsed.value };
 }
 
-/** Whether the setting is fixed. The value that it has anyway is no change: programs write back what CONFIG GET has told them. */
+/** Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET. */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
-  const isLive = ALIASES[name] !== undefined || [...LIVE].some((live) => live.toLowerCase() === name);
+  const isLive = ALIASES[name] !== undefined || LIVE.some((live) => live.toLowerCase() === name);
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
 }
 
@@ -154,7 +143,7 @@ export function applyChange(port: CommandPort, change: Change): void {
 }
 
 function current(port: CommandPort, name: string): string | null {
-  if (name === "logLevel") return port.logLevel;
-  if (!LIVE.has(name)) return null;
-  return String(port.settings[name as Exclude<LiveName, "logLevel">]);
+  const live = LIVE.find((one) => one === name);
+  if (live === undefined) return null;
+  return live === "logLevel" ? port.logLevel : String(port.settings[live]);
 }

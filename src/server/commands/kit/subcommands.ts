@@ -16,10 +16,9 @@ import { unknownSubcommand, wrongArity } from "../../texts.ts";
 
 /** A command about the session or the node with subcommands; HELP is added. */
 export function containerCommand(name: string, summary: string, given: readonly Subcommand[]): CommandEntry {
-  const help: Subcommand = {
-    ...{ name: "help", arity: 2, usage: "", summary: "Print this help.", keys: NO_KEYS },
-    handler: (client) => replyHelp(client, name, subcommands),
-  };
+  const help: Subcommand = subcommand("help", 2, "", "Print this help.", (client) =>
+    replyHelp(client, name, subcommands),
+  );
   const subcommands = [...given, help];
   const keys = given.find((subcommand) => subcommand.keys[0] > 0)?.keys ?? NO_KEYS;
   const handler: CommandHandler = (client, request) => chosenSubcommand(subcommands, request)?.handler(client, request);

@@ -6,10 +6,11 @@
  * connection are refused until it selects a bucket, or until the name exists again. Main thread only.
  */
 import type { UserRecord } from "../../../record/access-format.ts";
-import { type Done, whenDone } from "./bucket-steps.ts";
+import { whenDone } from "./bucket-steps.ts";
 import type { ConnectedClient } from "../../command-client.ts";
 import { changeUser } from "../../access/user-changes.ts";
 import type { UserOptions } from "../../access/user-options.ts";
+import type { Done } from "./replies.ts";
 
 /** `known` null: a new user. The new password is overwritten. */
 export function changeUserHere(
