@@ -61,7 +61,7 @@ const FIELD_LENGTH_MAX = 512;
 /** An act with longer details is written without them. No catalog entry is that long, so such an act fails anyway. */
 const DETAILS_LENGTH_MAX = 16 * 1024;
 
-/** The next line, with its line feed, and the head behind it. */
+/** The next line, with its line feed, and the head after it. */
 export function encodeAuditLine(
   head: AuditHead,
   timeMs: number,
@@ -186,7 +186,7 @@ export class AuditChain {
     if (this.#noted.some((noted) => noted.sequence === sequence && noted.hash !== hash)) {
       tell(`line ${sequence} was another one when it was noted`);
     }
-    // A line of an earlier version has no `first`: what later lines have said about the start of the chain stays.
+    // A line of an earlier version has no `first`: keep the known start of the chain.
     this.head = { ...head, first: Math.max(head.first, before?.first ?? 0) };
   }
 }

@@ -76,7 +76,7 @@ export class ByteReader {
     return this.bytes.subarray(start, start + byteCount);
   }
 
-  /** A view of the bytes behind a u32 length. */
+  /** A view of the bytes after a u32 length. */
   blob(): Uint8Array {
     return this.raw(this.u32());
   }

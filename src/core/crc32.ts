@@ -40,7 +40,7 @@ function lookedUp(bytes: Uint8Array, start: number, end: number, seed: number): 
   return ~crc >>> 0;
 }
 
-/** Table t at 256 · t: the checksum of a byte that has t more bytes behind it. */
+/** Table t at 256 · t: the checksum of a byte that has t more bytes after it. */
 function makeTables(): Int32Array {
   const tables = new Int32Array(8 * 256);
   for (let byte = 0; byte < 256; byte++) {

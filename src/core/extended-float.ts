@@ -19,7 +19,7 @@ export interface FiniteFloat {
 export const INFINITE = "infinite";
 export type ExtendedFloat = FiniteFloat | typeof INFINITE;
 
-/** A sign and the digits of the largest number. A number with so many digits before its point has none behind it. */
+/** A sign and the digits of the largest number. A number with that many digits before its point has none after it. */
 export const FLOAT_TEXT_BYTES_MAX = 4934;
 
 const MANTISSA_BITS = 64;
@@ -61,7 +61,7 @@ export function addExtendedFloats(a: ExtendedFloat, b: ExtendedFloat): ExtendedF
   return sum < 0n ? rounded(true, -sum, exponent) : rounded(false, sum, exponent);
 }
 
-/** At most 17 digits behind the point, none of them a trailing zero, and never an exponent. */
+/** At most 17 digits after the point, none of them a trailing zero, and never an exponent. */
 export function formatExtendedFloat({ mantissa, exponent }: FiniteFloat): string {
   const magnitude = mantissa < 0n ? -mantissa : mantissa;
   const sign = mantissa < 0n ? "-" : "";

@@ -1,5 +1,5 @@
 /**
- * What the offline tools report about files: the parts of one file in reading order (`inspect`), and findings about many
+ * Reports of the offline tools: the parts of one file in reading order (`inspect`), and findings about many
  * (`verify`). All values are plain, so that they can be printed as text or as JSON. Any thread.
  */
 import { EnvelopeError } from "./errors.ts";

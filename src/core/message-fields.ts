@@ -25,9 +25,9 @@ type Variant<Tag extends string, Common extends Fields, Table extends Variants> 
   [Name in keyof Table]: { readonly [Key in Tag]: Name } & Values<Common> & Values<Table[Name][1]>;
 }[keyof Table];
 
-/** A union of messages that a field tells apart. */
+/** A union of messages distinguished by one field. */
 export interface VariantField<Value> extends Field<Value> {
-  /** Reads the rest of a message behind its code; null: no variant has this code. */
+  /** Reads the rest of a message after its code; null: no variant has this code. */
   readVariant(code: number, from: ByteReader): Value | null;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Which shard owns a key. The token of a key is murmur3-32 over its bytes (or over its {tag}, as in Redis Cluster). The seed is
  * the first id of the key's bucket, so that emptying the bucket moves no key to another shard. Tokens are laid out on a ring on
- * which every shard owns the same number of points. A token belongs to the shard of the first point at or behind it (Karger et
+ * which every shard owns the same number of points. A token belongs to the shard of the first point at or after it (Karger et
  * al., "Consistent Hashing and Random Trees", 1997). The layout depends only on the number of shards and of points. Both are
  * fixed when a cluster is created, and stored in `node.meta`.
  *

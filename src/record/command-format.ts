@@ -2,7 +2,7 @@
  * One command: the unit of change. The same bytes are in a client's batch, on the peer link, in the ring and on disk.
  *
  *   offset  bytes
- *        0      4  CRC-32 of everything behind it
+ *        0      4  CRC-32 of everything after it
  *        4      1  type (CommandType)
  *        5      1  flags: which optional fields follow (FLAG_*)
  *        6      2  origin node, u16
@@ -12,7 +12,7 @@
  *       24      4  value bytes, u32
  *       28     (8) expiry: milliseconds since 1970, u64            FLAG_EXPIRY
  *              (8) transaction id, u64                             FLAG_TRANSACTION
- *             (12) session id u64, sequence u32                    FLAG_SESSION: carried out once (session-format.ts)
+ *             (12) session id u64, sequence u32                    FLAG_SESSION: executed once (session-format.ts)
  *                  key, value
  *
  * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends on the type
@@ -248,7 +248,7 @@ export function fencedBucket({ value: { bytes, start, end } }: Command): number 
   return end - start === 4 ? viewOf(bytes).getUint32(start, true) : null;
 }
 
-/** Gives an encoded command its origin and stamp, and seals it with the checksum. `end` is the offset behind it. */
+/** Gives an encoded command its origin and stamp, and seals it with the checksum. `end` is the offset after it. */
 export function sealCommand(
   target: Uint8Array,
   view: DataView,
@@ -295,7 +295,7 @@ export class CommandReader {
     return this;
   }
 
-  /** Reads the command at `offset` without its checksum; returns the offset behind it, or −1 if it does not parse. */
+  /** Reads the command at `offset` without its checksum; returns the offset after it, or −1 if it does not parse. */
   read(offset: number, limit: number): number {
     if (offset + COMMAND_HEADER_BYTES > limit) return -1;
     const view = this.view;

@@ -5,14 +5,14 @@
  *
  *   offset  bytes
  *        0      4  magic "EVPP"
- *        4      4  CRC-32 of everything behind it
+ *        4      4  CRC-32 of everything after it
  *        8      2  format version, u16
  *       10      2  1: the last piece, u16
  *       12      4  number of the piece, from 0, u32
  *       16      8  index of the last entry that the data contains, u64
  *       24      4  version count, u32
  *       28         the versions: bucket u32, stamp high u32, stamp low u32, origin u16, expiry u64 (0: never),
- *                  key and value, each behind its length u32
+ *                  key and value, each after its length u32
  *
  * Any thread.
  */

@@ -9,7 +9,7 @@
  *                                         place = sequence modulo SESSION_WINDOW
  *
  * Numbers in keys are big-endian, so that a session's results are adjacent; in values little-endian. A result expires after twice
- * the lifetime of its session, so every result that an open session may ask for again is there.
+ * the lifetime of its session, so every result that an open session may ask for again still exists.
  */
 import { viewOf } from "../core/bytes.ts";
 import { ByteReader } from "../core/byte-reader.ts";

@@ -27,7 +27,7 @@ export interface VersionCursor {
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
   readonly value: Uint8Array;
-  /** To the first version whose (bucket, key) is at or behind the given one. */
+  /** To the first version whose (bucket, key) is at or after the given one. */
   seek(bucket: number, key: Uint8Array): void;
   next(): void;
 }

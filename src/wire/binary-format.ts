@@ -4,7 +4,7 @@
  *
  *   offset  bytes
  *        0      4  frame bytes, header included, u32
- *        4      4  CRC-32 (as in zlib) of everything behind it
+ *        4      4  CRC-32 (as in zlib) of everything after it
  *        8      1  type: a request (RequestType) or a reply (ReplyType)
  *        9      1  flags: 1 the body is compressed, as agreed in the hello
  *       10      2  zero

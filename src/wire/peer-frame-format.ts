@@ -2,7 +2,7 @@
  * The frame of the peer port, for all messages between nodes.
  *
  *   offset  bytes
- *        0      4  CRC-32 of everything behind it
+ *        0      4  CRC-32 of everything after it
  *        4      4  frame bytes, header included, u32
  *        8      1  type (FrameType)
  *        9      1  protocol version

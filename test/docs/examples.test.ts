@@ -1,18 +1,23 @@
 /**
- * The examples of the documentation do what they say. Every block marked `ts` runs by itself, against a node of its own, as a program
- * of somebody who has installed the package; what it prints is what stands behind its `console.log(…);` as a comment. Blocks
- * marked `sh` run first, in order and in the same directory. Those marked `console` and `text` are not run.
+ * Runs the examples of the documentation in a project that has the package. A `ts` block must print the comments after its
+ * `console.log(…);` calls. `sh` blocks run first, in order and in one directory. Blocks marked `console` and `text` are not run,
+ * nor those that start servers: reference.test.ts checks their options.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import manifest from "../../package.json" with { type: "json" };
+import { basename, join } from "node:path";
 import { authorityFile, certificateFlags } from "../../src/cli/certs.ts";
 import { TestCluster } from "../process/test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const DOCUMENTS = ["security.md", "client.md", "embedded.md"];
+const DOCUMENTS = ["../README.md", "import.md", "commands.md", "security.md", "client.md", "embedded.md"];
+/** Sends the commands of examples to the test's node instead of the default port. */
+const SHELL_PRELUDE = `envelopedb() {
+  case $1 in cli|import) set -- "$@" --target "$ENVELOPEDB";; esac
+  "${process.execPath}" "${ROOT}/src/main.ts" "$@"
+}
+`;
 const PRINTED = /console\.log\(.*\); \/\/ (.*)$/gm;
 
 const servers: TestCluster[] = [];
@@ -26,9 +31,8 @@ beforeAll(async () => {
   mkdirSync(join(directory, "node_modules"));
   symlinkSync(ROOT, join(directory, "node_modules/envelopedb"));
   symlinkSync(join(ROOT, "node_modules/zod"), join(directory, "node_modules/zod"));
-  const entries = Object.entries(manifest.scripts);
-  const scripts = Object.fromEntries(entries.map(([name, line]) => [name, line.replace("src/", `${ROOT}/src/`)]));
-  writeFileSync(join(directory, "package.json"), JSON.stringify({ type: "module", scripts }));
+  symlinkSync(join(ROOT, "examples"), join(directory, "examples"));
+  writeFileSync(join(directory, "package.json"), JSON.stringify({ type: "module" }));
 }, 60_000);
 
 afterAll(async () => {
@@ -75,7 +79,7 @@ function blocksOf(source: string, language: string): string[] {
 
 for (const document of DOCUMENTS) {
   const source = readFileSync(join(ROOT, "docs", document), "utf8");
-  const commands = blocksOf(source, "sh");
+  const commands = blocksOf(source, "sh").filter((code) => !code.includes("install --frozen-lockfile"));
   const programs = blocksOf(source, "ts");
 
   test(`${document} has examples`, () => {
@@ -84,14 +88,14 @@ for (const document of DOCUMENTS) {
 
   for (const [i, code] of commands.entries()) {
     test(`${document}, commands ${i + 1}: ${code.split("\n")[0]}`, async () => {
-      await run(["sh", "-euc", code], server.targets);
+      await run(["sh", "-euc", SHELL_PRELUDE + code], server.targets);
     }, 60_000);
   }
 
   for (const [i, code] of programs.entries()) {
     const title = code.split("\n").find((line) => line.includes("bucket(") || line.includes("buckets.")) ?? "";
     test(`${document}, example ${i + 1}: ${title.trim()}`, async () => {
-      const file = join(directory, `${document}-${i + 1}.ts`);
+      const file = join(directory, `${basename(document)}-${i + 1}.ts`);
       writeFileSync(file, code);
       const { targets } = code.includes("certs/") ? await secureServer() : server;
       const { out, errors } = await run([process.execPath, file], targets);
@@ -101,3 +105,13 @@ for (const document of DOCUMENTS) {
     }, 60_000);
   }
 }
+
+test("the commands of the README print what it shows", async () => {
+  const typed = [...readFileSync(join(ROOT, "README.md"), "utf8").matchAll(/^\$ npx bun run (.*)\n(.*)/gm)];
+  expect(typed.length).toBeGreaterThan(1);
+  const timeless = (text: string): string => text.trim().replace(/ in [\d.]+ s$/, "");
+  for (const [, command, shown] of typed) {
+    const { out } = await run(["sh", "-euc", `${SHELL_PRELUDE}envelopedb ${command}`], server.targets);
+    expect(timeless(out)).toBe(timeless(shown));
+  }
+}, 60_000);

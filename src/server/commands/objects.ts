@@ -1,3 +1,4 @@
+/** OBJECT and MEMORY: how a value is kept. A value here has neither references nor a time of last use. */
 import type { Result, VersionResult } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { parseI64 } from "../../wire/resp-integer.ts";

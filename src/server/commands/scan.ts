@@ -1,3 +1,4 @@
+/** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
 import type { PageResult, Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";

@@ -1,7 +1,6 @@
 /**
- * What Redis tells about its commands and a server need not know to carry them out: COMMAND INFO and COMMAND DOCS pass it
- * on, and clients route and check by it. Subcommands stand as `command|subcommand`. A command that is ours alone is not
- * in the table; what is told of it follows from its entry.
+ * Redis's metadata for COMMAND INFO and COMMAND DOCS, by which clients route and check commands. Subcommands are named
+ * `command|subcommand`. The metadata of commands that Redis lacks is derived from their entries.
  */
 import type { CommandInfo, CommandKeys } from "../../command-info.ts";
 

@@ -108,7 +108,7 @@ export type Change =
   | { readonly name: LiveName; readonly value: unknown }
   | { readonly tuning: string; readonly value: string };
 
-/** What setting `name` (lower case) to `text` would change, or Redis's error text; null: nothing changes. */
+/** The change that sets `name` (lower case) to `text`, or Redis's error text; null: nothing changes. */
 export function changeOf(port: CommandPort, name: string, text: string): Change | string | null {
   if (REDIS_TUNING.has(name)) return { tuning: name, value: text };
   const alias = ALIASES[name];
