@@ -4410,11 +4410,11 @@ import { connect as connectTls } from "node:tls";
 class ByteWriter {
   bytes;
   length = 0;
-  #view;
+  view;
   constructor(initialBytes = 256) {
     assert(initialBytes > 0, "a writer starts with room");
     this.bytes = new Uint8Array(initialBytes);
-    this.#view = new DataView(this.bytes.buffer);
+    this.view = new DataView(this.bytes.buffer);
   }
   reset(keepBytesMax = Number.POSITIVE_INFINITY) {
     this.length = 0;
@@ -4435,19 +4435,19 @@ class ByteWriter {
   }
   u16(value) {
     const offset = this.reserve(2);
-    this.#view.setUint16(offset, value, true);
+    this.view.setUint16(offset, value, true);
   }
   u32(value) {
     const offset = this.reserve(4);
-    this.#view.setUint32(offset, value, true);
+    this.view.setUint32(offset, value, true);
   }
   u64(value) {
     const offset = this.reserve(8);
-    setU64(this.#view, offset, value);
+    setU64(this.view, offset, value);
   }
   i64(value) {
     const offset = this.reserve(8);
-    this.#view.setBigInt64(offset, value, true);
+    this.view.setBigInt64(offset, value, true);
   }
   raw(bytes) {
     const offset = this.reserve(bytes.length);
@@ -4455,7 +4455,7 @@ class ByteWriter {
   }
   blob(bytes) {
     const offset = this.reserve(4 + bytes.length);
-    this.#view.setUint32(offset, bytes.length, true);
+    this.view.setUint32(offset, bytes.length, true);
     this.bytes.set(bytes, offset + 4);
   }
   blobs(items) {
@@ -4473,7 +4473,7 @@ class ByteWriter {
   }
   patchU32(offset, value) {
     assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.#view.setUint32(offset, value, true);
+    this.view.setUint32(offset, value, true);
   }
   written() {
     return this.bytes.subarray(0, this.length);
@@ -4488,7 +4488,7 @@ class ByteWriter {
   }
   #replace(bytes) {
     this.bytes = bytes;
-    this.#view = new DataView(bytes.buffer);
+    this.view = new DataView(bytes.buffer);
   }
 }
 
