@@ -4,7 +4,7 @@
  *
  *   an entry is being replicated   the next one gathers, because a majority's answer takes longer than filling an entry
  *   it has committed               its writers will probably write again at once, so the open entry waits until it has about as
- *                                  many commands as before, at most as long as that commit took
+ *                                  many commands as before, at most as long as that commit took; longer for many writers
  *   the wait was in vain           the next entries do not wait, twice as many each time
  *
  * Without the second rule the writers divide into two halves, each of which always waits for the other's entry.
@@ -14,6 +14,9 @@ import type { Clock } from "../env/clock.ts";
 /** With this many entries being replicated, a new one gathers. */
 const ENTRIES_UNDERWAY = 1;
 const HOLD_MS_MAX = 2;
+/** From this many writers on, the wait may be longer: the clients of followers need two more hops, and the nodes are busy. */
+const CROWD_MIN = 24;
+const CROWD_HOLD_FACTOR = 3;
 const LOOK_MS = 1;
 /** The part of the expected commands with which an entry is sent. */
 const EXPECTED_SHARE = 0.9;
@@ -51,7 +54,8 @@ export class Gathering {
     this.#expected = (answered + open) * EXPECTED_SHARE;
     this.#worthwhile = open + answered * WORTHWHILE_SHARE;
     const nowMs = this.#clock.monotonicMs();
-    this.#untilMs = nowMs + Math.min(nowMs - proposedMs, HOLD_MS_MAX);
+    const factor = answered + open >= CROWD_MIN ? CROWD_HOLD_FACTOR : 1;
+    this.#untilMs = nowMs + factor * Math.min(nowMs - proposedMs, HOLD_MS_MAX);
   }
 
   /** The open entry has been proposed. */

@@ -118,10 +118,6 @@ export class TurnShares {
     return this.allowance !== ALONE_COST;
   }
 
-  get activeCount(): number {
-    return this.#active.size;
-  }
-
   /** A connection becomes one of this tenant. */
   enter(name: string): Tenant {
     let tenant = this.#tenants.get(name);

@@ -12,9 +12,8 @@
  * A connection carries frames in one direction: the node that dialed sends, and receives only one `welcome` or `refused`. Both
  * sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
-import { viewOf } from "../core/bytes.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
-import { crc32 } from "../core/crc32.ts";
+import { crc32Range } from "../core/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 const FRAME_HEADER_BYTES = 12;
@@ -83,7 +82,7 @@ export function beginFrame(writer: ByteWriter, type: FrameType, shard: number): 
 /** Fills in the length and the checksum of the frame that began at `start`. */
 export function endFrame(writer: ByteWriter, start: number): void {
   writer.patchU32(start + 4, writer.length - start);
-  writer.patchU32(start, crc32(writer.bytes.subarray(start + 4, writer.length)));
+  writer.patchU32(start, crc32Range(writer.bytes, start + 4, writer.length));
 }
 
 /**
@@ -107,7 +106,7 @@ export class FrameReader {
     for (;;) {
       const frameBytes = this.#wholeFrameBytes(rest, offset);
       if (frameBytes === 0) break;
-      visit(decodeFrame(rest.subarray(offset, offset + frameBytes)));
+      visit(decodeFrame(rest, offset, offset + frameBytes));
       offset += frameBytes;
     }
     if (offset < rest.length) this.#keep(rest.subarray(offset));
@@ -128,10 +127,10 @@ export class FrameReader {
     if (needed > this.#partial.length) this.#reserve(Math.min(frameBytes, 2 * needed));
     this.#append(chunk.subarray(taken, taken + more));
     if (this.#partialBytes === frameBytes) {
-      const whole = this.#partial.subarray(0, frameBytes);
+      const whole = this.#partial;
       this.#partial = new Uint8Array(0);
       this.#partialBytes = 0;
-      visit(decodeFrame(whole));
+      visit(decodeFrame(whole, 0, frameBytes));
     }
     return chunk.subarray(taken + more);
   }
@@ -164,9 +163,7 @@ export class FrameReader {
   }
 
   #announcedBytes(bytes: Uint8Array, offset: number): number {
-    // Reads single bytes: a view for each chunk would be garbage.
-    const low = bytes[offset + 4]! | (bytes[offset + 5]! << 8);
-    const frameBytes = (low | (bytes[offset + 6]! << 16) | (bytes[offset + 7]! << 24)) >>> 0;
+    const frameBytes = u32At(bytes, offset + 4);
     if (frameBytes < FRAME_HEADER_BYTES || frameBytes > this.frameBytesMax) {
       throw new EnvelopeError("PROTOCOL", `a peer frame of ${frameBytes} bytes`);
     }
@@ -174,21 +171,29 @@ export class FrameReader {
   }
 }
 
-function decodeFrame(frame: Uint8Array): Frame {
-  const view = viewOf(frame);
-  if (crc32(frame.subarray(4)) !== view.getUint32(0, true)) {
+function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
+  if (crc32Range(bytes, start + 4, end) !== u32At(bytes, start)) {
     throw new EnvelopeError("PROTOCOL", "a peer frame with a wrong checksum");
   }
-  const version = view.getUint8(9);
+  const version = bytes[start + 9];
   if (version !== PEER_PROTOCOL_VERSION) {
     throw new EnvelopeError(
       "PROTOCOL",
       `a peer frame of protocol version ${version}; this build speaks ${PEER_PROTOCOL_VERSION}`,
     );
   }
-  const type = view.getUint8(8);
+  const type = bytes[start + 8]!;
   if (!KNOWN_TYPES.has(type)) {
     throw new EnvelopeError("PROTOCOL", `a peer frame of unknown type ${type}`);
   }
-  return { type: type as FrameType, shard: view.getUint16(10, true), body: frame.subarray(FRAME_HEADER_BYTES) };
+  return {
+    type: type as FrameType,
+    shard: u32At(bytes, start + 8) >>> 16,
+    body: bytes.subarray(start + FRAME_HEADER_BYTES, end),
+  };
+}
+
+/** Reads single bytes: a DataView for each frame would be garbage. */
+function u32At(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }

@@ -44,6 +44,15 @@ test("nobody is waited for longer than the commit took, and somebody looks", () 
   expect([looks(), gathering.waits(11, 0)]).toEqual([1, false]);
 });
 
+test("many writers are waited for three times as long", () => {
+  const { gathering, clock, commit } = afterCommit();
+  commit(30, 20);
+  clock.nowMs += 2;
+  expect(gathering.waits(35, 0)).toBe(true);
+  clock.nowMs += 1;
+  expect(gathering.waits(35, 0)).toBe(false);
+});
+
 test("a slow disk does not make the wait longer than its limit", () => {
   const { gathering, clock } = afterCommit();
   clock.nowMs += 500;
