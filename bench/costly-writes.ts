@@ -1,7 +1,8 @@
 /**
  * How long small commands wait while another client has the node do costly writes: many small changes and copies of large
  * values, or single commands on many keys. One client sends the load as a pipeline; another SETs and GETs 100 bytes, one at a
- * time without a pause, and its longest waits are shown.
+ * time without a pause, and its longest waits are shown. Both share this process, so a wait at the start of `set`, `mset` or `del`
+ * includes the time to encode the load.
  *
  *   bun bench/costly-writes.ts [--only setbit,copy] [--rounds 3] [--workers 1]
  */
@@ -35,18 +36,21 @@ const { values } = parseArgs({
 });
 
 const LOADS: Readonly<Record<string, Load>> = {
-  setbit: onLarge(200, (i) => ["SETBIT", large(i), String(i * 1000), "1"]),
+  setbit: onLarge(60, (i) => ["SETBIT", large(i), String(i * 1000), "1"]),
   setbit1: onLarge(1000, (i) => ["SETBIT", large(0), String(i * 1000), "1"]),
-  append: onLarge(200, (i) => ["APPEND", large(i), "x"]),
-  setrange: onLarge(200, (i) => ["SETRANGE", large(i), String(i * 1000), "x"]),
-  bitfield: onLarge(200, (i) => ["BITFIELD", large(i), "SET", "u8", String(i * 1000), "1"]),
-  expire: onLarge(200, (i) => ["EXPIRE", large(i), "1000"]),
-  getex: onLarge(200, (i) => ["GETEX", large(i), "EX", "1000"]),
-  copy: onLarge(100, (i) => ["COPY", large(0), `copy${i % 7}`, "REPLACE"]),
-  copies: onLarge(100, (i) => ["COPY", large(i), `copy${i}`, "REPLACE"]),
-  rename: onLarge(100, (i) => ["RENAME", i % 2 === 0 ? large(0) : "renamed", i % 2 === 0 ? "renamed" : large(0)]),
+  append: onLarge(60, (i) => ["APPEND", large(i), "x"]),
+  setrange: onLarge(60, (i) => ["SETRANGE", large(i), String(i * 1000), "x"]),
+  bitfield: onLarge(60, (i) => ["BITFIELD", large(i), "SET", "u8", String(i * 1000), "1"]),
+  expire: onLarge(60, (i) => ["EXPIRE", large(i), "1000"]),
+  getex: onLarge(60, (i) => ["GETEX", large(i), "EX", "1000"]),
+  copy: onLarge(60, (i) => ["COPY", large(0), `copy${i % 7}`, "REPLACE"]),
+  copies: onLarge(60, (i) => ["COPY", large(i), `copy${i}`, "REPLACE"]),
+  rename: onLarge(60, (i) => ["RENAME", i % 2 === 0 ? large(0) : "renamed", i % 2 === 0 ? "renamed" : large(0)]),
   bitop: onLarge(50, (i) => ["BITOP", "OR", `or${i % 5}`, large(i), large(i + 1)]),
-  multi: onLarge(10, (i) => ["MULTI", ...Array.from({ length: 20 }, (_, j) => large(i + j))]),
+  multi: {
+    prepare: (client) => client.command("SET", large(0), "v".repeat(15 * MIB)),
+    commands: () => [["MULTI"], ...Array.from({ length: 1000 }, () => ["APPEND", large(0), "x"]), ["EXEC"]],
+  },
   set: onLarge(50, (i) => ["SET", large(i), "v".repeat(8 * MIB)]),
   mset: {
     prepare: async () => undefined,
@@ -85,7 +89,7 @@ async function measure(cluster: TestCluster, name: string, load: Load): Promise<
       waits.push({ ms: performance.now() - fromMs, at: fromMs - startedMs, what });
     }
   })();
-  const replies = await Promise.all(commands.flatMap((command) => sent(busy, command)));
+  const replies = await Promise.all(commands.map((command) => busy.command(...command)));
   const tookMs = performance.now() - startedMs;
   await Bun.sleep(1000);
   isOver = true;
@@ -94,21 +98,10 @@ async function measure(cluster: TestCluster, name: string, load: Load): Promise<
   const longest = waits.slice(0, 5).map(({ ms, at, what }) => `${ms.toFixed(0)} (${what} at ${at.toFixed(0)})`);
   const p99 = waits[Math.floor(waits.length / 100)]?.ms ?? 0;
   print(name, tookMs, waits.length, p99, longest.join(", "));
-  const errors = replies.filter((reply) => reply instanceof Error);
-  if (errors.length > 0) console.log(`  ${errors.length} errors: ${String(errors[0])}`);
+  const errors = replies.filter((reply) => reply.kind === "error");
+  if (errors.length > 0) console.log(`  ${errors.length} errors: ${JSON.stringify(errors[0])}`);
   busy.close();
   quiet.close();
-}
-
-/** A command, or a transaction of SETBITs on these keys. */
-function sent(client: Client, command: Command): Promise<unknown>[] {
-  const [first, ...keys] = command;
-  if (first !== "MULTI") return [client.command(...command)];
-  return [
-    client.command("MULTI"),
-    ...keys.map((key, i) => client.command("SETBIT", key, String(i * 1000), "1")),
-    client.command("EXEC"),
-  ];
 }
 
 function onLarge(count: number, command: (i: number) => Command): Load {
