@@ -102,7 +102,8 @@ mounted(`a full disk${reasonToSkip === null ? "" : ` (skipped: ${reasonToSkip})`
 
 mounted("one full disk of three", () => {
   test("a follower's: the others go on, and it catches up when there is room", async () => {
-    const { running, leader } = await clusterWithSmallDisk((leads) => !leads);
+    const leader = 0;
+    const running = await clusterWithSmallDisk(leader);
     const records = new WrittenRecords(await running.client([leader]));
     await records.write(DISK_BYTES / VALUE_BYTES);
     const [behind, ahead] = [await running.status(SMALL), await running.status(leader)];
@@ -118,7 +119,8 @@ mounted("one full disk of three", () => {
   });
 
   test("the leader's: it refuses writes for a moment, another leads, and writes go on though the disk stays full", async () => {
-    const { running, leader } = await clusterWithSmallDisk((leads) => leads);
+    const leader = SMALL;
+    const running = await clusterWithSmallDisk(leader);
     const records = new WrittenRecords(await running.client([leader]));
     while ((await running.leader()) === leader) await records.writeOrBeRefused();
     expect(records.refusedCount).toBeGreaterThan(0);
@@ -133,18 +135,11 @@ mounted("one full disk of three", () => {
   });
 });
 
-/** Three nodes, of which one has its data on the small disk and leads, or does not. */
-async function clusterWithSmallDisk(
-  suits: (leads: boolean) => boolean,
-): Promise<{ running: TestCluster; leader: number }> {
+/** Three nodes, of which one has its data on the small disk. */
+async function clusterWithSmallDisk(leader: number): Promise<TestCluster> {
   const dataElsewhere = new Map([[SMALL, join(disk.path, "data")]]);
   const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags: FLAGS, dataElsewhere });
   cluster = running;
-  for (;;) {
-    const leader = await running.leader();
-    if (suits(leader === SMALL)) return { running, leader };
-    await running.kill(leader);
-    await running.leader();
-    await running.restart(leader);
-  }
+  await running.handOver(leader);
+  return running;
 }

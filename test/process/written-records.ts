@@ -5,6 +5,7 @@ import type { RespClient } from "../../src/client/resp-client.ts";
 
 export const VALUE_BYTES = 32 * 1024;
 const WRITES_TOGETHER = 8;
+const READS_TOGETHER = 32;
 /** After the first refusal: it stays full, whatever flushes and compactions give back meanwhile. */
 const REFUSALS = 40;
 
@@ -56,12 +57,14 @@ export class WrittenRecords {
 
   /** Reads back what was acknowledged, each `step`-th record of it. */
   async expectAll(step = 1): Promise<void> {
-    for (let place = 0; place < this.#acknowledged.length; place += step) {
-      const i = this.#acknowledged[place] ?? 0;
-      const reply = await this.client.command("GET", `r${i}`);
-      const answer = reply.kind === "error" ? `${reply.code} ${reply.message}` : replyText(reply) === recordOf(i);
-      expect({ i, answer }).toEqual({ i, answer: true });
-    }
+    const unread = this.#acknowledged.filter((_, place) => place % step === 0);
+    while (unread.length > 0) await Promise.all(unread.splice(0, READS_TOGETHER).map((i) => this.#expect(i)));
+  }
+
+  async #expect(i: number): Promise<void> {
+    const reply = await this.client.command("GET", `r${i}`);
+    const answer = reply.kind === "error" ? `${reply.code} ${reply.message}` : replyText(reply) === recordOf(i);
+    expect({ i, answer }).toEqual({ i, answer: true });
   }
 
   async #write(): Promise<Reply> {

@@ -58,7 +58,7 @@ function framesIn(bytes: Buffer): readonly BinaryFrame[] {
 describe.each([...(await wires())])("$name", ({ network, tls }) => {
   const count = tls === undefined ? 200_000 : 50_000;
   test(`a client that writes ${count} requests before it reads gets all answers`, async () => {
-    started = startPort({ outputIdleMs: 3_000 }, { network });
+    started = startPort({}, { network });
     client = await WritingClient.open(started.port, tls);
     await client.writeAll(Buffer.concat([command("SET", KEY, VALUE), repeated(command("GET", KEY), count)]));
     const expected = Buffer.concat([utf8("+OK\r\n"), repeated(utf8(BULK), count)]);
@@ -67,7 +67,7 @@ describe.each([...(await wires())])("$name", ({ network, tls }) => {
   });
 
   test("so does one that speaks RESP3, and one of the binary protocol", async () => {
-    started = startPort({ outputIdleMs: 3_000 }, { network });
+    started = startPort({}, { network });
     const count = 30_000;
     client = await WritingClient.open(started.port, tls);
     await client.writeAll(
