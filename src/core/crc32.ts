@@ -3,11 +3,12 @@
  *
  * Bun's own function needs a view of exactly these bytes, which is an object. Measured on Bun 1.4.4, both together take 80 ns at
  * any length. Tables of eight bytes at a time (Kounavis, Berry, "A Systematic Approach to Building High Performance
- * Software-Based CRC Generators", 2005) take 30 ns for 28 bytes and 80 for 128, and allocate nothing.
+ * Software-Based CRC Generators", 2005) take 30 ns for 28 bytes and 80 for 128, and allocate nothing. In a busy node a
+ * view costs about twice as much, because it has to be collected.
  */
 
 /** Shorter ranges are computed with the tables, longer ones with Bun's function. */
-const SHORT_BYTES = 112;
+const SHORT_BYTES = 224;
 const POLYNOMIAL = 0xedb8_8320;
 const TABLES = makeTables();
 
