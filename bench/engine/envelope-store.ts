@@ -28,7 +28,7 @@ const ORIGIN = 1;
 /** Bytes of entries per background step. A step processes 128 KiB, so it keeps up with an eightfold rewrite. */
 const ENTRY_BYTES_PER_STEP = 16 * 1024;
 /** Pause while compactors work. */
-const WAIT_MS = 0.2;
+const WAIT_MS = 1;
 
 /** A range that is reused for each command, as the proposer's callers pass ranges of network chunks. */
 interface ReusedRange {

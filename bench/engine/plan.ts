@@ -75,7 +75,7 @@ export interface Measure {
 }
 
 const ALL: readonly EngineName[] = ["envelope", "rocksdb", "leveldb", "lmdb"];
-const READERS: readonly EngineName[] = ["envelope", "rocksdb", "rocksdb-tuned", "leveldb", "lmdb"];
+const WITH_TUNED: readonly EngineName[] = ["envelope", "rocksdb", "rocksdb-tuned", "leveldb", "lmdb"];
 const TABLES: readonly EngineName[] = ["envelope", "rocksdb"];
 /** More data than memory: compares the engines' use of caches. */
 const LIMITED: readonly EngineName[] = ["envelope", "envelope-direct", "rocksdb"];
@@ -89,7 +89,7 @@ export function measuresOf(sizes: Sizes): Measure[] {
 function writes({ writeKeys }: Sizes): Measure[] {
   const fill = { type: "fill", keyCount: writeKeys, opCount: writeKeys, flushes: false } as const;
   const measure = (name: string, job: PlannedJob, source: Source, prepare: PlannedJob | null): Measure => {
-    return { name, source, prepare, job, engines: READERS, isShort: false, isLimited: false };
+    return { name, source, prepare, job, engines: WITH_TUNED, isShort: false, isLimited: false };
   };
   const random = { ...fill, order: "random", isFresh: true } as const;
   return [
@@ -128,11 +128,11 @@ function reads({ readKeys, reads: opCount, seeks }: Sizes): Measure[] {
   const read = { type: "read", keyCount: readKeys, opCount, isMissing: false, throughMessages: false } as const;
   const seek = { type: "seek", keyCount: readKeys, opCount: seeks, nextCount: SCANNED_BEHIND_SEEK } as const;
   return [
-    measure("readrandom", read, READERS),
-    measure("readmissing", { ...read, isMissing: true }, READERS),
+    measure("readrandom", read, WITH_TUNED),
+    measure("readmissing", { ...read, isMissing: true }, WITH_TUNED),
     measure("readmessage", { ...read, throughMessages: true }, ["envelope"]),
-    measure("seekrandom", seek, READERS),
-    measure("scan", { type: "scan", keyCount: readKeys }, READERS),
+    measure("seekrandom", seek, WITH_TUNED),
+    measure("scan", { type: "scan", keyCount: readKeys }, WITH_TUNED),
   ];
 }
 

@@ -36,7 +36,12 @@ export class ArenaPool {
 
   /** The writer of the active arena. Every rotation replaces it. */
   get active(): MemtableWriter {
-    return this.#writers[this.#newest % this.#writers.length]!;
+    return this.writerOf(this.#newest);
+  }
+
+  /** The writer of an arena in use. That of a frozen one only links its nodes. */
+  writerOf(arena: number): MemtableWriter {
+    return this.#writers[arena % this.#writers.length]!;
   }
 
   /** The memory of an arena in use. */

@@ -133,6 +133,15 @@ export function compareNode(
   return nodeBytes - keyBytes;
 }
 
+/** Negative if the key of `node` sorts before that of `other`. */
+export function compareNodes(words: Int32Array, bytes: Uint8Array, node: number, other: number): number {
+  const start = nodeKeyStart(words, other);
+  const bucket = words[other + NODE_BUCKET]! >>> 0;
+  const high = words[other + NODE_PREFIX]!;
+  const low = words[other + NODE_PREFIX + 1]!;
+  return compareNode(words, bytes, node, bucket, high, low, bytes, start, start + nodeKeyBytes(words, other));
+}
+
 /** Whether the node belongs to (bucket, key). */
 export function isNodeOf(
   words: Int32Array,

@@ -163,9 +163,9 @@ export class MemtableWriter {
     return true;
   }
 
-  /** Inserts waiting nodes into the list. Call this before iterating. */
-  link(): void {
-    this.#list.link();
+  /** Inserts waiting nodes into the list, all or about `nodeBudget`. True if none is left: only then a cursor sees all keys. */
+  link(nodeBudget = Number.POSITIVE_INFINITY): boolean {
+    return this.#list.link(nodeBudget);
   }
 
   /**

@@ -122,10 +122,10 @@ export class Generation {
     }
   }
 
-  /** One step of the scrubber, unless requests are expected. True if there is more to do. */
-  stepScrub(): boolean {
+  /** One step of work that waits for a pause between requests. True if there is more to do. */
+  stepIdle(): boolean {
     this.parts.quarantine.retry();
-    return this.commit.busyMs === 0 && this.#scrubber.step();
+    return this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
   }
 
   /** Call this after background steps too: main sends no writes to a shard without room, so no turn would clear the flag. */

@@ -40,6 +40,8 @@ const DISK_FULL_RETRY_MS = 1000;
 const STALLED_STEPS = 64;
 /** A memtable filled to this part has no room for long versions unless another one is free. */
 const FULL_SHARE = 0.75;
+/** Linking a node of a memtable takes about as long as flushing this many bytes. */
+const LINK_BYTES = 16;
 /** How often a job that is carried out elsewhere is looked at. */
 const ELSEWHERE_POLL_MS = 2;
 
@@ -183,6 +185,11 @@ export class Maintenance {
       .map(({ isCompaction, done }) => ({ what: isCompaction ? "compact" : "flush", done }));
   }
 
+  /** Uses a pause to put new keys in order, so that the next scan need not. True if there is more to do. */
+  stepOrder(): boolean {
+    return !this.#store.active.link(this.#stepBytes / LINK_BYTES);
+  }
+
   /** Freezes the active memtable; false when no arena is free to follow it. */
   freeze(): boolean {
     const arena = this.#store.arenas.activeArena;
@@ -318,6 +325,7 @@ export class Maintenance {
   #stepFlush(budgetBytes: number): "idle" | "working" | "waiting" | "flushed" {
     const frozen = this.#frozen[0];
     if (frozen === undefined) return "idle";
+    if (!this.#store.arenas.writerOf(frozen.arena).link(budgetBytes / LINK_BYTES)) return "working";
     this.#flush ??= this.#beginFlush(frozen);
     const progress = this.#advance(this.#flush, budgetBytes);
     if (progress === "working" || progress === "waiting") return progress;

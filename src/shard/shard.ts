@@ -166,7 +166,7 @@ export class Shard {
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();
     const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading;
-    this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepScrub();
+    this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
   }
 

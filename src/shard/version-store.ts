@@ -242,7 +242,6 @@ export class VersionStore implements FoundValue {
   rotate(): boolean {
     this.writeOpen();
     const frozen = this.arenas.activeArena;
-    this.#active.link();
     if (!this.arenas.rotate()) return false;
     this.#rotatedStamp = later(this.#active.newestStamp, this.#rotatedStamp);
     this.places?.freeze(frozen);
@@ -300,8 +299,9 @@ export class VersionStore implements FoundValue {
    */
   cursor(within: KeyPrefix | null = null): TwoWayCursor & Disposable {
     this.writeOpen();
-    this.#active.link();
-    return this.tree.cursor(this.memtables.cursors(), within);
+    const { arenas, memtables } = this;
+    for (let arena = memtables.oldestArena; arena <= arenas.activeArena; arena++) arenas.writerOf(arena).link();
+    return this.tree.cursor(memtables.cursors(), within);
   }
 }
 

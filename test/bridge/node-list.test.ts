@@ -1,10 +1,10 @@
-/** Nodes whose places were looked for together give the very arena that nodes linked one by one give. */
+/** Nodes that are sorted and linked together give the very arena that nodes linked one by one give. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { MemtableWriter } from "../../src/bridge/memtable.ts";
 import { NewVersion } from "../../src/bridge/new-version.ts";
 import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
-import { WALKING_NODES_MAX } from "../../src/bridge/node-walk.ts";
+import { WAITING_NODES_MAX } from "../../src/bridge/node-list.ts";
 import { compareBytes, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
@@ -26,12 +26,12 @@ function insert(writer: MemtableWriter, { bucket, key }: Put, stamp: number): vo
 }
 
 /** `linkEvery`: number of inserts between two calls of `link`, in addition to those of the writer. */
-function arenaOf(puts: readonly Put[], linkEvery: number): SharedArrayBuffer {
+function arenaOf(puts: readonly Put[], linkEvery: number, budget = Infinity): SharedArrayBuffer {
   const arena = new SharedArrayBuffer(ARENA_BYTES);
   const writer = new MemtableWriter(arena, "keep");
   for (const [i, put] of puts.entries()) {
     insert(writer, put, i + 1);
-    if ((i + 1) % linkEvery === 0) writer.link();
+    if ((i + 1) % linkEvery === 0) writer.link(budget);
   }
   writer.link();
   return arena;
@@ -49,10 +49,10 @@ const put = fc.record({
 
 test("arenas are the same byte for byte, whatever the keys and however many are linked at once", () => {
   fc.assert(
-    fc.property(fc.array(put, { maxLength: 600 }), fc.integer({ min: 2, max: 400 }), (puts, linkEvery) => {
+    fc.property(fc.array(put, { maxLength: 600, size: "max" }), fc.integer({ min: 2, max: 400 }), (puts, linkEvery) => {
       expect(sameBytes(arenaOf(puts, linkEvery), arenaOf(puts, 1))).toBe(true);
     }),
-    { numRuns: 200 },
+    { numRuns: 60 },
   );
 });
 
@@ -61,8 +61,10 @@ test("so they are where a level has many nodes for each that is linked, and wher
   const scattered = Array.from({ length: 4000 }, () => ({ bucket: 1, key: utf8(`key ${random.below(1e9)}`) }));
   const ascending = Array.from({ length: 2000 }, (_, i) => ({ bucket: 1, key: utf8(`key ${1e6 + i}`) }));
   const mixed = [...ascending.slice(0, 700), ...scattered.slice(0, 700), ...ascending.slice(700)];
-  for (const puts of [scattered, ascending, mixed]) {
+  const zeros = Array.from({ length: 100 }, (_, i) => ({ bucket: 1, key: new Uint8Array((i * 37) % 100) }));
+  for (const puts of [scattered, ascending, mixed, zeros]) {
     const oneByOne = arenaOf(puts, 1);
+    expect(sameBytes(arenaOf(puts, 900, 1), oneByOne)).toBe(true);
     for (const linkEvery of [3, 100, puts.length]) expect(sameBytes(arenaOf(puts, linkEvery), oneByOne)).toBe(true);
   }
 });
@@ -71,7 +73,7 @@ test("a key is found before its node is linked, and a walk that begins behind `l
   const arena = new SharedArrayBuffer(ARENA_BYTES);
   const writer = new MemtableWriter(arena, "keep");
   const reader = new MemtableReader(arena);
-  const keys = Array.from({ length: WALKING_NODES_MAX - 1 }, (_, i) => utf8(`k${(i * 37) % 255}`));
+  const keys = Array.from({ length: 255 }, (_, i) => utf8(`k${(i * 37) % 255}`));
   for (const [i, key] of keys.entries()) {
     insert(writer, { bucket: 1, key }, i + 1);
     expect(reader.find(1, key, 0, key.length, murmur3(key, 0, key.length, 1))).toBe(true);
@@ -96,3 +98,17 @@ test("nodes that wait are forgotten by a reset", () => {
   expect(writer.bytesUsed).toBe(fresh.bytesUsed);
   expect(writer.keyCount).toBe(300);
 });
+
+test("inserts link nodes themselves when too many wait", () => {
+  const arena = new SharedArrayBuffer(64 * 1024 * 1024);
+  const writer = new MemtableWriter(arena, "keep");
+  const key = Buffer.alloc(4);
+  const version = new NewVersion();
+  for (let i = 0; i < WAITING_NODES_MAX + 2000; i++) {
+    key.writeUInt32BE(i);
+    writer.insert(version.setKey(1, key, 0, 4, murmur3(key, 0, 4, 1)).setStamp(1, i, 1));
+  }
+  const cursor = new MemtableReader(arena).cursor();
+  cursor.seek(1, new Uint8Array(0));
+  expect(cursor.valid).toBe(true);
+}, 60_000);
