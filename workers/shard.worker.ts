@@ -1,10 +1,10 @@
 /** A thread that hosts shards: builds their environment and runs them until they have stopped. */
 import { workerData } from "node:worker_threads";
 import type { WorkerData } from "../src/bridge/worker-data.ts";
-import { YoungGarbage } from "../src/core/young-garbage.ts";
 import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { diskUnder } from "../src/env/held-disk.ts";
+import { THREAD_GARBAGE } from "../src/env/thread-garbage.ts";
 import { Compactors } from "../src/shard/compactors.ts";
 import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/block-cache.ts";
@@ -15,7 +15,6 @@ const log = pinoLog(data.logLevel, { ...data.logFields });
 const compactors = new Compactors(data.compactors);
 const blockCache = new BlockCache(data.blockCacheBytes);
 runWorker(
-  { disk: diskUnder(data.hold), clock: new RealClock(), log, compactors, blockCache },
+  { disk: diskUnder(data.hold), clock: new RealClock(), log, compactors, blockCache, garbage: THREAD_GARBAGE },
   data,
-  new YoungGarbage(() => Bun.gc(false)),
 );

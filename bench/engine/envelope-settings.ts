@@ -20,6 +20,7 @@ class UnsyncedDisk extends RealDisk implements Disk {
   override open(path: string, mode: OpenMode): DiskFile {
     const file = super.open(path, mode);
     file.sync = () => undefined;
+    file.startWriteback = () => undefined;
     file.beginSync = (done) => done(null);
     return file;
   }

@@ -12,8 +12,8 @@ import { EMPTY_BYTES } from "../../src/core/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
-import { YoungGarbage } from "../../src/core/young-garbage.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
+import { THREAD_GARBAGE } from "../../src/env/thread-garbage.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { compactorThreads } from "../../src/node/compactor-threads.ts";
 import { CompactorState } from "../../src/shard/compactor-protocol.ts";
@@ -42,7 +42,6 @@ export class EnvelopeStore implements BenchStore {
   readonly #clock = new HybridClock();
   readonly #batch = new ProposalBatch(this.#clock, ORIGIN);
   readonly #durability: number;
-  readonly #garbage = new YoungGarbage(() => Bun.gc(false));
   readonly #key: ReusedRange = { bytes: EMPTY_BYTES, start: 0, end: 0 };
   readonly #value: ReusedRange = { bytes: EMPTY_BYTES, start: 0, end: 0 };
   readonly #term: Term;
@@ -66,7 +65,14 @@ export class EnvelopeStore implements BenchStore {
     threads.start();
     this.#compactorStates = ends.map(({ state }) => new Int32Array(state));
     const compactors = new Compactors(ends);
-    const env = { disk: benchDisk(options.isSynced), clock: new RealClock(), log: LOG, blockCache, compactors };
+    const env = {
+      disk: benchDisk(options.isSynced),
+      clock: new RealClock(),
+      log: LOG,
+      blockCache,
+      compactors,
+      garbage: THREAD_GARBAGE,
+    };
     const opened: { boot: ShardBoot | null } = { boot: null };
     this.#shard = Shard.open(env, benchOptions(settings), memory, (reply) => {
       if (reply.type === "opened") opened.boot = reply.boot;
@@ -111,7 +117,7 @@ export class EnvelopeStore implements BenchStore {
     });
     this.#shard.turn();
     this.#bytesSinceStep += entry.length;
-    this.#garbage.note(entry.length);
+    THREAD_GARBAGE.note(entry.length);
     if (this.#bytesSinceStep >= ENTRY_BYTES_PER_STEP) {
       this.#bytesSinceStep = 0;
       this.step();
@@ -127,7 +133,6 @@ export class EnvelopeStore implements BenchStore {
       this.#shard.handle({ type: "release", index: this.#lastIndex, retainedBytes: Number.MAX_SAFE_INTEGER });
       this.#shard.turn();
     }
-    this.#garbage.collectIfDue();
     return this.#shard.backgroundStep();
   }
 
@@ -151,7 +156,7 @@ export class EnvelopeStore implements BenchStore {
     this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, read });
     this.#shard.takeAndWrite();
     const found = this.#found as Uint8Array | null;
-    this.#garbage.note(key.length + (found?.length ?? 0));
+    THREAD_GARBAGE.note(key.length + (found?.length ?? 0));
     return found;
   }
 

@@ -7,12 +7,14 @@
 
 /** Each byte of commands or replies leaves 10 to 20 bytes of garbage. */
 const WORK_BYTES = 1024 * 1024;
+/** Bytes that are stored, flushed or compacted leave much less. */
+const STORED_SHARE = 1 / 8;
 
 export class YoungGarbage {
   readonly #collect: () => void;
   #workBytes = 0;
 
-  /** `collect` asks for an eden collection: `Bun.gc(false)`. */
+  /** `collect` asks for a collection (env/thread-garbage.ts). */
   constructor(collect: () => void) {
     this.#collect = collect;
   }
@@ -21,6 +23,11 @@ export class YoungGarbage {
   note(byteCount: number): boolean {
     this.#workBytes += byteCount;
     return this.#workBytes >= WORK_BYTES;
+  }
+
+  /** Counts bytes that a shard or compactor has processed. */
+  noteStored(byteCount: number): void {
+    this.#workBytes += byteCount * STORED_SHARE;
   }
 
   /** Call this after waiting clients have been answered. */

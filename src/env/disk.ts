@@ -29,6 +29,11 @@ export interface DiskFile {
    * no data written through this file may ever be counted as durable.
    */
   beginSync(done: (failure: EnvelopeError | null) => void): void;
+  /**
+   * A hint for a file that is written from start to end: the system may write the bytes before `end` to the disk in the
+   * background, so that a later sync is short. It makes nothing durable and never fails.
+   */
+  startWriteback?(end: number): void;
   truncate(byteCount: number): void;
   close(): void;
 }

@@ -1,4 +1,5 @@
 /** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
+import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Network } from "./network.ts";
@@ -18,6 +19,8 @@ export interface Environment {
   readonly network: Network;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Absent in simulations, which leave collections to the runtime. */
+  readonly garbage?: YoungGarbage;
   /** Seed of all randomness: from the system in a real node, from the run's seed in a simulation. */
   readonly seed: number;
 }

@@ -12,10 +12,10 @@
  */
 import type { Socket } from "bun";
 import { EnvelopeError } from "../core/errors.ts";
-import { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock, Timer } from "./clock.ts";
 import type { Connection, ConnectionHandler } from "./network.ts";
 import { reasonOf } from "./system-error.ts";
+import { THREAD_GARBAGE } from "./thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "./unfaked-timer.ts";
 
 const LINGER_MS = 5000;
@@ -27,15 +27,14 @@ export type RealSocket = Socket<RealConnection | undefined>;
 
 /** Counts the bytes of all connections, and after enough of them collects the garbage, once this turn's answers are sent. */
 class Traffic {
-  readonly #garbage = new YoungGarbage(() => Bun.gc(false));
   #isCollecting = false;
 
   note(byteCount: number): void {
-    if (!this.#garbage.note(byteCount) || this.#isCollecting) return;
+    if (!THREAD_GARBAGE.note(byteCount) || this.#isCollecting) return;
     this.#isCollecting = true;
     realSetImmediate(() => {
       this.#isCollecting = false;
-      this.#garbage.collectIfDue();
+      THREAD_GARBAGE.collectIfDue();
     });
   }
 }

@@ -34,7 +34,11 @@ import { lockDirectory } from "./directory-lock.ts";
 import { MemoryAdvice } from "./memory-advice.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { reasonOf } from "./system-error.ts";
+import { noteMapped } from "./thread-garbage.ts";
+import { startWriteback } from "./writeback.ts";
 
+/** Writeback is started for whole units of this size. */
+const WRITEBACK_BYTES = 512 * 1024;
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export class RealDisk implements Disk {
@@ -59,6 +63,7 @@ export class RealDisk implements Disk {
     return guarded(path, "map", () => {
       if (statSync(path).size === 0) return new Uint8Array(0);
       const view = Bun.mmap(path, { shared: false }) as Uint8Array<ArrayBuffer>;
+      noteMapped(view.length);
       if (access === "scattered") this.#advice.scattered(view);
       return view;
     });
@@ -164,6 +169,7 @@ class RealFile implements DiskFile {
   readonly path: string;
   protected fd: number;
   protected syncFailure: EnvelopeError | null = null;
+  #writebackEnd = 0;
 
   constructor(path: string, fd: number) {
     this.path = path;
@@ -217,6 +223,13 @@ class RealFile implements DiskFile {
       failure = cause;
     }
     done(failure);
+  }
+
+  startWriteback(end: number): void {
+    const start = this.#writebackEnd;
+    if (end < start + WRITEBACK_BYTES) return;
+    this.#writebackEnd = end - (end % WRITEBACK_BYTES);
+    startWriteback(this.fd, start, this.#writebackEnd);
   }
 
   truncate(byteCount: number): void {

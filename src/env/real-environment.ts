@@ -3,9 +3,10 @@ import type { Environment, Logger } from "./environment.ts";
 import { RealClock } from "./real-clock.ts";
 import { RealDisk } from "./real-disk.ts";
 import { RealNetwork } from "./real-network.ts";
+import { THREAD_GARBAGE } from "./thread-garbage.ts";
 
 export function realEnvironment(log: Logger): Environment {
   const clock = new RealClock();
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
-  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed };
+  return { disk: new RealDisk(), network: new RealNetwork(clock), clock, log, seed, garbage: THREAD_GARBAGE };
 }

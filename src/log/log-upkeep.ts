@@ -40,7 +40,7 @@ export class LogUpkeep {
   #next: MadeSegment | null = null;
   #preparation: SegmentPreparation | null = null;
   #hint: HintWriter | null = null;
-  readonly #spares: SpareSegments;
+  readonly spares: SpareSegments;
   /** The disk refused the last attempt to make the next segment, whatever number of free bytes it reports. */
   #refused = false;
   /** The disk refused the last write into the active segment. */
@@ -71,7 +71,7 @@ export class LogUpkeep {
     this.#reader = reader;
     this.#claims = claims;
     this.#room = new DiskRoom(disk, directory, options.segmentBytes);
-    this.#spares = new SpareSegments(disk, directory, options.segmentBytes);
+    this.spares = new SpareSegments(disk, directory, options.segmentBytes);
   }
 
   /** Whether clients may write. */
@@ -91,7 +91,7 @@ export class LogUpkeep {
 
   /** Whether the next segment needs no new disk space. */
   get #hasNext(): boolean {
-    return this.#next !== null || this.#spares.count > 0;
+    return this.#next !== null || this.spares.count > 0;
   }
 
   release(unneeded: number, dispensable: number, retainedBytes: number): void {
@@ -110,10 +110,7 @@ export class LogUpkeep {
    */
   step(active: Segment, syncedPosition: number, isBusy: boolean): boolean {
     this.#room.lookSeldom(this.#hasNext);
-    if (!this.#room.suffices(this.#hasNext) && this.#spares.giveBack()) {
-      this.#room.look();
-      return true;
-    }
+    if (!this.#room.suffices(this.#hasNext) && this.dropSpare()) return true;
     const released = this.#releasable(syncedPosition);
     if (released !== null) {
       return this.#delete(released);
@@ -121,6 +118,13 @@ export class LogUpkeep {
     if (this.#prepareStep(active)) return true;
     if (isBusy && !this.#hintsAreFarBehind()) return false;
     return this.#hintStep(active, syncedPosition);
+  }
+
+  /** Deletes one spare segment. False if there is none. */
+  dropSpare(): boolean {
+    if (!this.spares.giveBack()) return false;
+    this.#room.look();
+    return true;
   }
 
   /** A damaged segment gets no hint. */
@@ -152,7 +156,7 @@ export class LogUpkeep {
   #makeNext(active: Segment, groupBytes: number): MadeSegment {
     this.#room.look();
     const usual = segmentBytesFor(groupBytes, this.#bytesBehind(active));
-    const isReady = this.#preparation !== null || this.#spares.count > 0;
+    const isReady = this.#preparation !== null || this.spares.count > 0;
     if (isReady || this.#room.suffices(false)) {
       try {
         return this.#makeNow(active, usual);
@@ -222,7 +226,7 @@ export class LogUpkeep {
     try {
       if (this.#disk.exists(hint)) this.#disk.remove(hint);
       if (this.#claims.holds(id)) this.#disk.rename(path, keptSegmentPath(this.#directory, id));
-      else if (this.#claims.everHeld(id) || segment.isDamaged || !this.#spares.keep(segment)) this.#disk.remove(path);
+      else if (this.#claims.everHeld(id) || segment.isDamaged || !this.spares.keep(segment)) this.#disk.remove(path);
     } catch (failure) {
       if (!isDiskFull(failure)) throw failure;
       return false;
@@ -304,7 +308,7 @@ export class LogUpkeep {
   }
 
   #begin(active: Segment, segmentBytes: number): SegmentPreparation {
-    const spare = segmentBytes === this.#options.segmentBytes ? this.#spares.take(active.id + 1) : null;
+    const spare = segmentBytes === this.#options.segmentBytes ? this.spares.take(active.id + 1) : null;
     if (spare !== null) return spare;
     return SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
   }

@@ -261,7 +261,11 @@ export class Log {
     this.#syncs.add(ticket);
     this.#noteWritten(segment, start, groupBytes, commitIndex, isSync);
     this.#isInsecure = !isSync;
-    if (!isSync) this.#weakPosition = this.#writePosition;
+    if (!isSync) {
+      this.#weakPosition = this.#writePosition;
+      // Otherwise the sync at the end of the segment would wait for all of it.
+      this.#file.startWriteback?.(start + groupBytes);
+    }
     if (isSync) this.#file.beginSync((failure) => this.#syncEnded(ticket, failure));
     else this.#syncEnded(ticket, null);
   }
@@ -329,6 +333,16 @@ export class Log {
   backgroundStep(isBusy: boolean): boolean {
     this.#check();
     return this.#upkeep.step(this.#active, this.#syncedPosition, isBusy);
+  }
+
+  /** Whether released segments are kept for reuse. */
+  get hasSpares(): boolean {
+    return this.#upkeep.spares.count > 0;
+  }
+
+  /** Deletes one of them. False if there is none. Throws IO. */
+  dropSpare(): boolean {
+    return this.#upkeep.dropSpare();
   }
 
   /** Sealed and durable segments, oldest first. The next `backgroundStep` may delete them. */

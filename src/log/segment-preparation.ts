@@ -1,6 +1,6 @@
 /**
  * Makes a segment in advance and fills it with zeros, because a sync over blocks that already hold data costs half of one that
- * has to allocate them. The file grows under a temporary name, in bounded pieces, each synced so that no sync takes long. Header
+ * has to allocate them. The file grows under a temporary name, in bounded pieces, synced at intervals so that no sync takes long. Header
  * and name come last, so a segment is either complete or missing. A reused segment file needs no zeros. The shard's thread only.
  */
 import { EnvelopeError, isDiskFull } from "../core/errors.ts";
@@ -10,8 +10,10 @@ import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from ".
 import { segmentPath, unfinishedPath } from "./log-files.ts";
 
 const FIRST_SEGMENT_BYTES = 256 * 1024;
-/** Bytes of one sync. */
+/** Bytes of one background step. */
 const ZERO_PIECE_BYTES = 128 * 1024;
+/** Bytes between two syncs. Writeback begins earlier, so a sync usually waits only for the last pieces. */
+const UNSYNCED_BYTES_MAX = 32 * ZERO_PIECE_BYTES;
 /**
  * Bytes of one write. Linux 6.18 gives ext4 page cache folios as large as the write, and visits all blocks of a folio at each
  * later write into it. After writes of 1 MiB a group of 320 bytes takes 2.1 µs, after these 0.9.
@@ -91,7 +93,7 @@ export class SegmentPreparation {
     return this.#filledBytes === this.segmentBytes;
   }
 
-  /** Writes one piece of zeros; background work also syncs it. */
+  /** Writes one piece of zeros; background work also syncs at intervals. */
   fillPiece(sync: boolean): void {
     const byteCount = Math.min(ZERO_PIECE_BYTES, this.segmentBytes - this.#filledBytes);
     for (const end = this.#filledBytes + byteCount; this.#filledBytes < end; ) {
@@ -99,7 +101,8 @@ export class SegmentPreparation {
       this.#file.write(zeros, this.#filledBytes);
       this.#filledBytes += zeros.length;
     }
-    if (sync) this.#file.sync();
+    if (sync && this.#filledBytes % UNSYNCED_BYTES_MAX === 0) this.#file.sync();
+    else this.#file.startWriteback?.(this.#filledBytes);
   }
 
   /** Writes all remaining zeros. */

@@ -6,6 +6,7 @@
  * Only segments of the usual length that this object itself made and filled are kept. One that a recovery read or made is
  * deleted. The shard's thread only.
  */
+import { isDiskFull } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
 import { unfinishedPath } from "./log-files.ts";
 import type { Segment } from "./segment.ts";
@@ -51,7 +52,13 @@ export class SpareSegments {
   /** Deletes one spare to free its space. False if there is none. */
   giveBack(): boolean {
     const path = this.#paths.pop();
-    if (path !== undefined) this.#disk.remove(path);
-    return path !== undefined;
+    if (path === undefined) return false;
+    try {
+      this.#disk.remove(path);
+    } catch (failure) {
+      // A full copy-on-write file system may refuse even this. The next start removes the file.
+      if (!isDiskFull(failure)) throw failure;
+    }
+    return true;
   }
 }

@@ -5,6 +5,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { MemtableReader } from "../bridge/memtable-reader.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Disk } from "../env/disk.ts";
 import type { VersionCursor } from "../record/version.ts";
 import { DirectFiles } from "../storage/direct-files.ts";
@@ -27,11 +28,11 @@ import {
 const STEP_BYTES = 1024 * 1024;
 
 /** Accepts orders from all ports. The thread lives until `closeCompactor`. */
-export function runCompactor(disk: Disk, data: CompactorData): void {
+export function runCompactor(disk: Disk, data: CompactorData, garbage: YoungGarbage): void {
   const state = new Int32Array(data.state);
   for (const port of data.ports) {
     port.on("message", (order: CompactorOrder) => {
-      answer(disk, order, port);
+      answer(disk, order, port, garbage);
       Atomics.store(state, 0, CompactorState.idle);
     });
   }
@@ -42,9 +43,14 @@ export function closeCompactor(data: CompactorData): void {
   for (const port of data.ports) port.close();
 }
 
-function answer(disk: Disk, order: CompactorOrder, port: MessagePort): void {
+function answer(disk: Disk, order: CompactorOrder, port: MessagePort, garbage: YoungGarbage): void {
   const control = new Int32Array(order.control);
-  const reply = carryOut(disk, order, () => Atomics.load(control, 0) === JobControl.cancelled);
+  const reply = carryOut(disk, order, () => {
+    // Called after each step.
+    garbage.noteStored(STEP_BYTES);
+    garbage.collectIfDue();
+    return Atomics.load(control, 0) === JobControl.cancelled;
+  });
   if (reply !== null) port.postMessage(reply);
   Atomics.store(control, 0, JobControl.ended);
   Atomics.notify(control, 0);

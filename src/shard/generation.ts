@@ -73,11 +73,12 @@ export class Generation {
   /** Milliseconds until work is due without a request. */
   get dueInMs(): number {
     const untilScrub = Math.max(this.#scrubber.dueInMs, this.commit.busyMs);
-    return Math.min(this.commit.dueInMs, untilScrub, this.maintenance.dueInMs);
+    return Math.min(this.commit.dueInMs, this.commit.sparesDueInMs, untilScrub, this.maintenance.dueInMs);
   }
 
   append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
     if (entries.length > 0) {
+      for (const { length } of entries) this.#host.env.garbage?.noteStored(length);
       this.commit.stage(entries);
       this.parts.pending.append(entryIndex(at(entries, 0)), entries, wantResults);
     }
@@ -115,7 +116,7 @@ export class Generation {
         quarantine.sweep();
         this.#publishDamage();
       }
-      return isMore;
+      return isMore || (this.commit.sparesDueInMs === 0 && log.dropSpare());
     } catch (cause) {
       if (!quarantine.note(cause)) throw cause;
       return true;
@@ -166,6 +167,7 @@ export class Generation {
     this.maintenance.abort();
     this.#scrubber.close();
     this.parts.tree.close();
+    while (this.parts.log.dropSpare());
     this.parts.log.close();
   }
 

@@ -19,6 +19,8 @@ import { PersistedIndex } from "./persisted-index.ts";
 const ROOM_RETRY_MS = 500;
 /** Time after the last request in which the next one is likely, so that other work waits. */
 const BUSY_MS = 20;
+/** Time without a write after which spare segments are deleted. */
+const SPARES_KEPT_MS = 10_000;
 
 export interface GroupCommitEvents {
   /** The known commit index, for the header of a group. */
@@ -42,6 +44,7 @@ export class GroupCommit {
   #secureByMs = Number.POSITIVE_INFINITY;
   /** Time of the last request. */
   #lastWorkMs: number;
+  #lastGroupMs = 0;
   /** Time of the next attempt while there is no room. Each attempt may fill the rest of the disk. */
   #retryAtMs = 0;
   readonly #fullLine: RepeatedLine;
@@ -77,6 +80,12 @@ export class GroupCommit {
     // Entries that are still staged after a turn had no room.
     const untilRoom = this.#log.writable && !this.#log.hasStaged ? Number.POSITIVE_INFINITY : ROOM_RETRY_MS;
     return Math.min(untilProof, untilRoom, this.#untilSecureMs);
+  }
+
+  /** Milliseconds until the log's spare segments are not worth their space any more; infinite if it has none. */
+  get sparesDueInMs(): number {
+    if (!this.#log.hasSpares) return Number.POSITIVE_INFINITY;
+    return Math.max(0, this.#lastGroupMs + SPARES_KEPT_MS - this.#clock.monotonicMs());
   }
 
   get #untilSecureMs(): number {
@@ -154,6 +163,7 @@ export class GroupCommit {
   }
 
   #noteGroup(isSync: boolean, nowMs: number): void {
+    this.#lastGroupMs = nowMs;
     const durability = this.#stagedDurability;
     this.#stagedBytes = 0;
     this.#stagedDurability = OS_DECIDES;

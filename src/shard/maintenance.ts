@@ -130,7 +130,7 @@ export class Maintenance {
 
   /** Whether a job was stopped by a full disk and waits. */
   get isDiskFull(): boolean {
-    return this.#retryAtMs > this.#clock.monotonicMs();
+    return this.#retryAtMs > 0 && this.#retryAtMs > this.#clock.monotonicMs();
   }
 
   /** Whether a flush waits for disk space. New writes may then find no free arena. */

@@ -149,6 +149,9 @@ export class Shard {
     this.#owesSteps = false;
     this.#guarded(this.#stepEverything);
     if (this.#isTurnAsked) this.turn();
+    const { env, options } = this.#host;
+    if (this.#owesSteps) env.garbage?.noteStored(options.stepBytes);
+    env.garbage?.collectIfDue();
     return this.#owesSteps && !this.#isStopped;
   }
 

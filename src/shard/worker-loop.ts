@@ -9,12 +9,11 @@ import type { WorkerData } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
-import type { YoungGarbage } from "../core/young-garbage.ts";
 import { type HostedShard, openShard } from "./open-shard.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
-export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>, garbage: YoungGarbage): void {
+export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>): void {
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
   const shards = new Map<ShardId, HostedShard>();
   for (const { shard, options, memory } of data.shards) {
@@ -22,7 +21,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>,
       port.open();
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer);
-      garbage.note(port.writer.length - start);
+      env.garbage?.note(port.writer.length - start);
       port.close();
     });
     shards.set(shard, opened);
@@ -33,7 +32,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>,
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      garbage.note(end - start);
+      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
       shard.handle(decodeRequest(reader));
@@ -42,7 +41,6 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>,
     port.flush();
     for (const shard of all) shard.applyCommitted();
     port.flush();
-    garbage.collectIfDue();
     if (!stepAll(all)) sleep(port, all);
   }
   sendRest(port);

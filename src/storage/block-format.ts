@@ -223,6 +223,13 @@ function varintBytes(value: number): number {
   return value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x20_0000 ? 3 : value < 0x1000_0000 ? 4 : 5;
 }
 
+/** A table key at the start of `bytes`, and the length of its common prefix with the previous one (running-key.ts). */
+interface NextKey {
+  readonly bytes: Uint8Array;
+  readonly byteCount: number;
+  readonly sharedBytes: number;
+}
+
 /** Encodes blocks, one after the other, into one reused buffer. */
 export class BlockBuilder {
   /** Entries in the block being built. */
@@ -231,8 +238,6 @@ export class BlockBuilder {
   #view = new DataView(this.#buffer.buffer);
   #length = 0;
   #restarts: number[] = [];
-  #lastKey = new Uint8Array(256);
-  #lastKeyBytes = 0;
   #stampHigh = 0;
   #origin = 0;
 
@@ -241,10 +246,9 @@ export class BlockBuilder {
     return this.#length + this.#restarts.length * 4 + BLOCK_TRAILER_BYTES;
   }
 
-  /** Adds a version whose table key is the first `keyBytes` of `key`. Versions come in order. */
+  /** Adds the next version in order. */
   add(
-    key: Uint8Array,
-    keyBytes: number,
+    { bytes: key, byteCount: keyBytes, sharedBytes }: NextKey,
     kind: VersionKind,
     stampHigh: number,
     stampLow: number,
@@ -255,7 +259,7 @@ export class BlockBuilder {
     this.#reserve(ENTRY_HEADER_BYTES_MAX + keyBytes + value.length);
     const isRestart = this.entryCount % RESTART_INTERVAL === 0;
     if (isRestart) this.#restarts.push(this.#length);
-    const shared = isRestart ? 0 : sharedBytes(this.#lastKey, this.#lastKeyBytes, key, keyBytes);
+    const shared = isRestart ? 0 : sharedBytes;
     let flags: number = kind;
     if (expiryMs !== 0) flags |= FLAG_EXPIRY;
     if (isRestart || origin !== this.#origin) flags |= FLAG_ORIGIN;
@@ -268,9 +272,11 @@ export class BlockBuilder {
     this.#u32(stampLow);
     if ((flags & FLAG_ORIGIN) !== 0) this.#u16(origin);
     if (expiryMs !== 0) this.#u64(expiryMs);
-    this.#raw(key, shared, keyBytes);
-    this.#raw(value, 0, value.length);
-    this.#remember(key, keyBytes, shared);
+    const buffer = this.#buffer;
+    let end = this.#length;
+    for (let i = shared; i < keyBytes; i++) buffer[end++] = key[i]!;
+    buffer.set(value, end);
+    this.#length = end + value.length;
     this.#stampHigh = stampHigh;
     this.#origin = origin;
     this.entryCount += 1;
@@ -292,19 +298,8 @@ export class BlockBuilder {
     const body = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
     this.#restarts = [];
-    this.#lastKeyBytes = 0;
     this.entryCount = 0;
     return body;
-  }
-
-  #remember(key: Uint8Array, keyBytes: number, shared: number): void {
-    if (this.#lastKey.length < keyBytes) {
-      const larger = new Uint8Array(keyBytes * 2);
-      larger.set(this.#lastKey.subarray(0, this.#lastKeyBytes));
-      this.#lastKey = larger;
-    }
-    copyBytes(key, shared, keyBytes, this.#lastKey, shared);
-    this.#lastKeyBytes = keyBytes;
   }
 
   #reserve(byteCount: number): void {
@@ -338,10 +333,5 @@ export class BlockBuilder {
   #u64(value: number): void {
     setU64(this.#view, this.#length, value);
     this.#length += 8;
-  }
-
-  #raw(bytes: Uint8Array, start: number, end: number): void {
-    copyBytes(bytes, start, end, this.#buffer, this.#length);
-    this.#length += end - start;
   }
 }

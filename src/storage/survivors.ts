@@ -11,12 +11,10 @@
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
  */
-import { type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
-import { compareToTarget } from "./block-cursor.ts";
-import { BUCKET_BYTES, writeTableKey } from "./block-format.ts";
 import type { DropRule } from "./job.ts";
 import { isReadBefore, isRetained } from "./retention.ts";
+import { RunningKey } from "./running-key.ts";
 
 export type Fate = "drop" | "keep" | "bury";
 
@@ -26,12 +24,10 @@ export type OlderElsewhere = (tableKey: Uint8Array, stampHigh: number, stampLow:
 export class Survivors {
   readonly #rule: DropRule;
   readonly #olderElsewhere: OlderElsewhere;
-  #lastKey = new Uint8Array(256);
-  /** 0 before the first key. */
-  #lastKeyBytes = 0;
-  #key = new Uint8Array(256);
+  readonly #key = new RunningKey();
   /** Stamp of the last version. */
-  #stamp: Stamp = ZERO_STAMP;
+  #stampHigh = 0;
+  #stampLow = 0;
   #bucket = -1;
   #isFenced = false;
 
@@ -49,27 +45,18 @@ export class Survivors {
     }
     if (this.#isFenced) return "drop";
     const { stampHigh, stampLow } = version;
-    const isNewest = this.#isNewKey(bucket, version.key);
-    const newer = this.#stamp;
-    this.#stamp = { high: stampHigh, low: stampLow };
-    if (!isNewest && !isRetained(this.#rule.retention, this.#stamp, newer)) return "drop";
+    const { retention } = this.#rule;
+    const isNeeded =
+      this.#key.moveTo(bucket, version.key) !== 0 ||
+      isRetained(retention, { high: stampHigh, low: stampLow }, { high: this.#stampHigh, low: this.#stampLow });
+    this.#stampHigh = stampHigh;
+    this.#stampLow = stampLow;
+    if (!isNeeded) return "drop";
     const expiryMs = version.expiryMs;
     const hasExpired = expiryMs !== 0 && expiryMs <= this.#rule.expireBeforeMs;
     if (version.kind !== VersionKind.tombstone && !hasExpired) return "keep";
-    if (isReadBefore(this.#rule.retention, this.#stamp)) return "bury";
-    const tableKey = this.#lastKey.subarray(0, this.#lastKeyBytes);
+    if (isReadBefore(retention, { high: stampHigh, low: stampLow })) return "bury";
+    const tableKey = this.#key.view();
     return this.#olderElsewhere(tableKey, stampHigh, stampLow) ? "bury" : "drop";
-  }
-
-  /** Compares the key with that of the last version and replaces that. */
-  #isNewKey(bucket: number, key: Uint8Array): boolean {
-    if (this.#key.length < key.length + BUCKET_BYTES) this.#key = new Uint8Array((key.length + BUCKET_BYTES) * 2);
-    const keyBytes = writeTableKey(this.#key, bucket, key);
-    if (compareToTarget(this.#lastKey, 0, this.#lastKeyBytes, this.#key, keyBytes) === 0) return false;
-    const previous = this.#lastKey;
-    this.#lastKey = this.#key;
-    this.#lastKeyBytes = keyBytes;
-    this.#key = previous;
-    return true;
   }
 }

@@ -4,18 +4,17 @@
  * manifest contains it. Owned by one job.
  */
 import { assert } from "../core/assert.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../core/bytes.ts";
 import type { FileNumber, ValueFileId } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { VersionKind } from "../record/version.ts";
-import { compareToTarget } from "./block-cursor.ts";
-import { BlockBuilder, BUCKET_BYTES, sharedBytes, writeTableKey } from "./block-format.ts";
+import { BlockBuilder, BUCKET_BYTES, tableKeyBucket } from "./block-format.ts";
 import { bloomAdd, bloomLines, bloomProbes } from "./bloom.ts";
 import { giveChunk, takeChunk } from "./chunk-pool.ts";
 import type { TableRecord, ValueReference } from "./manifest-format.ts";
+import { RunningKey } from "./running-key.ts";
 import { BlockPacker } from "./stored-block-format.ts";
 import {
   blockSeed,
@@ -29,7 +28,7 @@ import type { TreeIdentity, TreeOptions } from "./tree-options.ts";
 import { ValuePointer } from "./value-pointer-format.ts";
 
 /** Bytes written per sync, approximately, so that no sync blocks the thread for long. */
-const UNSYNCED_BYTES_MAX = 1024 * 1024;
+const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 export class TableWriter {
   readonly number: FileNumber;
@@ -61,9 +60,7 @@ export class TableWriter {
   #minStamp: Stamp = MAX_STAMP;
   #maxStamp: Stamp = ZERO_STAMP;
   #smallest: Uint8Array = EMPTY_BYTES;
-  #key = new Uint8Array(256);
-  #lastKey = new Uint8Array(256);
-  #lastKeyBytes = 0;
+  readonly #key = new RunningKey();
   #file: DiskFile | null = null;
   #pieces: Uint8Array[] = [];
   #pieceOffset = 0;
@@ -88,8 +85,8 @@ export class TableWriter {
 
   /** Whether the last version that was added has this key. */
   endsWith(bucket: number, key: Uint8Array): boolean {
-    const keyBytes = this.#tableKey(bucket, key);
-    return compareToTarget(this.#lastKey, 0, this.#lastKeyBytes, this.#key, keyBytes) === 0;
+    const last = this.#key.view();
+    return tableKeyBucket(last, 0) === bucket && equalBytes(last.subarray(BUCKET_BYTES), key);
   }
 
   /** Adds the next version in order. */
@@ -103,11 +100,10 @@ export class TableWriter {
     expiryMs: number,
     value: Uint8Array,
   ): void {
-    const keyBytes = this.#tableKey(bucket, key);
-    const order = compareToTarget(this.#lastKey, 0, this.#lastKeyBytes, this.#key, keyBytes);
-    assert(order <= 0, "versions come in key order");
-    if (order < 0) this.#beginKey(bucket, key, keyBytes, value.length);
-    this.#block.add(this.#key, keyBytes, kind, stampHigh, stampLow, origin, expiryMs, value);
+    const order = this.#key.moveTo(bucket, key);
+    assert(order >= 0, "versions come in key order");
+    if (order > 0) this.#beginKey(bucket, key, value.length);
+    this.#block.add(this.#key, kind, stampHigh, stampLow, origin, expiryMs, value);
     this.entryCount += 1;
     if (kind === VersionKind.tombstone) this.#tombstoneCount += 1;
     if (kind === VersionKind.pointer) this.#noteReference(value);
@@ -128,7 +124,7 @@ export class TableWriter {
       {
         version,
         smallest: this.#smallest,
-        largest: this.#lastKey.subarray(0, this.#lastKeyBytes),
+        largest: this.#key.view(),
         minStamp: this.#minStamp,
         maxStamp: this.#maxStamp,
         entryCount: this.entryCount,
@@ -177,6 +173,7 @@ export class TableWriter {
     while (left > 0 && this.#pieces.length > 0) left -= this.#writePiece(file, left);
     if (this.#pieces.length > 0) {
       if (this.#unsynced >= UNSYNCED_BYTES_MAX) this.#sync(file);
+      else file.startWriteback?.(this.#written);
       return true;
     }
     this.#sync(file);
@@ -232,27 +229,17 @@ export class TableWriter {
     this.#unsynced = 0;
   }
 
-  #tableKey(bucket: number, key: Uint8Array): number {
-    if (this.#key.length < key.length + BUCKET_BYTES) this.#key = new Uint8Array((key.length + BUCKET_BYTES) * 2);
-    return writeTableKey(this.#key, bucket, key);
-  }
-
-  #beginKey(bucket: number, key: Uint8Array, keyBytes: number, valueBytes: number): void {
+  #beginKey(bucket: number, key: Uint8Array, valueBytes: number): void {
     const { blockBytes } = this.#options;
     // A large value gets its own block, so that reading adjacent small entries does not checksum it.
     const isFull = this.#block.byteCount >= blockBytes || valueBytes >= blockBytes;
     if (this.#block.entryCount > 0 && isFull) this.#endBlock();
-    if (this.#block.entryCount === 0) {
-      const shared = sharedBytes(this.#lastKey, this.#lastKeyBytes, this.#key, keyBytes);
-      this.#anchors.push(this.#key.slice(0, Math.min(shared + 1, keyBytes)));
-    }
-    if (this.#keyCount === 0) this.#smallest = this.#key.slice(0, keyBytes);
+    const { bytes, byteCount, sharedBytes } = this.#key;
+    if (this.#block.entryCount === 0) this.#anchors.push(bytes.slice(0, Math.min(sharedBytes + 1, byteCount)));
+    if (this.#keyCount === 0) this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length) this.#hashes = twice(this.#hashes);
     this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
     this.#notePrefix(bucket, key);
-    if (this.#lastKey.length < keyBytes) this.#lastKey = new Uint8Array(keyBytes * 2);
-    copyBytes(this.#key, 0, keyBytes, this.#lastKey, 0);
-    this.#lastKeyBytes = keyBytes;
   }
 
   /** Adjacent keys with the same prefix add it only once. */

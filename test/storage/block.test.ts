@@ -11,6 +11,7 @@ import {
   readU32,
   writeTableKey,
 } from "../../src/storage/block-format.ts";
+import { RunningKey } from "../../src/storage/running-key.ts";
 import { newestOfEach, randomKey, randomVersions } from "./support/random-versions.ts";
 import { flipped, type PlainVersion } from "./support/versions.ts";
 
@@ -22,10 +23,11 @@ function tableKey(bucket: number, key: Uint8Array): Uint8Array {
 
 /** The block in the middle of other bytes, as in a file. */
 function blockOf(builder: BlockBuilder, versions: readonly PlainVersion[], seed: number) {
+  const key = new RunningKey();
   for (const version of versions) {
-    const key = tableKey(version.bucket, version.key);
+    key.moveTo(version.bucket, version.key);
     const { kind, stampHigh, stampLow, origin, expiryMs, value } = version;
-    builder.add(key, key.length, kind, stampHigh, stampLow, origin, expiryMs, value);
+    builder.add(key, kind, stampHigh, stampLow, origin, expiryMs, value);
   }
   const size = builder.byteCount;
   const block = builder.finish(seed);
