@@ -113,15 +113,16 @@ export const TABLES: Cases = {
   },
   "tables-find-32"(context) {
     const { tree, nextKey } = new BenchTables(context);
-    const batch = new LookUpBatch(BATCH);
+    const batch = new LookUpBatch();
+    const keys = [];
     const batches = repeated(() => {
       batch.clear();
       for (let i = 0; i < BATCH; i++) {
         const key = keyOf(nextKey());
-        batch.add(BUCKET, key, murmur3(key, 0, key.length, BUCKET));
+        keys[i] = batch.add(BUCKET, key, 0, key.length, murmur3(key, 0, key.length, BUCKET));
       }
-      tree.findMany(batch, MAX_STAMP);
-      return !batch.isFound.includes(0);
+      tree.findMany(batch);
+      return keys.every(({ lookUp }) => lookUp.found !== null);
     });
     return { run: () => batches.run() * BATCH };
   },

@@ -156,6 +156,8 @@ export const RARE_REQUESTS = variants(
     /** Main does not read this memtable arena any more. */
     returnArena: [15, { arena: u32 }],
     stop: [16, {}],
+    /** Like `read`, for many single keys (gets-format.ts). Answered by one or more `values`. */
+    gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
 
     /** Flushes, and creates hard links to the tables; `snapshotMade` when they can be read, or `done` with an error. */
     snapshot: [20, { requestId: u64 }],
@@ -229,6 +231,8 @@ export const RARE_REPLIES = variants(
     /** The shard has failed and does not continue. */
     failed: [17, { code: ERROR_CODE, message: words }],
     stopped: [18, {}],
+    /** The next answers to `gets`. */
+    values: [19, { requestId: u64, isLast: flag, bytes: blob }],
 
     /**
      * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force there (empty:

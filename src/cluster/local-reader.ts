@@ -9,6 +9,8 @@
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import type { MemtableReader } from "../bridge/memtable-reader.ts";
+import { GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
+import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { logIndex, type NodeId } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
@@ -20,9 +22,22 @@ import type { Waiter } from "./coordinator.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "./proposer.ts";
 import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { ShardGets } from "./shard-gets.ts";
 import type { ShardPort } from "./shard-port.ts";
 
 type Asked = Pick<GatheredRead, "minIndex" | "waiter" | "tag">;
+
+/** Reads that memory could not answer, and their common terms. */
+interface Misses {
+  readonly gets: ShardGets;
+  readonly minIndex: number;
+  readonly gate: ReadGate | null;
+  readonly onLease: boolean;
+}
+
+/** Fewer gathered reads go to the shard one by one, which costs less. */
+const GETS_MIN = 3;
+const KEPT_KEY_BYTES = 16 * 1024;
 
 export class LocalReader {
   readonly #raft: Raft;
@@ -38,6 +53,8 @@ export class LocalReader {
   #committedIndex = 0;
   #gathered = new ReadBatch();
   readonly #emptyBatches: ReadBatch[] = [];
+  #misses: Misses | null = null;
+  readonly #missedKeys = new ByteWriter();
   /** What a read that began on a lease still waits for: nothing, if the lease holds until the end. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
 
@@ -79,7 +96,8 @@ export class LocalReader {
       this.#gathered = this.#emptyBatches.pop() ?? new ReadBatch();
       const { count, reads, hashes } = batch;
       if (count > 1) this.#port.memtables.warm(hashes, count);
-      for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!)) resolved = false;
+      for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!, count >= GETS_MIN)) resolved = false;
+      this.#sendMisses();
       batch.clear();
       this.#emptyBatches.push(batch);
     }
@@ -102,8 +120,8 @@ export class LocalReader {
   }
 
   /** The shard's answer to a read. */
-  answered(requestId: number, result: Result): void {
-    this.#reads.answered(requestId, result, this.#gateAfterLease);
+  answered(requestId: number, result: Result, isLast = true): void {
+    this.#reads.answered(requestId, result, this.#gateAfterLease, isLast);
   }
 
   confirmed(context: number): void {
@@ -132,7 +150,7 @@ export class LocalReader {
     this.#reads.writesGivenUp((index) => index > commitIndex && this.#proposer.awaitedIndex(index) === 0);
   }
 
-  #evaluate(read: GatheredRead, hash: number): boolean {
+  #evaluate(read: GatheredRead, hash: number, isOneOfMany: boolean): boolean {
     const { bucket, key, metadataOnly, proof } = read;
     const isProven = proof === "index";
     const onLease = !isProven && this.#isOnLease(proof);
@@ -148,8 +166,30 @@ export class LocalReader {
       }
     }
     this.shardCount += 1;
-    this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
+    if (isOneOfMany) this.#addMiss(read, hash, gate, onLease);
+    else
+      this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
     return false;
+  }
+
+  #addMiss(read: GatheredRead, hash: number, gate: ReadGate | null, onLease: boolean): void {
+    const { minIndex } = read;
+    const open = this.#misses;
+    const fits = open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease;
+    if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
+    this.#misses ??= { gets: new ShardGets(), minIndex, gate, onLease };
+    this.#misses.gets.add(read.waiter, read.tag);
+    WantedKey.encode(hash, read.bucket, read.metadataOnly, read.key, this.#missedKeys);
+  }
+
+  #sendMisses(): void {
+    if (this.#misses === null) return;
+    const { gets, minIndex, gate, onLease } = this.#misses;
+    const keys = this.#missedKeys.copy();
+    this.#misses = null;
+    this.#missedKeys.reset(KEPT_KEY_BYTES);
+    const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
+    this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs: this.#clock.wallMs(), keys });
   }
 
   #minIndex(ownWriteIndex: number): number {

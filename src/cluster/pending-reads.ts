@@ -8,6 +8,7 @@
 import type { Result } from "../record/result.ts";
 import { errorResult } from "../record/result.ts";
 import type { ReadMode, Waiter } from "./coordinator.ts";
+import { ShardGets } from "./shard-gets.ts";
 
 const LEADER_LOST: Result = errorResult("UNAVAILABLE", "the leader changed during the read; it is safe to retry");
 const WRITE_UNKNOWN: Result = errorResult(
@@ -58,7 +59,9 @@ export class PendingReads {
   #lastContext = 0;
 
   get count(): number {
-    return this.#asked.size + this.#gates.size;
+    let count = this.#gates.size;
+    for (const { waiter } of this.#asked.values()) count += waiter instanceof ShardGets ? waiter.count : 1;
+    return count;
   }
 
   openGate(nowMs: number): ReadGate {
@@ -87,18 +90,15 @@ export class PendingReads {
     return requestId;
   }
 
-  /** `gateAfterLease`: the gate for a read whose lease has ended meanwhile. */
-  answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null): void {
+  /** `gateAfterLease`: the gate for a read whose lease has ended meanwhile. Only `gets` have several answers. */
+  answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null, isLast = true): void {
     const read = this.#asked.get(requestId);
     if (read === undefined) return;
-    this.#asked.delete(requestId);
+    if (isLast) this.#asked.delete(requestId);
     const gate = read.isOnLease ? gateAfterLease() : read.gate;
     if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
     else if (gate.state === "failed") read.waiter.resolve(read.tag, LEADER_LOST);
-    else {
-      read.result = result;
-      gate.evaluated.push(read);
-    }
+    else gate.evaluated.push({ ...read, result });
   }
 
   confirmed(context: number): void {

@@ -2,6 +2,7 @@
  * Reads of single keys that will be looked up together, so that their independent waits for memory overlap (`MemtableSet.warm`).
  * The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread only.
  */
+import { GETS_MAX } from "../bridge/gets-format.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
@@ -10,8 +11,6 @@ import type { ByteRange } from "../record/command-format.ts";
 import type { Waiter } from "./coordinator.ts";
 import type { Proof } from "./pending-reads.ts";
 
-/** Enough to use all outstanding loads of a core several times. */
-const READS_MAX = 64;
 const KEY_BYTES_MAX = 8 * 1024;
 const NO_WAITER: Waiter = { resolve: () => undefined };
 
@@ -45,8 +44,8 @@ export class GatheredRead implements KeyRead, ReadTerms {
 export class ReadBatch {
   count = 0;
   isFull = false;
-  readonly reads: readonly GatheredRead[] = Array.from({ length: READS_MAX }, () => new GatheredRead());
-  readonly hashes = new Uint32Array(READS_MAX);
+  readonly reads: readonly GatheredRead[] = Array.from({ length: GETS_MAX }, () => new GatheredRead());
+  readonly hashes = new Uint32Array(GETS_MAX);
   readonly #keys = new Uint8Array(KEY_BYTES_MAX);
   #keyBytes = 0;
 
@@ -69,7 +68,7 @@ export class ReadBatch {
     read.tag = tag;
     this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);
     this.#keyBytes += byteCount;
-    this.isFull = !fits || this.count === READS_MAX;
+    this.isFull = !fits || this.count === GETS_MAX;
     return read;
   }
 

@@ -233,6 +233,9 @@ export class ShardGroup extends GroupState {
       case "readResult":
         core?.reader.answered(reply.requestId, reply.result);
         break;
+      case "values":
+        core?.reader.answered(reply.requestId, { kind: "bytes", bytes: reply.bytes }, reply.isLast);
+        break;
       case "entriesRead":
         core?.raft.entriesRead(reply.from, reply.entries.map(raftEntry));
         break;

@@ -7,11 +7,12 @@ import { EnvelopeError } from "../core/errors.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import { errorResult, type Result } from "../record/result.ts";
+import { Gets } from "./gets.ts";
 import { answerRead } from "./reads.ts";
 import type { Recovered } from "./recovery.ts";
 import { ScanWalk } from "./scan-walk.ts";
 
-type Read = Extract<ShardRequest, { type: "read" }>;
+type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
 export class ReadRequests {
   #parts: Recovered;
@@ -20,6 +21,8 @@ export class ReadRequests {
   /** Ordered by index, then by arrival. */
   readonly #waiting: Read[] = [];
   readonly #walks: { readonly requestId: number; readonly walk: ScanWalk }[] = [];
+  /** Made at its first use, so that an unused shard stays small. */
+  #gets: Gets | null = null;
 
   constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void) {
     this.#parts = parts;
@@ -56,8 +59,15 @@ export class ReadRequests {
     return this.#walks.length > 0;
   }
 
-  #answer({ requestId, read, nowMs = 0 }: Read): void {
-    this.#run(requestId, () => answerRead(this.#parts.store, read, this.#readingMs(nowMs)));
+  #answer(request: Read): void {
+    const { requestId } = request;
+    const { store } = this.#parts;
+    const nowMs = this.#readingMs(request.nowMs ?? 0);
+    if (request.type === "read") return this.#run(requestId, () => answerRead(store, request.read, nowMs));
+    this.#gets ??= new Gets((cause) => this.#failure(cause));
+    this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
+      this.#reply({ type: "values", requestId, bytes, isLast }),
+    );
   }
 
   #run(requestId: number, read: () => Result | ScanWalk): void {

@@ -5,15 +5,11 @@
 import { murmur3 } from "../core/murmur3.ts";
 import { MAX_STAMP, type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
-import { isVisible, VersionKind } from "../record/version.ts";
-import { LookUpBatch } from "../storage/look-up-batch.ts";
+import { isVisible } from "../record/version.ts";
 import type { KeyRange } from "./key-range.ts";
 import { ShardIterator } from "./shard-iterator.ts";
 import type { ReadPoint, Snapshot } from "./snapshots.ts";
 import type { VersionStore } from "./version-store.ts";
-
-/** Number of keys that are looked up together in tables. */
-const BATCH_COUNT = 64;
 
 export interface ReadValue {
   readonly value: Uint8Array;
@@ -24,7 +20,6 @@ export interface ReadValue {
 export class ShardReader {
   #store: VersionStore;
   readonly #clock: Clock;
-  readonly #batch = new LookUpBatch(BATCH_COUNT);
 
   constructor(store: VersionStore, clock: Clock) {
     this.#store = store;
@@ -67,36 +62,6 @@ export class ShardReader {
     return { value: store.valueBytes.slice(store.valueStart, store.valueEnd), expiryMs: store.expiryMs };
   }
 
-  /** `get` for each key, in order. Keys in tables are looked up together. */
-  multiGet(bucket: number, keys: readonly Uint8Array[], at: ReadPoint | null): (ReadValue | null)[] {
-    const store = this.#store;
-    const { stamp, nowMs } = this.#check(at);
-    const values = new Array<ReadValue | null>(keys.length).fill(null);
-    const batch = this.#batch;
-    let positions: number[] = [];
-    const lookUp = (): void => {
-      store.tree.findMany(batch, stamp);
-      for (const [i, position] of positions.entries()) values[position] = valueIn(batch, i, nowMs);
-      batch.clear();
-      positions = [];
-    };
-    for (const [position, key] of keys.entries()) {
-      store.undecided.check(bucket, key);
-      const hash = murmur3(key, 0, key.length, bucket);
-      const hit = store.memtables.findAsOf(bucket, key, 0, key.length, hash, stamp.high, stamp.low);
-      if (hit !== null) {
-        if (!isVisible(hit.kind, hit.expiryMs, nowMs)) continue;
-        values[position] = { value: hit.valueBytes.slice(hit.valueStart, hit.valueEnd), expiryMs: hit.expiryMs };
-        continue;
-      }
-      batch.add(bucket, key, hash);
-      positions.push(position);
-      if (positions.length === BATCH_COUNT) lookUp();
-    }
-    lookUp();
-    return values;
-  }
-
   /**
    * An iterator over a range, which the caller positions and disposes. With null it takes its own snapshot of the present. Throws
    * OVERLOADED, HISTORY_GONE, INVALID_ARGUMENT.
@@ -112,11 +77,4 @@ export class ShardReader {
     this.#store.snapshots.check(at.stamp, this.#store.lastStamp);
     return at;
   }
-}
-
-function valueIn(batch: LookUpBatch, i: number, nowMs: number): ReadValue | null {
-  if (batch.isFound[i] === 0 || batch.kind[i] !== VersionKind.value) return null;
-  const expiryMs = batch.expiryMs[i]!;
-  if (!isVisible(VersionKind.value, expiryMs, nowMs)) return null;
-  return { value: batch.valueBytes[i]!.slice(batch.valueStart[i], batch.valueEnd[i]), expiryMs };
 }

@@ -205,6 +205,7 @@ export class Shard {
       case "saveHardState":
         return this.#hardStates.save(request);
       case "read":
+      case "gets":
         return this.#host.reads.take(request, this.#data.machine.appliedIndex);
       case "readEntries":
         this.#entryReads.push(request);

@@ -146,6 +146,11 @@ export function restartArray(bytes: Uint8Array, end: number): number {
   return end - COUNT_BYTES - 4 * restartCount(bytes, end);
 }
 
+/** Offset of the entry at a restart of the block at `start`–`end`. */
+export function restartOffset(bytes: Uint8Array, start: number, end: number, restart: number): number {
+  return start + readU32(bytes, restartArray(bytes, end) + 4 * restart);
+}
+
 /**
  * One decoded entry, reused for a whole scan: offsets into the block instead of slices. The block's checksum has been verified,
  * so nothing is checked again here.

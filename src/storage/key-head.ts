@@ -17,3 +17,14 @@ export function headOf(bytes: Uint8Array, start: number, end: number): number {
   for (let i = start; i < start + HEAD_BYTES; i++) head = head * 256 + (i < end ? bytes[i]! : 0);
   return head;
 }
+
+/** Index of the first of the sorted heads that is not below `head`; their number if there is none. It has no branch to mispredict. */
+export function firstHeadFrom(heads: Float64Array, head: number): number {
+  let low = 0;
+  for (let count = heads.length; count > 0; ) {
+    const half = count >> 1;
+    low += (count - half) * +(heads[low + half]! < head);
+    count = half;
+  }
+  return low;
+}

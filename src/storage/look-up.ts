@@ -6,41 +6,51 @@ import { compareStamps, type Stamp } from "../core/stamp.ts";
 import type { FoundVersion } from "../record/version.ts";
 import { BUCKET_BYTES, writeTableKey } from "./block-format.ts";
 import type { Layout } from "./layout.ts";
-import { FoundEntry } from "./table.ts";
+import { FoundEntry, type Table } from "./table.ts";
 
 export class LookUp {
-  #target = new Uint8Array(256);
-  #found = new FoundEntry();
-  #spare = new FoundEntry();
+  /** The table key, at the start of these bytes. */
+  target = new Uint8Array(64);
+  targetBytes = 0;
+  keyHash = 0;
+  /** The newest version so far. A separate value is the pointer to it. */
+  found: FoundEntry | null = null;
+  /** Receives the version of the next table. */
+  candidate = new FoundEntry();
+  #other = new FoundEntry();
 
-  /** Like `Tree.find`, but a separate value is returned as the pointer to it. */
-  find(
-    layout: Layout,
-    bucket: number,
-    key: Uint8Array,
-    keyStart: number,
-    keyEnd: number,
-    keyHash: number,
-    asOf: Stamp,
-  ): FoundEntry | null {
+  /** Begins a look-up. `keyHash` is the murmur3 of the key with the bucket as seed. */
+  begin(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): void {
     const needed = keyEnd - keyStart + BUCKET_BYTES;
-    if (this.#target.length < needed) this.#target = new Uint8Array(needed * 2);
-    const target = this.#target;
-    const targetBytes = writeTableKey(target, bucket, key, keyStart, keyEnd);
-    const { searches, maxStampFrom } = layout;
-    let isFound = false;
-    for (let i = 0; i < searches.length; i++) {
-      const best = this.#found;
-      if (isFound && isAbove(best, maxStampFrom[i]!)) break;
-      const table = searches[i]!.tableFor(target, targetBytes);
-      if (table === null || (isFound && isAbove(best, table.footer.maxStamp))) continue;
-      if (!table.find(target, targetBytes, keyHash, asOf, this.#spare)) continue;
-      if (isFound && !isNewer(this.#spare, best)) continue;
-      isFound = true;
-      this.#found = this.#spare;
-      this.#spare = best;
+    if (this.target.length < needed) this.target = new Uint8Array(needed * 2);
+    this.targetBytes = writeTableKey(this.target, bucket, key, keyStart, keyEnd);
+    this.keyHash = keyHash;
+    this.found = null;
+  }
+
+  /** The newest version not above `asOf`, or null. Throws CORRUPTION. */
+  search(layout: Layout, asOf: Stamp): FoundEntry | null {
+    for (let run = 0; run < layout.searches.length; run++) {
+      const table = this.tableIn(layout, run);
+      if (table?.find(this.target, this.targetBytes, this.keyHash, asOf, this.candidate)) this.takeCandidate();
     }
-    return isFound ? this.#found : null;
+    return this.found;
+  }
+
+  /** The table of a run that may have a newer version than `found`, or null. */
+  tableIn({ searches, maxStampFrom }: Layout, run: number): Table | null {
+    const { found } = this;
+    if (found !== null && isAbove(found, maxStampFrom[run]!)) return null;
+    const table = searches[run]!.tableFor(this.target, this.targetBytes);
+    return table === null || (found !== null && isAbove(found, table.footer.maxStamp)) ? null : table;
+  }
+
+  /** Keeps the candidate if it is the newest version so far. */
+  takeCandidate(): void {
+    if (this.found !== null && !isNewer(this.candidate, this.found)) return;
+    this.found = this.candidate;
+    this.candidate = this.#other;
+    this.#other = this.found;
   }
 }
 

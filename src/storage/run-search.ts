@@ -5,14 +5,15 @@
 import { at } from "../core/assert.ts";
 import { compareToTarget } from "./block-cursor.ts";
 import { sharedBytes } from "./block-format.ts";
-import { headOf } from "./key-head.ts";
-import type { Table } from "./table.ts";
+import { firstHeadFrom, headOf } from "./key-head.ts";
+import { firstTableEndingAt, type Table } from "./table.ts";
 
 export class RunSearch {
   readonly #run: readonly Table[];
   /** The common prefix of all keys in the run, which heads leave out. */
   readonly #common: Uint8Array;
-  /** For each table, the head of its largest key. */
+  /** For each table, the heads of its smallest and largest key. */
+  readonly #starts: Float64Array;
   readonly #ends: Float64Array;
 
   /** `run` has at least one table. */
@@ -22,6 +23,7 @@ export class RunSearch {
     const last = at(run, run.length - 1).footer.largest;
     this.#common = first.slice(0, sharedBytes(first, first.length, last, last.length));
     const common = this.#common.length;
+    this.#starts = Float64Array.from(run, ({ footer: { smallest } }) => headOf(smallest, common, smallest.length));
     this.#ends = Float64Array.from(run, ({ footer: { largest } }) => headOf(largest, common, largest.length));
   }
 
@@ -32,23 +34,13 @@ export class RunSearch {
     for (let i = 0; i < common.length; i++) if (target[i] !== common[i]) return null;
     const ends = this.#ends;
     const head = headOf(target, common.length, targetBytes);
-    let low = 0;
-    let high = ends.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (ends[middle]! < head) low = middle + 1;
-      else high = middle;
-    }
-    // Different keys may have the same head.
-    while (low < ends.length && ends[low] === head && this.#endsBefore(low, target, targetBytes)) low++;
+    let low = firstHeadFrom(ends, head);
+    // In a run with several buckets, most tables may have the same head.
+    if (low < ends.length && ends[low] === head) low = firstTableEndingAt(this.#run, target, targetBytes);
     if (low === ends.length) return null;
     const table = this.#run[low]!;
+    if (head > this.#starts[low]!) return table;
     const { smallest } = table.footer;
     return compareToTarget(smallest, 0, smallest.length, target, targetBytes) <= 0 ? table : null;
-  }
-
-  #endsBefore(index: number, target: Uint8Array, targetBytes: number): boolean {
-    const { largest } = this.#run[index]!.footer;
-    return compareToTarget(largest, 0, largest.length, target, targetBytes) < 0;
   }
 }

@@ -21,7 +21,7 @@ import { BUCKET_BYTES, BlockPlace, EntryReader, readU32, sharedBytes, tableKeyBu
 import { bloomHas, bloomLine } from "./bloom.ts";
 import { DirectBlocks } from "./direct-blocks.ts";
 import type { Garbage } from "./garbage.ts";
-import { headOf } from "./key-head.ts";
+import { firstHeadFrom, headOf } from "./key-head.ts";
 import type { TableRecord } from "./manifest-format.ts";
 import { MappedBlocks } from "./mapped-blocks.ts";
 import type { ReadAhead } from "./read-ahead.ts";
@@ -41,6 +41,7 @@ import type { TreeIdentity } from "./tree-options.ts";
 import type { ValueFile } from "./value-file.ts";
 
 const CHECKED_ONCE: TableReading = { checks: "first", cache: null, direct: null, access: "scattered" };
+const HEADS_STRIDE = 16;
 
 const NO_HEADER: TableHeader = {
   region: EMPTY_BYTES,
@@ -105,6 +106,8 @@ export class Table {
   readonly blockCount: number;
   /** Whether its blocks are read past the page cache. */
   readonly isDirect: boolean;
+  /** Whether all its blocks are mapped and uncompressed. */
+  readonly isReadInPlace: boolean;
   /** Set if the table is quarantined. A look-up that needs the table throws it. */
   damage: EnvelopeError | null = null;
   /** The files to which it points. The table holds them as long as it is held itself. Set before the first `retain`. */
@@ -115,6 +118,8 @@ export class Table {
   readonly #commonBytes: number;
   /** For each anchor the six bytes after that prefix, as a number. Most comparisons of a search use only these. */
   readonly #anchorHeads: Float64Array;
+  /** Every HEADS_STRIDE-th head: small enough to stay in the caches. */
+  readonly #sparseHeads: Float64Array;
   #references = 0;
   #garbage: Garbage | null = null;
 
@@ -127,6 +132,7 @@ export class Table {
   ) {
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
+    this.isReadInPlace = !blocks.isDirect && footer.version === 1;
     this.path = path;
     this.record = record;
     this.footer = footer;
@@ -138,6 +144,7 @@ export class Table {
       const start = header.anchorOffsets[i]! + this.#commonBytes;
       this.#anchorHeads[i] = headOf(header.region, start, header.anchorOffsets[i + 1]!);
     }
+    this.#sparseHeads = this.#anchorHeads.filter((_, i) => i % HEADS_STRIDE === 0);
   }
 
   /**
@@ -265,14 +272,17 @@ export class Table {
     const { region, anchorOffsets } = this.#header;
     const common = this.#commonBytes;
     const head = headOf(target, common, targetBytes);
-    let low = 0;
-    let high = heads.length - 1;
+    const from = Math.max(0, firstHeadFrom(this.#sparseHeads, head) - 1) * HEADS_STRIDE;
+    const to = Math.min(heads.length, from + HEADS_STRIDE);
+    // Counting needs no branch, so its waits for memory overlap.
+    let low = from;
+    for (let i = from + 1; i < to; i++) low += +(heads[i]! < head);
+    if (low + 1 >= heads.length || heads[low + 1]! > head) return low;
+    // Anchors with the same head are compared completely.
+    let high = firstHeadFrom(heads, head + 1) - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      let order = heads[middle]! - head;
-      if (order === 0) {
-        order = compareToTarget(region, anchorOffsets[middle]!, anchorOffsets[middle + 1]!, target, targetBytes);
-      }
+      const order = compareToTarget(region, anchorOffsets[middle]!, anchorOffsets[middle + 1]!, target, targetBytes);
       if (order <= 0) low = middle;
       else high = middle - 1;
     }

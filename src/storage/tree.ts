@@ -189,15 +189,14 @@ export class Tree {
     const isNow = asOf === MAX_STAMP;
     const hot = isNow ? this.#values.findHot(bucket, key, keyStart, keyEnd, keyHash) : null;
     if (hot !== null) return hot;
-    const found = this.#lookUp.find(this.#layout, bucket, key, keyStart, keyEnd, keyHash, asOf);
+    this.#lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
+    const found = this.#lookUp.search(this.#layout, asOf);
     return found?.kind === VersionKind.pointer ? this.#values.separate(found, isNow ? keyHash : null) : found;
   }
 
-  /** `find` for every key of a batch, with fewer waits for memory. Results stay valid as long. */
-  findMany(batch: LookUpBatch, asOf: Stamp): void {
-    const { searches, maxStampFrom } = this.#layout;
-    for (let i = 0; i < searches.length; i++) batch.searchRun(searches[i]!, maxStampFrom[i]!, asOf);
-    batch.readSeparateValues(this.#values.files);
+  /** Searches all keys of a batch. The results are valid until the next step of a job. Throws CORRUPTION. */
+  findMany(batch: LookUpBatch): void {
+    batch.search(this.#layout);
   }
 
   /** Whether tables are withheld: quarantined, or with pointers into a quarantined file. */

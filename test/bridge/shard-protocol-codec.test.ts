@@ -141,6 +141,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   }),
   snapshotDrop: fc.record({ type: fc.constant("snapshotDrop" as const), id: u32 }),
   installBegin: fc.record({ type: fc.constant("installBegin" as const), requestId: safe, description: bytes }),
+  gets: fc.record({ type: fc.constant("gets" as const), requestId: safe, minIndex: safe, nowMs: safe, keys: bytes }),
   installPiece: fc.record({
     type: fc.constant("installPiece" as const),
     requestId: safe,
@@ -255,6 +256,7 @@ const replies: { readonly [K in ShardReply["type"]]: fc.Arbitrary<Extract<ShardR
     configuration: bytes,
     description: bytes,
   }),
+  values: fc.record({ type: fc.constant("values" as const), requestId: safe, isLast: fc.boolean(), bytes }),
   snapshotPiece: fc.record({ type: fc.constant("snapshotPiece" as const), requestId: safe, bytes }),
   installBegun: fc.record({
     type: fc.constant("installBegun" as const),

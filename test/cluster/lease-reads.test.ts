@@ -1,6 +1,8 @@
 /** A read on the leader's lease costs no round, and is never answered after the lease. */
 import { expect, test } from "bun:test";
 import type { ReadMode } from "../../src/cluster/coordinator.ts";
+import { encodeOtherAnswer } from "../../src/bridge/gets-format.ts";
+import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { PROOF_OF } from "../../src/cluster/pending-reads.ts";
 import { raftTimes } from "../../src/cluster/raft-times.ts";
 import { utf8 } from "../../src/core/bytes.ts";
@@ -127,6 +129,35 @@ test("26: a lease is shorter than the ticks of a voter's promise, whatever the s
     // A voter's clock may run a quarter faster than the leader's.
     expect(leaseMs * 1.25).toBeLessThanOrEqual((electionTicks - 1) * tickMs + 1e-9);
   }
+});
+
+test("reads share a request only with the same proof, and each part of its answer needs that proof", () => {
+  const { waiter, get, leading } = onLease();
+  leading.noteTables();
+  for (const [tag, mode] of ["lease", "lease", "lease", "linearizable"].entries()) get(mode, tag);
+  leading.turn();
+  const [leased, confirmed] = leading.requests.filter(({ type }) => type === "gets");
+  const answer = ({ requestId }, first, isLast) => {
+    const part = new ByteWriter();
+    part.u32(first);
+    encodeOtherAnswer(NIL, part);
+    leading.say({ type: "values", requestId, isLast, bytes: part.copy() });
+  };
+  answer(leased, 0, false);
+  answer(confirmed, 0, true);
+  leading.clock.nowMs += LEASE_MS;
+  answer(leased, 1, false);
+  answer(leased, 2, true);
+  expect(waiter.said).toEqual(["0:nil"]);
+  leading.turn();
+  leading.confirm(leading.round);
+  leading.turn();
+  expect(waiter.said).toEqual(["0:nil", "3:nil"]);
+  // The round of the ended lease begins after the first one.
+  leading.confirm(leading.round);
+  leading.turn();
+  expect(waiter.said.toSorted()).toEqual(["0:nil", "1:nil", "2:nil", "3:nil"]);
+  expect(leading.group.pendingCount).toBe(0);
 });
 
 function onLease() {

@@ -20,11 +20,6 @@ function contentOf(harness: ShardHarness, at: Snapshot | null): (string | null)[
   });
 }
 
-function togetherOf(harness: ShardHarness, at: Snapshot | null): (string | null)[] {
-  const found = harness.shard.reader.multiGet(BUCKET, KEYS.map(utf8), at);
-  return found.map((one) => (one === null ? null : text(one.value)));
-}
-
 function codeOf(run: () => unknown): string | null {
   try {
     run();
@@ -56,11 +51,9 @@ function checkHistory(seed: number): void {
     if (step % 10 !== 0) continue;
     for (const { snapshot, content } of held) {
       expect(contentOf(harness, snapshot), `seed ${seed}, step ${step}`).toEqual(content);
-      expect(togetherOf(harness, snapshot), `seed ${seed}, step ${step}`).toEqual(content);
     }
     const now = KEYS.map((one) => harness.get(one));
     expect(contentOf(harness, null), `seed ${seed}, step ${step}`).toEqual(now);
-    expect(togetherOf(harness, null), `seed ${seed}, step ${step}`).toEqual(now);
   }
 }
 

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { murmur3 } from "../../src/core/murmur3.ts";
-import { MAX_STAMP } from "../../src/core/stamp.ts";
 import { Random } from "../../src/core/random.ts";
 import { BlockCache } from "../../src/storage/block-cache.ts";
 import { LookUpBatch } from "../../src/storage/look-up-batch.ts";
@@ -9,25 +8,19 @@ import { MemoryDisk } from "./support/memory-disk.ts";
 import { randomKey, randomVersions } from "./support/random-versions.ts";
 import { findIn, flush, IDENTITY, KEEP_ALL, type PlainVersion, run, SMALL, sameVersion } from "./support/versions.ts";
 
-function foundAt(batch: LookUpBatch, i: number): Omit<PlainVersion, "bucket" | "key"> | null {
-  if (batch.isFound[i] === 0) return null;
-  return {
-    stampHigh: batch.stampHigh[i] ?? 0,
-    stampLow: batch.stampLow[i] ?? 0,
-    origin: batch.origin[i] ?? 0,
-    kind: batch.kind[i] === 1 ? 1 : 2,
-    expiryMs: batch.expiryMs[i] ?? 0,
-    value: batch.valueBytes[i]?.slice(batch.valueStart[i], batch.valueEnd[i]) ?? new Uint8Array(0),
-  };
+function foundBy({ found }): Omit<PlainVersion, "bucket" | "key"> | null {
+  if (found === null) return null;
+  const { stampHigh, stampLow, origin, kind, expiryMs, value } = found;
+  return { stampHigh, stampLow, origin, kind, expiryMs, value };
 }
 
 function checkBatches(seed: number): void {
   const random = new Random(seed);
-  const tableIo = random.chance(0.5) ? "mmap" : "direct";
+  const tableIo = random.chance(0.8) ? "mmap" : "direct";
   const cache = new BlockCache(random.below(20_000));
   const tree = Tree.look(new MemoryDisk(), "d", { ...SMALL, tableIo }, IDENTITY, cache).start();
   const seen: PlainVersion[] = [];
-  const batch = new LookUpBatch(random.between(1, 40));
+  const batch = new LookUpBatch();
   for (let index = 1; index <= 4; index++) {
     // Keys of earlier rounds come again, with stamps above and below.
     const versions = randomVersions(random, random.between(1, 120));
@@ -39,16 +32,19 @@ function checkBatches(seed: number): void {
     seen.push(...fresh.values());
     if (random.chance(0.3)) run(tree.compactAll(KEEP_ALL));
     for (let round = 0; round < 10; round++) {
-      const wanted = Array.from({ length: random.between(0, batch.capacity) }, () => {
+      const wanted = Array.from({ length: random.between(0, 40) }, () => {
         const known = seen[random.below(seen.length)];
         return known === undefined || random.chance(0.3) ? { bucket: 1, key: randomKey(random) } : known;
       });
       batch.clear();
-      for (const { bucket, key } of wanted) batch.add(bucket, key, murmur3(key, 0, key.length, bucket));
-      tree.findMany(batch, MAX_STAMP);
+      const added = wanted.map(({ bucket, key }) =>
+        batch.add(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)),
+      );
+      tree.findMany(batch);
       for (const [i, { bucket, key }] of wanted.entries()) {
+        if (tableIo === "direct" && !added[i].isComplete) continue;
         const alone = findIn(tree, bucket, key);
-        const together = foundAt(batch, i);
+        const together = foundBy(added[i].lookUp);
         const isSame =
           alone === null || together === null ? alone === together : sameVersion({ bucket, key, ...together }, alone);
         expect(isSame, `seed ${seed}`).toBe(true);

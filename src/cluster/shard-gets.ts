@@ -1,0 +1,37 @@
+/**
+ * Reads of single keys that go to the shard in one request `gets`. They need the same index and proof, so they wait as one read
+ * (pending-reads.ts), whose waiter is this object. It answers each of them exactly once. Main thread only.
+ */
+import { decodeAnswer } from "../bridge/gets-format.ts";
+import { ByteReader } from "../core/byte-reader.ts";
+import type { Result } from "../record/result.ts";
+import type { Waiter } from "./coordinator.ts";
+
+export class ShardGets implements Waiter {
+  /** Reads without an answer. */
+  count = 0;
+  readonly #waiters: (Waiter | null)[] = [];
+  readonly #tags: number[] = [];
+
+  add(waiter: Waiter, tag: number): void {
+    this.#waiters.push(waiter);
+    this.#tags.push(tag);
+    this.count += 1;
+  }
+
+  /** Takes the bytes of a reply `values`, or an error for all reads without an answer. */
+  resolve(_tag: number, result: Result): void {
+    if (result.kind === "bytes") {
+      const from = new ByteReader("PROTOCOL", "a shard").over(result.bytes);
+      for (let i = from.u32(); from.remaining > 0; i++) this.#answer(i, decodeAnswer(from));
+    } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
+  }
+
+  #answer(i: number, result: Result): void {
+    const waiter = this.#waiters[i];
+    if (!waiter) return;
+    this.#waiters[i] = null;
+    this.count -= 1;
+    waiter.resolve(this.#tags[i]!, result);
+  }
+}

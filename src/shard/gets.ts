@@ -1,0 +1,94 @@
+/**
+ * Answers a request `gets`. Keys that no memtable has are looked up in the tables together (look-up-batch.ts). Every other case,
+ * including damage, takes the path of a single look-up, so an error concerns only its own key. The answers leave in parts of
+ * bounded size. Shard thread.
+ */
+import { encodeOtherAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
+import { ByteReader } from "../core/byte-reader.ts";
+import { ByteWriter } from "../core/byte-writer.ts";
+import { EMPTY_BYTES } from "../core/bytes.ts";
+import { NIL, type Result } from "../record/result.ts";
+import { isVisible, VersionKind } from "../record/version.ts";
+import { type BatchedKey, LookUpBatch } from "../storage/look-up-batch.ts";
+import type { VersionStore } from "./version-store.ts";
+
+/** A part ends with the value that reaches this size. */
+const PART_BYTES = 32 * 1024;
+
+export class Gets {
+  readonly #failure: (cause: unknown) => Result;
+  readonly #reader = new ByteReader("PROTOCOL", "the main thread");
+  #writer = new ByteWriter();
+  readonly #batch = new LookUpBatch();
+  readonly #wanted = Array.from({ length: GETS_MAX }, () => new WantedKey());
+  readonly #hashes = new Uint32Array(GETS_MAX);
+  /** Null: the key is not in the batch. */
+  readonly #batched = new Array<BatchedKey | null>(GETS_MAX).fill(null);
+
+  /** `failure` records the error of a look-up and returns its answer. */
+  constructor(failure: (cause: unknown) => Result) {
+    this.#failure = failure;
+  }
+
+  answer(
+    store: VersionStore,
+    keys: Uint8Array,
+    nowMs: number,
+    send: (part: Uint8Array, isLast: boolean) => void,
+  ): void {
+    let count = 0;
+    for (const from = this.#reader.over(keys); from.remaining > 0; count++) {
+      this.#hashes[count] = this.#wanted[count]!.decode(from).hash;
+    }
+    this.#searchTables(store, keys, count);
+    for (let i = 0; i < count; i++) {
+      if (this.#writer.length === 0) this.#writer.u32(i);
+      try {
+        this.#encode(store, keys, i, nowMs);
+      } catch (cause) {
+        encodeOtherAnswer(this.#failure(cause), this.#writer);
+      }
+      if (i === count - 1 || this.#writer.length >= PART_BYTES) send(this.#takePart(), i === count - 1);
+    }
+  }
+
+  #searchTables(store: VersionStore, keys: Uint8Array, count: number): void {
+    const { memtables, tree } = store;
+    this.#batched.fill(null);
+    if (store.undecided.any) return;
+    this.#batch.clear();
+    memtables.warm(this.#hashes, count);
+    for (let i = 0; i < count; i++) {
+      const { bucket, start, end, hash } = this.#wanted[i]!;
+      if (memtables.find(bucket, keys, start, end, hash) !== null) continue;
+      this.#batched[i] = this.#batch.add(bucket, keys, start, end, hash);
+    }
+    try {
+      tree.findMany(this.#batch);
+    } catch (cause) {
+      this.#failure(cause);
+      this.#batched.fill(null);
+    }
+  }
+
+  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): void {
+    const { bucket, start, end, hash, metadataOnly } = this.#wanted[i]!;
+    const batched = this.#batched[i];
+    const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
+    const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
+    if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) return encodeOtherAnswer(NIL, this.#writer);
+    if (!metadataOnly) return encodeValue(found, this.#writer);
+    const valueBytes = found.valueEnd - found.valueStart;
+    encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);
+  }
+
+  /** The receiver owns the bytes. A large part takes the writer's memory with it instead of being copied. */
+  #takePart(): Uint8Array {
+    const writer = this.#writer;
+    const isLarge = writer.length > 2 * PART_BYTES;
+    const part = isLarge ? writer.written() : writer.copy();
+    if (isLarge) this.#writer = new ByteWriter();
+    else writer.reset();
+    return part;
+  }
+}
