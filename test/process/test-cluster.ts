@@ -332,7 +332,8 @@ function spawn(command: string[], clockFile: string) {
 
 async function firstLine(stream: ReadableStream<Uint8Array>, msMax: number): Promise<string> {
   const reader = stream.getReader();
-  const deadline = Bun.sleep(msMax).then(() => ({ done: true as const, value: undefined }));
+  const { promise: deadline, resolve } = Promise.withResolvers<{ done: true; value?: undefined }>();
+  using _timer = setTimeout(() => resolve({ done: true }), msMax);
   let text = "";
   while (!text.includes("\n")) {
     const { done, value } = await Promise.race([reader.read(), deadline]);
