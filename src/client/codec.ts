@@ -18,6 +18,8 @@ const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** For shorter arrays, accessing the buffer costs more than a copy. */
 const SHORT_BYTES_MAX = 4096;
+/** Up to this length a loop is faster than the calls of the runtime that check and encode text. */
+const SHORT_TEXT_MAX = 32;
 
 /** Bytes unchanged. A long array with its own buffer is returned without a copy. */
 export const bytes: Codec<Uint8Array> = {
@@ -48,7 +50,20 @@ export function json<T>(): Codec<T> {
 
 /** UTF-8 of the text. INVALID_ARGUMENT for unpaired surrogates. */
 export function encodeText(value: string): Uint8Array {
-  return utf8(checkedText(value));
+  if (typeof value !== "string" || value.length > SHORT_TEXT_MAX) return utf8(checkedText(value));
+  const ascii = new Uint8Array(value.length);
+  return writeAscii(value, ascii) ? ascii : utf8(checkedText(value));
+}
+
+/** Writes the text to the start of `target`, which has room for it. False if the text is not ASCII. */
+export function writeAscii(value: string, target: Uint8Array): boolean {
+  let allBits = 0;
+  for (let i = 0; i < value.length; i++) {
+    const code = value.charCodeAt(i);
+    target[i] = code;
+    allBits |= code;
+  }
+  return allBits < 0x80;
 }
 
 /** The same check for text that is sent as it is: names and paths. */

@@ -3,6 +3,7 @@
  * its entries together. All other calls are the client's. Main thread.
  */
 import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
+import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, Key, KeyEntry, ReadOptions, ScanOptions } from "../client/database.ts";
 import type { KeyCalls } from "../client/key-calls.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
@@ -115,12 +116,6 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
 
 /** The bytes of a key: in the start of ASCII_KEY if possible, which saves an allocation. */
 function borrowedBytes(key: Key): Uint8Array {
-  if (typeof key !== "string" || key.length > ASCII_KEY.length) return keyBytes(key);
-  let allBits = 0;
-  for (let i = 0; i < key.length; i++) {
-    const code = key.charCodeAt(i);
-    ASCII_KEY[i] = code;
-    allBits |= code;
-  }
-  return allBits < 0x80 ? ASCII_KEY : keyBytes(key);
+  const fits = typeof key === "string" && key.length <= ASCII_KEY.length;
+  return fits && writeAscii(key, ASCII_KEY) ? ASCII_KEY : keyBytes(key);
 }

@@ -239,7 +239,6 @@ export class ShardIterator implements Disposable {
     if (this.#keyBuffer.length < key.length) this.#keyBuffer = new Uint8Array(key.length * 2);
     const buffer = this.#keyBuffer;
     for (let i = 0; i < key.length; i++) buffer[i] = key[i]!;
-    if (this.#key.length !== key.length || this.#key.buffer !== buffer.buffer)
-      this.#key = buffer.subarray(0, key.length);
+    if (this.#key.length !== key.length) this.#key = buffer.subarray(0, key.length);
   }
 }
