@@ -13,7 +13,7 @@ const WAITING_BYTES_FACTOR = 16;
 
 interface Waiter {
   readonly byteCount: number;
-  readonly settle: (isAdmitted: true) => void;
+  readonly finish: (isAdmitted: true) => void;
 }
 
 export class Admission {
@@ -52,8 +52,8 @@ export class Admission {
       );
     }
     let waiter: Waiter | null = null;
-    const admitted = await patience.until<true>((settle) => {
-      waiter = { byteCount, settle };
+    const admitted = await patience.until<true>((finish) => {
+      waiter = { byteCount, finish };
       this.#waiters.add(waiter);
       this.#waitingBytes = waitingBytes;
     });
@@ -109,7 +109,7 @@ export class Admission {
       this.#remove(waiter);
       this.#add(waiter.byteCount);
       this.#resumingCount += 1;
-      waiter.settle(true);
+      waiter.finish(true);
     }
     if (this.#isIdle) this.#idle?.();
   }

@@ -1,6 +1,6 @@
 /**
- * A batch: atomic, one request that is carried out as one command; otherwise a request for each step, all under way
- * together, but those on the same key one behind the other.
+ * A batch of writes. An atomic one is one request and one command. Otherwise each step is a request: steps on the same key are
+ * sent in order, the others in parallel.
  */
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -15,7 +15,7 @@ import { errorFrom } from "./retry-policy.ts";
 import type { Values } from "./values.ts";
 
 interface Step {
-  /** Values go through the schema when the batch is committed, because a schema may take its time. */
+  /** Values go through the schema when the batch is committed, because a schema may be asynchronous. */
   readonly operation: () => Promise<KeyOperation>;
   /** The result of an `increment` has the type of this. */
   readonly by: number | bigint;
@@ -138,7 +138,7 @@ export class WriteBatch<T> implements Batch<T> {
   }
 }
 
-/** Programs compare results with what they were before these told versions, and write them as JSON, which has no bigint. */
+/** The version is not enumerable, because programs compare results deeply and write them as JSON, which has no bigint. */
 function withVersion(result: StepResult, version: Version | undefined): StepResult {
   return version === undefined ? result : Object.defineProperty(result, "version", { value: version });
 }

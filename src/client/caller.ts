@@ -235,10 +235,10 @@ async function exchange(
 ): Promise<Outcome | { readonly kind: "impatient"; readonly wasSent: boolean }> {
   if (patience.over !== null) return { kind: "impatient", wasSent: false };
   let id = 0;
-  const outcome = await patience.until<Outcome>((settle) => {
+  const outcome = await patience.until<Outcome>((finish) => {
     id = channel.send(request, {
-      replied: (reply) => settle({ kind: "reply", reply }),
-      lost: (reason, wasSent) => settle({ kind: "lost", reason, wasSent }),
+      replied: (reply) => finish({ kind: "reply", reply }),
+      lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent }),
     });
   });
   return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };

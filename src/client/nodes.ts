@@ -17,7 +17,7 @@ import type { Settings } from "./settings.ts";
 type Found = Channel | EnvelopeError;
 
 interface Waiter {
-  readonly settle: (found: Found) => void;
+  readonly finish: (found: Found) => void;
   /** Do not wait for a second attempt to connect. */
   readonly isHasty: boolean;
 }
@@ -57,7 +57,7 @@ export class Nodes {
     const wanted = name === null ? undefined : this.#pools.find((pool) => pool.name === name);
     const channel = wanted?.pick() ?? null;
     if (channel !== null && channel !== avoided) return channel;
-    const other = this.#anyBut(avoided);
+    const other = this.channelThat((open) => open !== avoided);
     if (other !== null || avoided === null) return other;
     return this.#pools.some((pool) => pool.has(avoided)) ? avoided : null;
   }
@@ -69,8 +69,8 @@ export class Nodes {
   wait(patience: Patience, isHasty: boolean): Promise<Found | null> {
     if (this.#isClosed) return Promise.resolve(new ShuttingDownError("the database was closed"));
     let waiter: Waiter | null = null;
-    const found = patience.until<Found>((settle) => {
-      waiter = { settle, isHasty };
+    const found = patience.until<Found>((finish) => {
+      waiter = { finish, isHasty };
       this.#waiters.add(waiter);
       this.#tryAll();
     });
@@ -84,10 +84,6 @@ export class Nodes {
     if (this.#timer !== null) clearTimeout(this.#timer);
     for (const pool of this.#pools) pool.close("the database was closed");
     this.#resolveWaiters(new ShuttingDownError("the database was closed"), () => true);
-  }
-
-  #anyBut(avoided: Channel | null): Channel | null {
-    return this.channelThat((channel) => channel !== avoided);
   }
 
   /** An open channel that satisfies `fits`, in rotation; null if there is none. */
@@ -159,7 +155,7 @@ export class Nodes {
   #resolveWaiters(found: Found, isMeant: (waiter: Waiter) => boolean): void {
     for (const waiter of [...this.#waiters].filter(isMeant)) {
       this.#waiters.delete(waiter);
-      waiter.settle(found);
+      waiter.finish(found);
     }
   }
 }

@@ -32,8 +32,8 @@ export class Patience {
     return Math.max(1, Math.ceil(this.#endsAt - performance.now()));
   }
 
-  /** The value with which `start` settles; null after the timeout or an abort. */
-  until<T>(start: (settle: (value: T) => void) => void): Promise<T | null> {
+  /** The value that `start` passes to `finish`; null after the timeout or an abort. */
+  until<T>(start: (finish: (value: T) => void) => void): Promise<T | null> {
     if (this.over !== null) return Promise.resolve(null);
     return new Promise((resolve) => {
       this.#onEnd = () => resolve(null);
@@ -46,8 +46,8 @@ export class Patience {
 
   async sleep(ms: number): Promise<void> {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    await this.until<true>((settle) => {
-      timer = setTimeout(() => settle(true), ms);
+    await this.until<true>((finish) => {
+      timer = setTimeout(() => finish(true), ms);
     });
     clearTimeout(timer);
   }

@@ -131,7 +131,7 @@ class PageStream {
   readonly channel: Channel;
   readonly #id: number;
   readonly #outcomes: Outcome[] = [];
-  #settle: ((outcome: Outcome) => void) | null = null;
+  #deliver: ((outcome: Outcome) => void) | null = null;
   /** True if the last returned page has not been replaced by a credit yet. */
   #isOwed = false;
 
@@ -153,10 +153,10 @@ class PageStream {
     this.#isOwed = true;
     const ready = this.#outcomes.shift();
     if (ready !== undefined) return ready;
-    const outcome = await patience.until<Outcome>((settle) => {
-      this.#settle = settle;
+    const outcome = await patience.until<Outcome>((finish) => {
+      this.#deliver = finish;
     });
-    this.#settle = null;
+    this.#deliver = null;
     return outcome;
   }
 
@@ -173,10 +173,10 @@ class PageStream {
 
   #take(outcome: Outcome): void {
     if (outcome.kind === "lost" || outcome.reply.type !== "page" || outcome.reply.isLast) this.#over();
-    if (this.#settle === null) this.#outcomes.push(outcome);
+    if (this.#deliver === null) this.#outcomes.push(outcome);
     else {
-      this.#settle(outcome);
-      this.#settle = null;
+      this.#deliver(outcome);
+      this.#deliver = null;
     }
   }
 }

@@ -18,9 +18,7 @@ export interface SessionCalls {
   close(session: number): Promise<void>;
 }
 
-interface Waiter {
-  readonly settle: (granted: Grant | EnvelopeError) => void;
-}
+type Waiter = (granted: Grant | EnvelopeError) => void;
 
 /** Permission to send one write any number of times until `endsAt` (monotonic). */
 export interface Grant {
@@ -58,8 +56,8 @@ export class Sessions {
     const granted = this.#grant();
     if (granted !== null) return granted;
     let waiter: Waiter | null = null;
-    const outcome = await patience.until<Grant | EnvelopeError>((settle) => {
-      waiter = { settle };
+    const outcome = await patience.until<Grant | EnvelopeError>((finish) => {
+      waiter = finish;
       this.#waiters.add(waiter);
       this.#openAnother();
     });
@@ -127,7 +125,7 @@ export class Sessions {
         return;
       }
       this.#waiters.delete(waiter);
-      waiter.settle(granted);
+      waiter(granted);
     }
   }
 
@@ -147,7 +145,7 @@ export class Sessions {
         this.#isOpening = false;
         const waiters = [...this.#waiters];
         this.#waiters.clear();
-        for (const waiter of waiters) waiter.settle(error);
+        for (const waiter of waiters) waiter(error);
       },
     );
   }

@@ -11,7 +11,6 @@
 import type { Channel, ChannelEvents, ReplySink } from "../client/channel.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { Clock } from "../env/clock.ts";
 import type { NodeGate } from "../env/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 import type { BinaryServices } from "../server/binary/binary-session.ts";
@@ -41,7 +40,6 @@ export class EmbeddedChannel implements Channel, SessionSink {
   readonly node: string;
   readonly #services: BinaryServices;
   readonly #gate: NodeGate;
-  readonly #clock: Clock;
   readonly #events: ChannelEvents;
   readonly #session: BinarySession;
   readonly #writes: OpenWrites;
@@ -58,7 +56,6 @@ export class EmbeddedChannel implements Channel, SessionSink {
   constructor(services: BinaryServices, gate: NodeGate, writes: OpenWrites, events: ChannelEvents) {
     this.#services = services;
     this.#gate = gate;
-    this.#clock = services.clock;
     this.#writes = writes;
     this.#events = events;
     this.limits = services.limits;
@@ -132,7 +129,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#rounds += 1;
     if (this.#rounds < ROUNDS_IN_A_ROW) return realQueueMicrotask(this.#endRound);
     this.#rounds = 0;
-    this.#clock.soon(this.#endRound);
+    this.#services.clock.soon(this.#endRound);
   }
 
   agreed(): void {
@@ -166,7 +163,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
         compression: [],
         watchesTopology: false,
       },
-      this.#clock.monotonicMs(),
+      this.#services.clock.monotonicMs(),
     );
     assert(this.#session.isGreeted, "a session greets at once");
   }
@@ -179,7 +176,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
   #handle(id: number, request: BinaryRequest): void {
     this.#isSending = true;
     try {
-      if (!this.#gate.isBroken) this.#session.handle(id, request, this.#clock.monotonicMs());
+      if (!this.#gate.isBroken) this.#session.handle(id, request, this.#services.clock.monotonicMs());
     } catch (cause) {
       if (cause instanceof EnvelopeError) throw cause;
       reportDefect(this.#gate, cause);

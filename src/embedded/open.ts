@@ -44,7 +44,7 @@ const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
  * it belongs to a node of a cluster; CORRUPTION, with file and offset; CONFIG.
  */
 export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> {
-  const letGo = holdProcess();
+  const release = holdProcess();
   try {
     const client = clientSettings(options);
     const settings = nodeSettings(options);
@@ -62,7 +62,7 @@ export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> 
   } catch (cause) {
     throw classified(cause);
   } finally {
-    letGo();
+    release();
   }
 }
 
@@ -136,7 +136,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   async serve(options: ServeOptions): Promise<ServedAddresses> {
     if (this.#closed !== null) throw new InvalidArgumentError("the database is closed");
     if (this.#ports !== null) throw new InvalidArgumentError("the database is served already");
-    const letGo = holdProcess();
+    const release = holdProcess();
     try {
       this.#ports = openPortsOf(this.#core, options);
       const { client, http } = (await this.#ports).addresses;
@@ -145,7 +145,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
       this.#ports = null;
       throw classified(cause);
     } finally {
-      letGo();
+      release();
     }
   }
 
@@ -155,7 +155,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   }
 
   async #close(): Promise<void> {
-    const letGo = holdProcess();
+    const release = holdProcess();
     try {
       const ports = await this.#ports?.catch(() => null);
       await ports?.close();
@@ -163,7 +163,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
       await this.#core.stop(async () => ports?.end());
     } finally {
       this.#closedListener();
-      letGo();
+      release();
     }
   }
 }

@@ -105,13 +105,13 @@ export function nodeSettings({ path, log: _, replace: _replace, ...options }: Da
   if (typeof path !== "string") throw new InvalidArgumentError(`path is the data directory, not ${typeof path}`);
   const given = chosen(options, OPEN_SETTINGS, "open", CLIENT_SETTINGS);
   const defaults = path === IN_MEMORY ? { ...DEFAULTS, ...MEMORY_DEFAULTS } : DEFAULTS;
-  const settings = settingsFrom({ ...defaults, ...given, data: path }, "open", cores());
-  const said = { ...settings, areShardsSaid: given.shards !== undefined };
-  return path === IN_MEMORY ? inMemory(said, given.memtableBytes !== undefined) : said;
+  const settings = settingsFrom({ ...defaults, ...given, data: path }, "open", availableParallelism());
+  const complete = { ...settings, areShardsSaid: given.shards !== undefined };
+  return path === IN_MEMORY ? inMemory(complete, given.memtableBytes !== undefined) : complete;
 }
 
 /** Uses a directory name that no other database of the program has. */
-function inMemory(settings: NodeSettings, areMemtablesSaid: boolean): NodeSettings {
+function inMemory(settings: NodeSettings, isMemtableSizeGiven: boolean): NodeSettings {
   const threads = (["workers", "compactors"] as const).find((name) => settings[name] > 0);
   if (threads !== undefined) {
     const why = `a database in memory (${IN_MEMORY}) is on the thread that opens it`;
@@ -119,7 +119,7 @@ function inMemory(settings: NodeSettings, areMemtablesSaid: boolean): NodeSettin
   }
   const { keyBytesMax, valueBytesMax } = settings;
   const least = Math.max(MEMORY_MEMTABLE_BYTES_MIN, leastArenaBytes(keyBytesMax, valueBytesMax));
-  const memtableBytes = areMemtablesSaid ? settings.memtableBytes : least;
+  const memtableBytes = isMemtableSizeGiven ? settings.memtableBytes : least;
   return { ...settings, memtableBytes, data: `${IN_MEMORY}/${crypto.randomUUID()}` };
 }
 
@@ -132,17 +132,13 @@ export function clientSettings(options: DatabaseOptions): Settings {
 /** The settings of an open node, with those of its ports. Throws CONFIG. */
 export function servedSettings(open: NodeSettings, options: ServeOptions): NodeSettings {
   requireOptions(options, "serve");
-  const ports = settingsFrom(chosen(options, SERVE_SETTINGS, "serve", []), "serve", cores());
+  const ports = settingsFrom(chosen(options, SERVE_SETTINGS, "serve", []), "serve", availableParallelism());
   return { ...open, ...only(ports, SERVE_SETTINGS) };
 }
 
 function requireOptions(options: object, of: string): void {
   if (typeof options === "object" && options !== null) return;
   throw new InvalidArgumentError(`the options of ${of} are an object, not ${String(options)}`);
-}
-
-function cores(): number {
-  return availableParallelism();
 }
 
 /** The options listed in `names`. Any other except `others` is refused. */
@@ -152,8 +148,8 @@ function chosen<Name extends SettingName>(
   origin: string,
   others: readonly string[],
 ): SettingValues {
-  const stranger = Object.keys(options).find((key) => !others.includes(key) && !names.some((name) => name === key));
-  if (stranger !== undefined) throw new EnvelopeError("CONFIG", `${stranger} is no option of ${origin}`);
+  const unknown = Object.keys(options).find((key) => !others.includes(key) && !names.some((name) => name === key));
+  if (unknown !== undefined) throw new EnvelopeError("CONFIG", `${unknown} is no option of ${origin}`);
   return only(options as SettingValues, names);
 }
 
