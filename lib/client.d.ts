@@ -41,26 +41,26 @@ interface SchemaIssue {
 }
 
 /**
- * What a program sees of the database: the same interface over the network (`connect`) and inside the process. Types
- * alone; how it is done is in bucket.ts and what lies under it.
+ * The interface of a database, the same over the network (`connect`) and inside the process. Types only; bucket.ts and
+ * channel-database.ts implement it.
  *
- * Every call answers with a promise that is rejected with one of the classes of errors.ts, whose `retry` says what the
- * caller may do. A key is text, which is sent as UTF-8, or bytes. What is absent is `undefined`, never `null`, which
- * is a JSON value. Runs on Bun, Node and Deno.
+ * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call may be
+ * repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which is a JSON value.
+ * Runs on Bun, Node and Deno.
  */
 
 type Key = string | Uint8Array;
-/** The version of a key. A later one of the same key is greater; two writes of the same value have two. */
+/** The version of a key. Every write of the key creates a greater one, even with the same value. */
 type Version = bigint;
-/** What `put` tells of its version; void: nothing. */
+/** The result of `put`; void if the cluster does not report versions. */
 type ToldVersion = Version | void;
 /**
- * How a read is kept from seeing the past.
+ * The consistency of a read.
  *
- *   "linearizable"  sees every write that was answered before the read began; the leader confirms itself
+ *   "linearizable"  sees every write that was answered before the read began; a majority confirms the leader
  *   "lease"         the same without asking the other nodes, as long as clocks run at about the same rate
- *   "follower"      linearizable, answered by the node that is asked, which asks the leader how far it must be
- *   { stale: ms }   what was current at some moment of the last so many milliseconds, by whichever node is asked
+ *   "follower"      linearizable, answered by any replica after it has reached the leader's commit index
+ *   { stale: ms }   at most this many milliseconds old, answered by any replica
  */
 type ReadMode = "linearizable" | "lease" | "follower" | {
     readonly stale: number;
@@ -74,18 +74,18 @@ interface CallOptions {
 interface ReadOptions extends CallOptions {
     readonly read?: ReadMode;
 }
-/** A write that meets a key in another state than this is refused with CONFLICT and changes nothing. At most one of them. */
+/** If the condition does not hold, the write is rejected with CONFLICT and changes nothing. At most one of them. */
 interface Condition<T> {
     readonly ifAbsent?: true;
     readonly ifPresent?: true;
     readonly ifVersion?: Version;
     readonly ifValue?: T;
 }
-/** When a key ends by itself. At most one of them; without any it stays. */
+/** When a key expires. At most one of them; without any it never does. */
 interface Expiry {
     readonly ttlMs?: number;
     readonly expiresAt?: Date;
-    /** What was said for the value before stays. */
+    /** Keeps the expiry of the previous value. */
     readonly keepTtl?: true;
 }
 interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {
@@ -94,10 +94,10 @@ interface DeleteOptions<T> extends CallOptions, Condition<T> {
 }
 interface Entry<T> {
     readonly key: string;
-    /** The key as it is stored, where it is not UTF-8. */
+    /** The exact key, which matters if it is not UTF-8. */
     readonly keyBytes: Uint8Array;
     readonly value: T;
-    /** Null: it stays. */
+    /** Null if the key does not expire. */
     readonly expiresAt: Date | null;
 }
 type KeyEntry = Omit<Entry<never>, "value">;
@@ -164,7 +164,7 @@ type StepResult = {
     readonly error: Error;
 };
 interface CommitOptions extends CallOptions {
-    /** All or none, as one step that nobody sees half done. All keys must be in one shard (a common {tag}): else CROSS_SHARD. */
+    /** All or none, and no read sees a part of it. All keys must be in one shard (a common {tag}): else CROSS_SHARD. */
     readonly atomic?: boolean;
 }
 /** Writes that are sent together. Without `atomic` each succeeds or fails by itself. */
@@ -184,7 +184,7 @@ interface BucketOptions<T> {
     readonly codec?: Codec<T>;
     /** Checks values before they are written and after they are read: zod, valibot, arktype, or any Standard Schema. */
     readonly schema?: StandardSchema<T>;
-    /** How its reads are answered, where the call does not say. */
+    /** The default consistency of its reads. */
     readonly read?: ReadMode;
 }
 interface Bucket<T> {
@@ -192,7 +192,7 @@ interface Bucket<T> {
     get(key: Key, options?: ReadOptions): Promise<T | undefined>;
     /** With the version, for a later `ifVersion`. Always linearizable. */
     getVersioned(key: Key, options?: CallOptions): Promise<Versioned<T> | undefined>;
-    /** In the order of the keys. Each is read by itself: together they need not be of one moment. */
+    /** In the order of the keys. Each is read separately, so the result is no snapshot. */
     getMany(keys: readonly Key[], options?: ReadOptions): Promise<(T | undefined)[]>;
     /** The same with versions, for a later `ifVersion`. Always linearizable. */
     getManyVersioned(keys: readonly Key[], options?: CallOptions): Promise<(Versioned<T> | undefined)[]>;
@@ -203,17 +203,17 @@ interface Bucket<T> {
     /** The version that it has written, for a later `ifVersion`. Undefined as long as a node of the cluster runs an older build. */
     put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
     put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
-    /** Puts, and gives the value that was there before. */
+    /** Puts, and returns the previous value. */
     swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
     /** Not atomic: rejected with the first error, when others may have been written. */
     putMany(entries: Iterable<readonly [Key, T]>, options?: CallOptions & Expiry): Promise<void>;
-    /** Whether it was there. */
+    /** Returns whether the key existed. */
     delete(key: Key, options?: DeleteOptions<T>): Promise<boolean>;
-    /** Deletes, and gives the value that was there. */
+    /** Deletes, and returns the previous value. */
     take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
-    /** How many were there. Not atomic. */
+    /** Returns the number of keys that existed. Not atomic. */
     deleteMany(keys: readonly Key[], options?: CallOptions): Promise<number>;
-    /** Adds bytes behind the value; the length that it has then, in bytes. */
+    /** Appends to the value, and returns its new length in bytes. */
     append(key: Key, piece: string | Uint8Array, options?: CallOptions): Promise<number>;
     /**
      * Adds to a decimal integer of 64 bits; absent counts as 0. Gives the new value, in the type of `by`. A `bigint` is exact; a
@@ -222,15 +222,15 @@ interface Bucket<T> {
     increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
     increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
     batch(): Batch<T>;
-    /** Lets it end after so many milliseconds, or then; false when it is not there. */
+    /** Sets the expiry, in milliseconds from now or as a date. False if the key does not exist. */
     expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
-    /** Lets it stay; false when it is not there or would stay anyway. */
+    /** Removes the expiry. False if the key does not exist or has none. */
     persist(key: Key, options?: CallOptions): Promise<boolean>;
-    /** The milliseconds that it still has; null: it stays. */
+    /** Milliseconds until the key expires; null if it never does. */
     ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
     /**
      * Entries in the order of their keys as bytes, over all shards. Pages are fetched as they are consumed; leaving the loop
-     * ends it at the server. Not of one moment: what is written meanwhile may be seen or not, what is there throughout is seen.
+     * ends it at the server. No snapshot: a key that exists throughout is returned, concurrent writes may be seen or not.
      * `timeoutMs` is for each page.
      */
     scan(options: ScanOptions & {
@@ -248,9 +248,9 @@ interface BucketInfo {
     readonly durability: string;
 }
 interface CreateOptions extends CallOptions {
-    /** How sure a write is when it is answered; default: as the cluster has it. */
+    /** When a write is acknowledged; default: the cluster's setting. */
     readonly durability?: "sync" | "os" | `interval:${number}`;
-    /** One that is there already stays as it is, and is no error. */
+    /** An existing bucket is left unchanged, without an error. */
     readonly ifAbsent?: boolean;
 }
 interface Buckets {
@@ -270,16 +270,16 @@ interface Database extends AsyncDisposable {
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
     readonly buckets: Buckets;
     status(options?: CallOptions): Promise<DatabaseStatus>;
-    /** Lets what is under way end, up to `timeoutMs`; then nothing can be asked of it any more. */
+    /** Waits for open calls, up to their timeout. Later calls are rejected. */
     close(): Promise<void>;
 }
-/** What the node that was asked knows. */
+/** The cluster as one node sees it. */
 interface DatabaseStatus {
     readonly node: string;
     readonly members: readonly MemberInfo[];
     /** For each shard the name of its leader; null: none is known. */
     readonly leaders: readonly (string | null)[];
-    /** Plain figures of that node. */
+    /** Statistics of that node. */
     readonly figures: ReadonlyMap<string, number>;
 }
 interface MemberInfo {

@@ -2109,6 +2109,7 @@ function stepOf(name) {
 // src/client/codec.ts
 var DECODER2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 var SHORT_BYTES_MAX = 4096;
+var SHORT_TEXT_MAX = 32;
 var bytes = {
   name: "bytes",
   encode: checkedBytes,
@@ -2131,7 +2132,19 @@ function json() {
   return { name: "json", encode: encodeJson, decode: (stored) => decodeJson(stored) };
 }
 function encodeText(value) {
-  return utf8(checkedText(value));
+  if (typeof value !== "string" || value.length > SHORT_TEXT_MAX)
+    return utf8(checkedText(value));
+  const ascii = new Uint8Array(value.length);
+  return writeAscii(value, ascii) ? ascii : utf8(checkedText(value));
+}
+function writeAscii(value, target) {
+  let allBits = 0;
+  for (let i = 0;i < value.length; i++) {
+    const code = value.charCodeAt(i);
+    target[i] = code;
+    allBits |= code;
+  }
+  return allBits < 128;
 }
 function checkedText(value) {
   if (typeof value !== "string")
@@ -2235,8 +2248,8 @@ class Admission {
       throw new OverloadedError(`${this.#count} calls of ${this.#bytes} bytes are under way, and ${this.#waiters.size} wait for them`);
     }
     let waiter = null;
-    const admitted = await patience.until((settle) => {
-      waiter = { byteCount, settle };
+    const admitted = await patience.until((finish) => {
+      waiter = { byteCount, finish };
       this.#waiters.add(waiter);
       this.#waitingBytes = waitingBytes;
     });
@@ -2289,7 +2302,7 @@ class Admission {
       this.#remove(waiter);
       this.#add(waiter.byteCount);
       this.#resumingCount += 1;
-      waiter.settle(true);
+      waiter.finish(true);
     }
     if (this.#isIdle)
       this.#idle?.();
@@ -2494,7 +2507,7 @@ class Nodes {
     const channel = wanted?.pick() ?? null;
     if (channel !== null && channel !== avoided)
       return channel;
-    const other = this.#anyBut(avoided);
+    const other = this.channelThat((open) => open !== avoided);
     if (other !== null || avoided === null)
       return other;
     return this.#pools.some((pool) => pool.has(avoided)) ? avoided : null;
@@ -2503,8 +2516,8 @@ class Nodes {
     if (this.#isClosed)
       return Promise.resolve(new ShuttingDownError("the database was closed"));
     let waiter = null;
-    const found = patience.until((settle) => {
-      waiter = { settle, isHasty };
+    const found = patience.until((finish) => {
+      waiter = { finish, isHasty };
       this.#waiters.add(waiter);
       this.#tryAll();
     });
@@ -2520,9 +2533,6 @@ class Nodes {
     for (const pool of this.#pools)
       pool.close("the database was closed");
     this.#resolveWaiters(new ShuttingDownError("the database was closed"), () => true);
-  }
-  #anyBut(avoided) {
-    return this.channelThat((channel) => channel !== avoided);
   }
   channelThat(fits) {
     this.#turn += 1;
@@ -2586,7 +2596,7 @@ class Nodes {
   #resolveWaiters(found, isMeant) {
     for (const waiter of [...this.#waiters].filter(isMeant)) {
       this.#waiters.delete(waiter);
-      waiter.settle(found);
+      waiter.finish(found);
     }
   }
 }
@@ -2653,8 +2663,8 @@ class Patience {
   }
   async sleep(ms) {
     let timer;
-    await this.until((settle) => {
-      timer = setTimeout(() => settle(true), ms);
+    await this.until((finish) => {
+      timer = setTimeout(() => finish(true), ms);
     });
     clearTimeout(timer);
   }
@@ -2881,8 +2891,8 @@ class Sessions {
     if (granted !== null)
       return granted;
     let waiter = null;
-    const outcome = await patience.until((settle) => {
-      waiter = { settle };
+    const outcome = await patience.until((finish) => {
+      waiter = finish;
       this.#waiters.add(waiter);
       this.#openAnother();
     });
@@ -2945,7 +2955,7 @@ class Sessions {
         return;
       }
       this.#waiters.delete(waiter);
-      waiter.settle(granted);
+      waiter(granted);
     }
   }
   #openAnother() {
@@ -2964,7 +2974,7 @@ class Sessions {
       const waiters = [...this.#waiters];
       this.#waiters.clear();
       for (const waiter of waiters)
-        waiter.settle(error);
+        waiter(error);
     });
   }
 }
@@ -3183,10 +3193,10 @@ async function exchange(channel, request, patience) {
   if (patience.over !== null)
     return { kind: "impatient", wasSent: false };
   let id = 0;
-  const outcome = await patience.until((settle) => {
+  const outcome = await patience.until((finish) => {
     id = channel.send(request, {
-      replied: (reply) => settle({ kind: "reply", reply }),
-      lost: (reason, wasSent) => settle({ kind: "lost", reason, wasSent })
+      replied: (reply) => finish({ kind: "reply", reply }),
+      lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent })
     });
   });
   return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
@@ -3921,7 +3931,7 @@ class PageStream {
   channel;
   #id;
   #outcomes = [];
-  #settle = null;
+  #deliver = null;
   #isOwed = false;
   #isOver = false;
   constructor(channel, request) {
@@ -3941,10 +3951,10 @@ class PageStream {
     const ready = this.#outcomes.shift();
     if (ready !== undefined)
       return ready;
-    const outcome = await patience.until((settle) => {
-      this.#settle = settle;
+    const outcome = await patience.until((finish) => {
+      this.#deliver = finish;
     });
-    this.#settle = null;
+    this.#deliver = null;
     return outcome;
   }
   end() {
@@ -3960,11 +3970,11 @@ class PageStream {
   #take(outcome) {
     if (outcome.kind === "lost" || outcome.reply.type !== "page" || outcome.reply.isLast)
       this.#over();
-    if (this.#settle === null)
+    if (this.#deliver === null)
       this.#outcomes.push(outcome);
     else {
-      this.#settle(outcome);
-      this.#settle = null;
+      this.#deliver(outcome);
+      this.#deliver = null;
     }
   }
 }

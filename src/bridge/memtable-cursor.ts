@@ -80,6 +80,11 @@ export class MemtableCursor implements TwoWayCursor {
     return this.#bytes.subarray(start, start + this.#words[this.#version + VERSION_VALUE_BYTES]!);
   }
 
+  copyValue(): Uint8Array {
+    const start = (this.#version + VERSION_VALUE) << 2;
+    return this.#bytes.slice(start, start + this.#words[this.#version + VERSION_VALUE_BYTES]!);
+  }
+
   seek(bucket: number, key: Uint8Array): void {
     const high = prefixWord(key, 0, key.length);
     const low = prefixWord(key, 4, key.length);

@@ -30,6 +30,8 @@ import { classified, reportDefect } from "./failures.ts";
 const BURST_BYTES = 2 * 1024 * 1024;
 /** What finding a key costs, in copied bytes. */
 const KEY_COST_BYTES = 1024;
+/** Garbage of a read besides its bytes. */
+const KEY_GARBAGE_BYTES = 32;
 
 export class DirectReader {
   /** Asynchronous scans that have more pages to read. */
@@ -57,7 +59,7 @@ export class DirectReader {
     try {
       const value = reads.get(bucket, key, keyEnd);
       if (value === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
-      this.#burstBytes += value === null ? KEY_COST_BYTES : KEY_COST_BYTES + value.length;
+      this.#countRead(1, value?.length ?? 0);
       return value;
     } catch (cause) {
       throw this.#errorFor(cause);
@@ -71,7 +73,7 @@ export class DirectReader {
     try {
       const page = reads.page(bucket, query, entriesMax);
       if (page === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
-      this.#burstBytes += entriesMax * KEY_COST_BYTES + page.byteCount;
+      this.#countRead(entriesMax, page.byteCount);
       return page;
     } catch (cause) {
       throw this.#errorFor(cause);
@@ -107,6 +109,14 @@ export class DirectReader {
       }
     } while (environment.clock.monotonicMs() < endMs);
     throw new DeadlineExceededError(`earlier writes were not applied within ${timeoutMs} ms`, "safe");
+  }
+
+  #countRead(keyCount: number, byteCount: number): void {
+    this.#burstBytes += keyCount * KEY_COST_BYTES + byteCount;
+    // A loop of reads has no turns, in which the copies would be collected.
+    const { garbage } = this.#core.environment;
+    garbage?.noteStored(keyCount * KEY_GARBAGE_BYTES + byteCount);
+    garbage?.collectIfDue();
   }
 
   #isReadable(bucket: BucketRef): boolean {

@@ -37,6 +37,8 @@ export interface TwoWayCursor extends VersionCursor {
   /** Moves to the last version whose (bucket, key) is before the given one: the oldest version of the preceding key. */
   seekBefore(bucket: number, key: Uint8Array): void;
   previous(): void;
+  /** The same as `value.slice()`, without creating the view. */
+  copyValue?(): Uint8Array;
 }
 
 /**

@@ -89,11 +89,12 @@ export function readPage(
       if (shard < 0) return { entries, byteCount, lastKey: null };
       const iterator = iterators[shard]!;
       if (iterator.valid) {
-        const value = keysOnly ? EMPTY_BYTES : iterator.value.slice();
+        const value = keysOnly ? EMPTY_BYTES : iterator.copyValue();
         entries.push({ key: copyOfKey(iterator.key), expiryMs: iterator.expiryMs, value });
         byteCount += iterator.key.length + value.length;
       }
-      if (count >= entriesMax || byteCount >= PAGE_BYTES) return { entries, byteCount, lastKey: copyOfKey(iterator.key) };
+      if (count >= entriesMax || byteCount >= PAGE_BYTES)
+        return { entries, byteCount, lastKey: copyOfKey(iterator.key) };
       if (iterator.isPaused) iterator.resume();
       else if (isReverse) iterator.previous();
       else iterator.next();

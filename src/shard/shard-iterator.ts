@@ -20,7 +20,6 @@ import type { StoreState, VersionStore } from "./version-store.ts";
 
 /** Versions of one key that are passed one by one before the cursor seeks past them. */
 const NEIGHBOURS_MAX = 8;
-const KEY_BYTES_AT_FIRST = 64;
 
 export class ShardIterator implements Disposable {
   /** Whether it is at a key. */
@@ -37,7 +36,6 @@ export class ShardIterator implements Disposable {
   #isForward = true;
   #isDisposed = false;
   /** The current key, or the last one passed. */
-  #keyBuffer = new Uint8Array(KEY_BYTES_AT_FIRST);
   #key: Uint8Array = EMPTY_BYTES;
   /** On the way back the cursor is already further, and this is the value it has left; null: the value is under the cursor. */
   #value: Uint8Array | null = null;
@@ -70,6 +68,10 @@ export class ShardIterator implements Disposable {
     return this.#value ?? this.#cursor.value;
   }
 
+  copyValue(): Uint8Array {
+    return this.#value?.slice() ?? this.#cursor.copyValue?.() ?? this.value.slice();
+  }
+
   /** Moves to the first key of the range. */
   first(): void {
     this.#refresh();
@@ -100,6 +102,7 @@ export class ShardIterator implements Disposable {
   next(): void {
     assert(this.valid, "an iterator moves on from a key");
     if (this.#refresh() || !this.#isForward) this.#cursor.seek(this.#range.bucket, this.#key);
+    else this.#cursor.next();
     this.#isForward = true;
     this.#passKey();
     this.#findVisibleForward();
@@ -236,9 +239,8 @@ export class ShardIterator implements Disposable {
   }
 
   #keepKey(key: Uint8Array): void {
-    if (this.#keyBuffer.length < key.length) this.#keyBuffer = new Uint8Array(key.length * 2);
-    const buffer = this.#keyBuffer;
-    for (let i = 0; i < key.length; i++) buffer[i] = key[i]!;
-    if (this.#key.length !== key.length) this.#key = buffer.subarray(0, key.length);
+    if (this.#key.length !== key.length) this.#key = new Uint8Array(key.length);
+    const kept = this.#key;
+    for (let i = 0; i < key.length; i++) kept[i] = key[i]!;
   }
 }

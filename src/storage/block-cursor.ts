@@ -119,6 +119,7 @@ export function compareToTarget(
 export class BlockCursor {
   readonly entry = new EntryReader();
   valid = false;
+  bucket = 0;
   /** Offset of the current entry. */
   entryOffset = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
@@ -197,6 +198,7 @@ export class BlockCursor {
     const buffer = this.#keyBuffer;
     const bytes = this.#bytes;
     for (let from = entry.suffixStart, to = entry.sharedKeyBytes; to < keyBytes; ) buffer[to++] = bytes[from++]!;
+    if (entry.sharedKeyBytes < BUCKET_BYTES) this.bucket = tableKeyBucket(buffer, 0);
     this.#keyBytes = keyBytes;
     this.valid = true;
   }
@@ -205,10 +207,6 @@ export class BlockCursor {
   leave(): void {
     this.#bytes = EMPTY_BYTES;
     this.valid = false;
-  }
-
-  get bucket(): number {
-    return tableKeyBucket(this.#keyBuffer, 0);
   }
 
   /** The user key: a view that changes with the next move. */

@@ -48,6 +48,10 @@ export class RunCursor implements TwoWayCursor {
     return this.#block.value;
   }
 
+  copyValue(): Uint8Array {
+    return this.#place.bytes.slice(this.#block.entry.suffixEnd, this.#block.entry.valueEnd);
+  }
+
   seek(bucket: number, key: Uint8Array): void {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);

@@ -37,7 +37,7 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
 
   /** Throws CORRUPTION. */
   override get kind(): VersionKind {
-    const kind = super.kind;
+    const { kind } = this.top;
     if (kind !== VersionKind.pointer) return kind;
     if (this.#files.hasDamage) this.#files.requireSound(this.#pointer.read(super.value, 0).file);
     return VersionKind.value;
@@ -47,6 +47,11 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
   override get value(): Uint8Array {
     const value = super.value;
     return super.kind === VersionKind.pointer ? this.#files.read(this.#pointer.read(value, 0)) : value;
+  }
+
+  copyValue(): Uint8Array {
+    const { top } = this;
+    return top.kind === VersionKind.pointer || top.copyValue === undefined ? this.value.slice() : top.copyValue();
   }
 
   [Symbol.dispose](): void {
