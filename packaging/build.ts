@@ -11,6 +11,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { rollup } from "rollup";
 import { dts } from "rollup-plugin-dts";
+import * as embedded from "../src/embedded.ts";
 import manifest from "../package.json" with { type: "json" };
 
 const ROOT = join(import.meta.dir, "..");
@@ -22,7 +23,13 @@ const VENDOR = {
   csv: ["csv-parse"],
 } as const;
 
-const NEEDS_BUN = `throw new Error("envelopedb runs on Bun: https://bun.sh. On Node and Deno import envelopedb/client.");
+/** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
+const NEEDS_BUN = `if (typeof Bun === "undefined") {
+  throw new Error("envelopedb runs on Bun: https://bun.sh. On Node and Deno import envelopedb/client.");
+}
+export const {
+  ${Object.keys(embedded).sort().join(",\n  ")},
+} = await import("../src/embedded.ts");
 `;
 
 const CLIENT_README = `# @envelopedb/client
@@ -33,6 +40,7 @@ The TypeScript client of EnvelopeDB, a durable, replicated key-value database. I
 import { connect } from "@envelopedb/client";
 
 const db = await connect({ nodes: ["127.0.0.1:9001"] });
+await db.buckets.create("users", { ifAbsent: true });
 await db.bucket("users").put("ann", { name: "Ann" });
 await db.close();
 \`\`\`

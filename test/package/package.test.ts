@@ -92,6 +92,14 @@ test("on Node the server says that it needs Bun", () => {
   expect(errors).toContain("envelopedb runs on Bun");
 });
 
+test("on Bun the default entry, which Vitest chooses, has the same exports", () => {
+  const program = `
+    import * as usual from "envelopedb";
+    import * as fallback from "./node_modules/envelopedb/lib/needs-bun.js";
+    console.log(Object.keys(usual).filter((name) => fallback[name] !== usual[name]), typeof fallback.open);`;
+  expect(run([process.execPath, "-e", program], project)).toEqual({ code: 0, out: "[] function\n", errors: "" });
+}, 60_000);
+
 test("nothing is in it that is not for its users", () => {
   const home = join(project, "node_modules/envelopedb");
   expect(readdirSync(home).sort()).toEqual(["LICENSE", "README.md", "dist", "lib", "package.json", "src", "workers"]);
