@@ -141,7 +141,7 @@ export interface ShardLink {
   /** Publishes all requests since the last flush. The direct link executes and writes them now. */
   flush(): void;
   /** The direct link applies durable, committed entries now, after all replies that need not wait for them have been sent. */
-  settle(): void;
+  applyCommitted(): void;
   /** Whether the shard is further behind than the link can buffer: its clients must be paused. */
   readonly congested: boolean;
 }

@@ -45,7 +45,7 @@ export class DirectLink implements ShardLink {
     this.#shard.takeAndWrite();
   }
 
-  settle(): void {
+  applyCommitted(): void {
     if (!this.#isIdle) this.#shard.applyCommitted();
   }
 

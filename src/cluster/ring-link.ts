@@ -127,8 +127,8 @@ export class RingLink implements ShardLink {
     this.#port.flush();
   }
 
-  settle(): void {
-    // The worker settles its shards itself.
+  applyCommitted(): void {
+    // The worker applies entries by itself.
   }
 }
 

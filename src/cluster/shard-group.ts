@@ -143,7 +143,7 @@ export class ShardGroup extends GroupState {
     if (this.hasFailed) return;
     this.port.link.send({ type: "stop" });
     this.port.link.flush();
-    this.port.link.settle();
+    this.port.link.applyCommitted();
   }
 
   // ---- the turn --------------------------------------------------------------------------------------------------
@@ -196,7 +196,7 @@ export class ShardGroup extends GroupState {
 
   /** A shard on this thread applies now, after the answers of the turn have left. */
   endTurn(): void {
-    this.port.link.settle();
+    this.port.link.applyCommitted();
   }
 
   // ---- private parts ---------------------------------------------------------------------------------------------

@@ -208,7 +208,7 @@ async function answered(
 ): Promise<void> {
   for (;;) {
     port.link.flush();
-    port.link.settle();
+    port.link.applyCommitted();
     if (replies.some(isAnswer)) return;
     const failure = replies.find((reply) => reply.type === "failed");
     if (failure !== undefined) throw new EnvelopeError(failure.code, failure.message);

@@ -38,8 +38,8 @@ export class WatchedLink implements ShardLink {
     this.#inner.flush();
   }
 
-  settle(): void {
-    this.#inner.settle();
+  applyCommitted(): void {
+    this.#inner.applyCommitted();
   }
 }
 

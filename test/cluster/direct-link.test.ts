@@ -33,7 +33,7 @@ class PlayedShard implements DirectShard {
 
 function turn(link: DirectLink): void {
   link.flush();
-  link.settle();
+  link.applyCommitted();
 }
 
 test("what is sent between a turn and the step behind it is taken in the next turn", () => {

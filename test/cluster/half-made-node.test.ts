@@ -45,7 +45,7 @@ test("a node of which a shard could not be opened has no turns", () => {
   });
   const memory = createShardMemory(64 * 1024, 3);
   const state = new SharedState(memory.state);
-  const link = { congested: false, send: () => undefined, flush: () => undefined, settle: () => undefined };
+  const link = { congested: false, send: () => undefined, flush: () => undefined, applyCommitted: () => undefined };
   const rest = { steps: null };
   let first: (reply: ShardReply) => void = () => undefined;
   const openShard: OpenShard = (shard, onReply) => {

@@ -105,7 +105,7 @@ export class LeadingGroup {
         congested: false,
         send: (request: ShardRequest) => this.requests.push(request),
         flush: () => undefined,
-        settle: () => undefined,
+        applyCommitted: () => undefined,
       };
       return {
         link,

@@ -11,7 +11,7 @@ function played() {
     congested: false,
     send: (request: ShardRequest) => calls.push(request.type),
     flush: () => undefined,
-    settle: () => undefined,
+    applyCommitted: () => undefined,
   };
   const questions = new ShardQuestions(link, () => calls.push("wake"));
   const ask = (): void => questions.ask({ type: "snapshot" }, (answer) => answers.push(answer.type));

@@ -129,7 +129,7 @@ test("a shard on this thread is left alone while it owes nothing, and called whe
   const link = new DirectLink(shard);
   const turn = (): string => {
     link.flush();
-    link.settle();
+    link.applyCommitted();
     link.background();
     return calls.splice(0).join(" ");
   };
