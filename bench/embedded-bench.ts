@@ -10,6 +10,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bytes, open } from "../src/embedded.ts";
+import { printTable } from "./support/table.ts";
 
 const KEYS = 10_000;
 const VALUE = new Uint8Array(100).fill(118);
@@ -23,6 +24,7 @@ const raw = db.bucket("bench", { codec: bytes });
 const typed = db.bucket<typeof DOCUMENT>("bench");
 const rawKeys = Array.from({ length: KEYS }, (_, i) => Buffer.from(`raw:${i}`) as Uint8Array);
 const typedKeys = Array.from({ length: KEYS }, (_, i) => `doc:${i}`);
+const print = printTable("call".padEnd(32), "ops/s", "µs a call", "µs cpu");
 
 /** `run` makes call number `i`; `parallel` calls are open at a time. */
 async function measure(name: string, parallel: number, run: (i: number) => Promise<unknown>, each = 1): Promise<void> {
@@ -37,12 +39,7 @@ async function measure(name: string, parallel: number, run: (i: number) => Promi
   const elapsed = performance.now() - started;
   const used = process.cpuUsage(cpu);
   const count = next * each;
-  const rate = Math.round((count / elapsed) * 1000).toLocaleString("en");
-  const wall = ((elapsed * 1000 * parallel) / next).toFixed(1);
-  const processor = ((used.user + used.system) / count).toFixed(2);
-  console.log(
-    `${name.padEnd(34)} ${rate.padStart(10)}/s  ${wall.padStart(9)} µs a call  ${processor.padStart(7)} µs cpu`,
-  );
+  print(name, (count * 1000) / elapsed, (elapsed * 1000 * parallel) / next, (used.user + used.system) / count);
 }
 
 const key = (keys: readonly Uint8Array[], i: number): Uint8Array => keys[i] ?? VALUE;

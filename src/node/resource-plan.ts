@@ -55,6 +55,7 @@ export interface ThreadPlan {
 }
 
 export function planResources(wish: ResourceWish, shards: number): ThreadPlan & Partial<MemoryPlan> {
+  // Also on two cores: without a worker writes are a little faster, but all readers wait for every sync.
   const workers = wish.workers ?? Math.min(shards, wish.cores - 1);
   const threads = { shards, workers, compactors: wish.compactors ?? defaultCompactors(wish.cores) };
   return wish.memory === null ? threads : { ...threads, ...planMemory(wish.memory, threads) };

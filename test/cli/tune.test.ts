@@ -78,8 +78,9 @@ describe("the command", () => {
     const load = ["--keys", "100", "--clients", "2", "--seconds", "1"];
     // A temporary node that inherited these would not start.
     const env = { ENVELOPEDB_INITIAL_USER: "ann", ENVELOPEDB_INITIAL_PASSWORD_FILE: join(user.path, "missing") };
-    const run = await runMain(["tune", "--config", user.file, "--only", "compactors", ...load], "", env);
+    const run = await runMain(["tune", "--config", user.file, "--only", "compactors,logIo", ...load], "", env);
     expect(run).toMatchObject({ code: 0, err: "" });
+    expect(run.out).toContain("no time is left; try it with --only logIo");
     expect(run.out).toMatch(/sync \d+ µs[\s\S]*\n {2}0 .* ops\/s.*\n {2}1 .* ops\/s/);
     expect(readFileSync(user.file, "utf8")).toMatch(/^# tune, compactors: 1 was .* of 5 rounds/);
     expect(readFileSync(user.file, "utf8")).toEndWith(user.text);

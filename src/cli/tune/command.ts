@@ -16,7 +16,7 @@ export function addTune(parent: Command, finish: (exitCode: number) => void): vo
     .option("--pipeline <count>", "requests sent together by a connection", wholeNumber(1, 10_000), 1)
     .option("--keys <count>", "different keys; fewer if their values exceed 32 MB", wholeNumber(1, 300_000), 100_000)
     .option("--only <settings>", "settings to try, by commas (default: all)", nameList)
-    .option("--seconds <seconds>", "time for all trials", wholeNumber(1, 240), 180)
+    .option("--seconds <seconds>", "time for all trials", wholeNumber(1, 240), 240)
     .option("--dry-run", "write no settings", false)
     .action(async (options: TuneOptions) => {
       const { runTune } = await import("./tune.ts");

@@ -14,7 +14,6 @@ import type { Sample } from "./verdict.ts";
 
 const DATA_BYTES_MAX = 32_000_000;
 const FILL_BATCH_BYTES = 100_000;
-const SECONDS_MIN = 0.1;
 const ANY_PORT = "127.0.0.1:0";
 /** A trial takes only these from the user's settings. So it never has their data, addresses, cluster, users or certificates. */
 const INHERITED = [
@@ -31,12 +30,9 @@ export interface Bench {
   readonly stop: AbortSignal;
 }
 
-/** Aims to end at `endMs`. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop` ends the node. */
-export async function runTrial(
-  { directory, mix, stop }: Bench,
-  settings: NodeSettings,
-  endMs: number,
-): Promise<Sample> {
+/** Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop` ends the node. */
+export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSettings, ms: number): Promise<Sample> {
+  const endMs = performance.now() + ms;
   const data = mkdtempSync(join(directory, "node-"));
   const flags = new Map(settingDocs().map(({ name, flag }) => [name, flag]));
   const command = ownProcess([
@@ -56,7 +52,7 @@ export async function runTrial(
     let filled = 0;
     const pipeline = Math.ceil(FILL_BATCH_BYTES / Math.max(100, mix.valueBytes));
     await measure({ ...load, clients: 4, pipeline, reads: 0, nextKey: () => filled++ }, keys, Infinity);
-    const seconds = Math.max(SECONDS_MIN, (endMs - performance.now()) / 1000);
+    const seconds = Math.max(ms / 2, endMs - performance.now()) / 1000;
     await measure(load, Infinity, seconds * 0.4);
     return await measure(load, Infinity, seconds * 0.6);
   } finally {

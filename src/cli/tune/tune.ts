@@ -18,6 +18,8 @@ import { curveOf, judge, ROUNDS, type Tried, type Value, type Verdict } from "./
 
 const MIB = 1024 * 1024;
 const RUN_MS_MAX = 290_000;
+/** A shorter trial measures mostly the compiler. */
+const TRIAL_MS_MIN = 3_000;
 const FREE_MIB_MIN = 3_072;
 const INFLIGHT_MIB_MAX = 256;
 
@@ -80,6 +82,7 @@ async function search(
   const knobs = KNOBS.filter((knob) => only?.includes(knob) ?? true);
   const verdicts = new Map<string, Verdict>();
   let best = start;
+  let lastTrialMs = 0;
   const valuesOf = (knob: Knob): Value[] => {
     const values = new Set([best[knob], ...CANDIDATES[knob](best, bench.mix)]);
     return values.size === 1 ? [] : [...values].sort((a, b) => (a < b ? -1 : 1));
@@ -89,12 +92,21 @@ async function search(
     const current = tried.find(({ value }) => value === best[knob]);
     console.log(`\n${knob}, now ${best[knob]}${current === undefined ? ": nothing to try here" : ""}`);
     if (current === undefined) continue;
-    const trialMs = (endMs - performance.now()) / ROUNDS / knobs.slice(index).flatMap(valuesOf).length;
+    const roundMs = (endMs - performance.now()) / ROUNDS;
+    // The last setting may overrun the time a little.
+    if (roundMs < 0.8 * lastTrialMs * tried.length) {
+      console.log(`  no time is left; try it with --only ${knob}`);
+      continue;
+    }
+    const evenMs = roundMs / knobs.slice(index).flatMap(valuesOf).length;
+    const trialMs = Math.min(Math.max(TRIAL_MS_MIN, evenMs), roundMs / tried.length);
+    const startMs = performance.now();
     for (let round = 0; round < ROUNDS; round++) {
       for (const { value, samples } of round % 2 === 0 ? tried : tried.toReversed()) {
-        samples.push(await runTrial(bench, withValue(best, knob, value), performance.now() + trialMs));
+        samples.push(await runTrial(bench, withValue(best, knob, value), trialMs));
       }
     }
+    lastTrialMs = (performance.now() - startMs) / ROUNDS / tried.length;
     const verdict = judge(current, tried.toSpliced(tried.indexOf(current), 1));
     console.log(`${curveOf(tried)}\n  ${verdict.reason}`);
     if (knob === "shards") {
