@@ -2637,7 +2637,7 @@ class Patience {
   #endsAt;
   #timer;
   #unlisten;
-  #onEnd = null;
+  onEnd = null;
   constructor(timeoutMs, signal) {
     this.signal = signal;
     this.timeoutMs = timeoutMs;
@@ -2654,9 +2654,9 @@ class Patience {
     if (this.over !== null)
       return Promise.resolve(null);
     return new Promise((resolve) => {
-      this.#onEnd = () => resolve(null);
+      this.onEnd = () => resolve(null);
       start((value) => {
-        this.#onEnd = null;
+        this.onEnd = null;
         resolve(value);
       });
     });
@@ -2676,8 +2676,8 @@ class Patience {
     if (this.over !== null)
       return;
     this.over = why;
-    const run = this.#onEnd;
-    this.#onEnd = null;
+    const run = this.onEnd;
+    this.onEnd = null;
     run?.();
   }
 }
@@ -2706,8 +2706,11 @@ function judge(outcome, isRepeatable) {
 function judgeLoss(reason, wasSent, isRepeatable) {
   if (!wasSent)
     return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
-  const error = new UnknownOutcomeError(`${reason}; it may have been executed`);
+  const error = lostError(reason);
   return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+function lostError(reason) {
+  return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 function errorFrom({ code, message, retry }) {
   return errorOf(code, message, retry);
@@ -3035,11 +3038,11 @@ class Caller {
   routes;
   nodes;
   #sessions;
-  #admission;
+  admission;
   #isClosed = false;
   constructor(settings, open) {
     this.settings = settings;
-    this.#admission = new Admission(settings);
+    this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
     this.#sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
@@ -3057,9 +3060,6 @@ class Caller {
   get isClosed() {
     return this.#isClosed;
   }
-  get isQueueing() {
-    return this.#admission.isQueueing;
-  }
   patience({ timeoutMs, signal }) {
     if (timeoutMs !== undefined)
       refuseEndless("timeoutMs", timeoutMs);
@@ -3074,7 +3074,7 @@ class Caller {
     const patience = this.patience(options);
     let isAdmitted = false;
     try {
-      isAdmitted = this.#admission.enters(call.byteCount) || await this.#admission.waits(call.byteCount, patience);
+      isAdmitted = this.admission.enters(call.byteCount) || await this.admission.waits(call.byteCount, patience);
       if (!isAdmitted)
         throw impatienceError(patience, false, null);
       const reply = await (call.kind === "write" && this.settings.exactlyOnce ? this.#performOnce(call, patience) : this.#attempts(call, null, patience));
@@ -3082,7 +3082,7 @@ class Caller {
     } finally {
       patience.release();
       if (isAdmitted)
-        this.#admission.leave(call.byteCount);
+        this.admission.leave(call.byteCount);
     }
   }
   async channel(leader, avoided, patience) {
@@ -3092,7 +3092,7 @@ class Caller {
     if (this.#isClosed)
       return;
     this.#isClosed = true;
-    await this.#admission.drained();
+    await this.admission.drained();
     await this.#sessions.close();
     this.nodes.close();
   }
@@ -4193,8 +4193,8 @@ class KeyCalls {
   readMode;
   constructor(caller, bucket, readMode) {
     this.caller = caller;
-    this.bucket = bucket;
-    this.readMode = readMode;
+    this.bucket = checkedText(bucket);
+    this.readMode = readMode ?? caller.settings.read;
   }
   read(operation, options, ...types) {
     const { mode, staleMs } = wireMode(options.read ?? this.readMode);
@@ -4229,7 +4229,7 @@ class KeyCalls {
       })
     };
     const reply = this.caller.perform(call, options, types);
-    if (!("condition" in operation) || operation.condition.kind === "always")
+    if (!isConditional(operation))
       return reply;
     return reply.catch((cause) => {
       throw locatedConflict(cause, operation.key, null);
@@ -4259,6 +4259,9 @@ class KeyCalls {
     return this.caller.routes.leaderOf(this.bucket, key);
   }
 }
+function isConditional(operation) {
+  return "condition" in operation && operation.condition.kind !== "always";
+}
 function bytesOf(operation) {
   const isLong = operation.type === "put" || operation.type === "append";
   return operation.key.length + (isLong ? operation.value.length : 0);
@@ -4270,9 +4273,17 @@ var ISSUES_SHOWN_MAX = 3;
 class Values {
   #codec;
   #schema;
-  constructor(codec, schema) {
+  constructor(options) {
+    checkOptions("bucket", options);
+    const codec = options.codec ?? json();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
     this.#codec = codec;
-    this.#schema = schema;
+    this.#schema = options.schema ?? null;
   }
   encode(value) {
     if (this.#schema === null)
@@ -4321,19 +4332,8 @@ class ChannelDatabase {
     this.buckets = new ChannelBuckets(caller);
   }
   bucket(name, options = {}) {
-    return new TypedBucket(...this.bucketParts(name, options));
-  }
-  bucketParts(name, options) {
-    checkOptions("bucket", options);
-    const codec = options.codec ?? json();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    const calls = new KeyCalls(this.#caller, checkedText(name), options.read ?? this.#caller.settings.read);
-    return [calls, new Values(codec, options.schema ?? null)];
+    const values = new Values(options);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
   }
   async status(options = {}) {
     const [status, known] = await Promise.all([

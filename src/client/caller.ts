@@ -45,12 +45,12 @@ export class Caller {
   readonly routes: Routes;
   readonly nodes: Nodes;
   readonly #sessions: Sessions;
-  readonly #admission: Admission;
+  readonly admission: Admission;
   #isClosed = false;
 
   private constructor(settings: Settings, open: OpenChannel) {
     this.settings = settings;
-    this.#admission = new Admission(settings);
+    this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
     this.#sessions = new Sessions(
@@ -74,11 +74,6 @@ export class Caller {
     return this.#isClosed;
   }
 
-  /** Whether calls wait to be sent because too many are open. */
-  get isQueueing(): boolean {
-    return this.#admission.isQueueing;
-  }
-
   /** INVALID_ARGUMENT for a time that no timer can wait for. */
   patience({ timeoutMs, signal }: CallOptions): Patience {
     if (timeoutMs !== undefined) refuseEndless("timeoutMs", timeoutMs);
@@ -99,7 +94,7 @@ export class Caller {
     const patience = this.patience(options);
     let isAdmitted = false;
     try {
-      isAdmitted = this.#admission.enters(call.byteCount) || (await this.#admission.waits(call.byteCount, patience));
+      isAdmitted = this.admission.enters(call.byteCount) || (await this.admission.waits(call.byteCount, patience));
       if (!isAdmitted) throw impatienceError(patience, false, null);
       const reply = await (call.kind === "write" && this.settings.exactlyOnce
         ? this.#performOnce(call, patience)
@@ -107,7 +102,7 @@ export class Caller {
       return expected(reply, types);
     } finally {
       patience.release();
-      if (isAdmitted) this.#admission.leave(call.byteCount);
+      if (isAdmitted) this.admission.leave(call.byteCount);
     }
   }
 
@@ -120,7 +115,7 @@ export class Caller {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.#admission.drained();
+    await this.admission.drained();
     await this.#sessions.close();
     this.nodes.close();
   }

@@ -2,7 +2,7 @@
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
 import type { Caller, CallKind, ReplyOf } from "./caller.ts";
-import { checkedText, type Codec, json } from "./codec.ts";
+import { checkedText } from "./codec.ts";
 import type {
   Bucket,
   BucketInfo,
@@ -13,7 +13,7 @@ import type {
   Database,
   DatabaseStatus,
 } from "./database.ts";
-import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
+import { BucketExistsError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
 import { Values } from "./values.ts";
@@ -28,21 +28,8 @@ export class ChannelDatabase implements Database {
   }
 
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
-    return new TypedBucket(...this.bucketParts(name, options));
-  }
-
-  /** Checks the arguments of `bucket`. */
-  protected bucketParts<T>(name: string, options: BucketOptions<T>): [KeyCalls, Values<T>] {
-    checkOptions("bucket", options);
-    const codec: Codec<T> = options.codec ?? json<T>();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    const calls = new KeyCalls(this.#caller, checkedText(name), options.read ?? this.#caller.settings.read);
-    return [calls, new Values(codec, options.schema ?? null)];
+    const values = new Values(options);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
   }
 
   async status(options: CallOptions = {}): Promise<DatabaseStatus> {

@@ -1,6 +1,7 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { Call, Caller, ReplyOf } from "./caller.ts";
+import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type { CallOptions, ReadMode, ReadOptions } from "./database.ts";
 import { wireMode } from "./keys.ts";
@@ -10,10 +11,10 @@ export class KeyCalls {
   readonly caller: Caller;
   readonly readMode: ReadMode;
 
-  constructor(caller: Caller, bucket: string, readMode: ReadMode) {
+  constructor(caller: Caller, bucket: string, readMode: ReadMode | undefined) {
     this.caller = caller;
-    this.bucket = bucket;
-    this.readMode = readMode;
+    this.bucket = checkedText(bucket);
+    this.readMode = readMode ?? caller.settings.read;
   }
 
   read<Type extends OperationReply["type"]>(
@@ -65,7 +66,7 @@ export class KeyCalls {
       }),
     };
     const reply = this.caller.perform(call, options, types);
-    if (!("condition" in operation) || operation.condition.kind === "always") return reply;
+    if (!isConditional(operation)) return reply;
     return reply.catch((cause: unknown) => {
       throw locatedConflict(cause, operation.key, null);
     });
@@ -100,7 +101,11 @@ export class KeyCalls {
   }
 }
 
-function bytesOf(operation: KeyOperation): number {
+export function isConditional(operation: KeyOperation): boolean {
+  return "condition" in operation && operation.condition.kind !== "always";
+}
+
+export function bytesOf(operation: KeyOperation): number {
   const isLong = operation.type === "put" || operation.type === "append";
   return operation.key.length + (isLong ? operation.value.length : 0);
 }

@@ -16,7 +16,8 @@ export class Patience {
   readonly #endsAt: number;
   readonly #timer: ReturnType<typeof setTimeout>;
   readonly #unlisten: () => void;
-  #onEnd: (() => void) | null = null;
+  /** Runs once, at the timeout or abort. */
+  onEnd: (() => void) | null = null;
 
   constructor(timeoutMs: number, signal: AbortSignal | null) {
     this.signal = signal;
@@ -36,9 +37,9 @@ export class Patience {
   until<T>(start: (finish: (value: T) => void) => void): Promise<T | null> {
     if (this.over !== null) return Promise.resolve(null);
     return new Promise((resolve) => {
-      this.#onEnd = () => resolve(null);
+      this.onEnd = () => resolve(null);
       start((value) => {
-        this.#onEnd = null;
+        this.onEnd = null;
         resolve(value);
       });
     });
@@ -61,8 +62,8 @@ export class Patience {
   #end(why: Impatience): void {
     if (this.over !== null) return;
     this.over = why;
-    const run = this.#onEnd;
-    this.#onEnd = null;
+    const run = this.onEnd;
+    this.onEnd = null;
     run?.();
   }
 }

@@ -40,8 +40,12 @@ export function judge(outcome: Outcome, isRepeatable: boolean): Verdict {
 
 function judgeLoss(reason: string, wasSent: boolean, isRepeatable: boolean): Verdict {
   if (!wasSent) return { kind: "again", inDoubt: false, error: new UnavailableError(reason) };
-  const error = new UnknownOutcomeError(`${reason}; it may have been executed`);
+  const error = lostError(reason);
   return isRepeatable ? { kind: "again", inDoubt: true, error } : { kind: "failed", error };
+}
+
+export function lostError(reason: string): EnvelopeError {
+  return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {

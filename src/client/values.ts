@@ -2,8 +2,10 @@
  * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the schema
  * validates asynchronously.
  */
-import { checkedBytes, type Codec } from "./codec.ts";
+import { checkedBytes, type Codec, json } from "./codec.ts";
+import type { BucketOptions } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
+import { checkOptions } from "./known-options.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
 
 const ISSUES_SHOWN_MAX = 3;
@@ -12,9 +14,18 @@ export class Values<T> {
   readonly #codec: Codec<T>;
   readonly #schema: StandardSchema<T> | null;
 
-  constructor(codec: Codec<T>, schema: StandardSchema<T> | null) {
+  /** INVALID_ARGUMENT for invalid options. */
+  constructor(options: BucketOptions<T>) {
+    checkOptions("bucket", options);
+    const codec: Codec<T> = options.codec ?? json<T>();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
     this.#codec = codec;
-    this.#schema = schema;
+    this.#schema = options.schema ?? null;
   }
 
   /** Stores the output of the schema, which may have added defaults. */

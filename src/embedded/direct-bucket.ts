@@ -1,11 +1,10 @@
 /**
  * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and `putMany` sends
- * its entries together. All other calls are the client's. Main thread.
+ * its entries together. Single writes have a short way too (direct-writes.ts). Main thread.
  */
 import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, Key, KeyEntry, ReadOptions, ScanOptions } from "../client/database.ts";
-import type { KeyCalls } from "../client/key-calls.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
 import { checkOptions } from "../client/known-options.ts";
 import { restOfScan, scanPages, tooManyScans, wireScan } from "../client/scan.ts";
@@ -15,6 +14,7 @@ import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
 import type { EmbeddedBucket, SyncScanOptions } from "./database.ts";
 import type { DirectReader } from "./direct-reader.ts";
+import type { DirectCalls } from "./direct-writes.ts";
 import type { OpenWrites } from "./open-writes.ts";
 import { putMany } from "./put-many.ts";
 
@@ -27,11 +27,11 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   readonly #writes: OpenWrites;
   readonly #ref: BucketRef;
 
-  constructor(calls: KeyCalls, values: Values<T>, reader: DirectReader, writes: OpenWrites) {
+  constructor(calls: DirectCalls, values: Values<T>, reader: DirectReader, writes: OpenWrites) {
     super(calls, values);
     this.#reader = reader;
     this.#writes = writes;
-    this.#ref = reader.bucket(calls.bucket);
+    this.#ref = calls.ref;
   }
 
   override async get(key: Key, options?: ReadOptions): Promise<T | undefined> {
@@ -71,7 +71,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
     const reader = this.#reader;
     let scan: ScanRequest | null = wireScan(this.name, options);
-    const isInOrder = this.#writes.count === 0 && !this.calls.caller.isQueueing;
+    const isInOrder = this.#writes.count === 0 && !this.calls.caller.admission.isQueueing;
     const isDirect = isInOrder && options.signal === undefined && options.timeoutMs === undefined;
     if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) throw tooManyScans();
     while (isDirect && scan !== null) {
@@ -96,7 +96,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     if (readMode !== "linearizable") wireMode(readMode);
     const bytes = borrowedBytes(key);
     const keyEnd = bytes === ASCII_KEY ? key.length : bytes.length;
-    if (caller.isQueueing || this.#writes.mayChange(bytes, keyEnd)) return NOT_NOW;
+    if (caller.admission.isQueueing || this.#writes.mayChange(bytes, keyEnd)) return NOT_NOW;
     return this.#reader.get(this.#ref, bytes, keyEnd);
   }
 

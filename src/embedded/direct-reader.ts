@@ -24,7 +24,7 @@ import { type BucketRef, type DirectPage, NOT_NOW, type PageQuery } from "../nod
 import type { NodeCore } from "../node/node-core.ts";
 import { bucketNameProblem } from "../server/binary/bucket-requests.ts";
 import { problemWith } from "../server/binary/key-commands.ts";
-import { classified, reportDefect } from "./failures.ts";
+import { classified, GATE_CLOSED, reportDefect } from "./failures.ts";
 
 /** Asynchronous reads pause for the event loop after this many bytes: about a millisecond of work. */
 const BURST_BYTES = 2 * 1024 * 1024;
@@ -46,10 +46,6 @@ export class DirectReader {
     this.#core = core;
     this.#gate = gate;
     this.#caller = caller;
-  }
-
-  bucket(name: string): BucketRef {
-    return this.#core.node.coordinator.bucket(name);
   }
 
   /** A copy of the value of the key in the first `keyEnd` bytes of `key`, or null. Throws CORRUPTION. */
@@ -128,7 +124,7 @@ export class DirectReader {
     if (this.#caller.isClosed) throw new ShuttingDownError("the database was closed");
     if (failure !== null) throw classified(failure);
     if (reads === null) throw new InvalidArgumentError("synchronous reads need a database with `workers: 0`");
-    if (!this.#gate.isOpen) throw new UnavailableError("the database may not answer any more");
+    if (!this.#gate.isOpen) throw new UnavailableError(GATE_CLOSED);
     const problem = bucketNameProblem(name) ?? problemWith({ type: "get", key, versioned: false }, settings, false);
     if (problem?.type === "error") throw errorFrom(problem);
     if (id === 0) throw new NoBucketError(`no such bucket: ${name}`);

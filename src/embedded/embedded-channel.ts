@@ -19,7 +19,7 @@ import { BinarySession } from "../server/binary/binary-session.ts";
 import { OWN_PROCESS } from "../server/binary/guard.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts";
 import type { BinaryLimits, BinaryReply, BinaryRequest, OperationReply } from "../wire/binary-messages.ts";
-import { reportDefect } from "./failures.ts";
+import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
 
 const REQUEST_ID_MAX = 0xffff_ffff;
@@ -41,7 +41,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
   readonly #services: BinaryServices;
   readonly #gate: NodeGate;
   readonly #events: ChannelEvents;
-  readonly #session: BinarySession;
+  readonly session: BinarySession;
   readonly #writes: OpenWrites;
   /** Requests in the session that have no (last) reply yet. */
   readonly #begun = new Map<number, OpenRequest>();
@@ -60,12 +60,17 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#events = events;
     this.limits = services.limits;
     this.node = services.coordinator.nodeName;
-    this.#session = new BinarySession(services, this, OWN_PROCESS);
+    this.session = new BinarySession(services, this, OWN_PROCESS);
     this.#greet();
   }
 
   get underway(): number {
     return this.#begun.size + this.#held.size;
+  }
+
+  /** Whether a request would begin at once. */
+  get isReady(): boolean {
+    return !this.#isClosed && this.#held.size === 0 && !this.#services.coordinator.congested;
   }
 
   // ── from the client ──
@@ -77,7 +82,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
       return id;
     }
     const open = { request, sink, slot: this.#writes.add(request) };
-    if (this.#held.size > 0 || this.#services.coordinator.congested) this.#hold(id, open);
+    if (!this.isReady) this.#hold(id, open);
     else this.#begin(id, open);
     return id;
   }
@@ -101,7 +106,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     const held = [...this.#held.values()];
     this.#begun.clear();
     this.#held.clear();
-    this.#session.end();
+    this.session.end();
     for (const { slot } of [...begun, ...held]) this.#writes.remove(slot);
     for (const { sink } of begun) sink.lost(reason, true);
     for (const { sink } of held) sink.lost(reason, false);
@@ -114,7 +119,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     const open = this.#begun.get(id);
     if (open === undefined) return;
     const { sink, slot } = open;
-    if (!this.#gate.isOpen) return realQueueMicrotask(() => this.close("the database may not answer any more"));
+    if (!this.#gate.isOpen) return realQueueMicrotask(() => this.close(GATE_CLOSED));
     if (reply.type !== "page" || reply.isLast) this.#begun.delete(id);
     this.#writes.remove(slot);
     const kept = detached(reply);
@@ -151,7 +156,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
 
   #greet(): void {
     const { serverVersion } = this.#services;
-    this.#session.handle(
+    this.session.handle(
       this.#freeId(),
       {
         type: "hello",
@@ -165,7 +170,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
       },
       this.#services.clock.monotonicMs(),
     );
-    assert(this.#session.isGreeted, "a session greets at once");
+    assert(this.session.isGreeted, "a session greets at once");
   }
 
   #begin(id: number, open: OpenRequest): void {
@@ -176,7 +181,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
   #handle(id: number, request: BinaryRequest): void {
     this.#isSending = true;
     try {
-      if (!this.#gate.isBroken) this.#session.handle(id, request, this.#services.clock.monotonicMs());
+      if (!this.#gate.isBroken) this.session.handle(id, request, this.#services.clock.monotonicMs());
     } catch (cause) {
       if (cause instanceof EnvelopeError) throw cause;
       reportDefect(this.#gate, cause);
@@ -214,6 +219,6 @@ function detached(reply: BinaryReply): BinaryReply {
   return reply.type === "value" ? detachedResult(reply) : reply;
 }
 
-function detachedResult(reply: OperationReply): OperationReply {
+export function detachedResult(reply: OperationReply): OperationReply {
   return reply.type === "value" ? { ...reply, value: reply.value.slice() } : reply;
 }

@@ -4,6 +4,8 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { NodeGate } from "../env/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 
+export const GATE_CLOSED = "the database may not answer any more";
+
 /** Converts an error to the class of its code. */
 export function classified(cause: unknown): unknown {
   return cause instanceof EnvelopeError ? errorOf(cause.code, cause.message, cause.retry, cause) : cause;

@@ -22,6 +22,12 @@ export class OpenWrites {
     return slot;
   }
 
+  addKey(key: Uint8Array): number {
+    const slot = keySlot(key, key.length);
+    this.#change(slot, 1);
+    return slot;
+  }
+
   remove(slot: number): void {
     this.#change(slot, -1);
   }

@@ -13,12 +13,14 @@ import { bytes, type Codec } from "../client/codec.ts";
 import type { BucketOptions } from "../client/database.ts";
 import type { Settings } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
+import { Values } from "../client/values.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { EmbeddedBucket, EmbeddedDatabase, ServedAddresses } from "./database.ts";
 import { DirectBucket } from "./direct-bucket.ts";
 import { DirectReader } from "./direct-reader.ts";
+import { DirectCalls, type DirectHost, DirectWriter } from "./direct-writes.ts";
 import { EmbeddedChannel } from "./embedded-channel.ts";
 import { classified } from "./failures.ts";
 import { OpenWrites } from "./open-writes.ts";
@@ -95,13 +97,16 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
     await core.until(() => core.node.hasLeaders);
     const services = embeddedServices(core);
     const writes = new OpenWrites();
+    const gate = gateOf(core);
+    let newest: EmbeddedChannel;
     const caller = await Caller.connect(client, async (_, events) => {
       if (core.failure !== null) throw classified(core.failure);
-      const channel = new EmbeddedChannel(services, gateOf(core), writes, events);
+      const channel = new EmbeddedChannel(services, gate, writes, events);
       core.onFailure(({ message }) => channel.close(message));
+      newest = channel;
       return channel;
     });
-    return new OpenDatabase(core, caller, writes);
+    return new OpenDatabase({ core, gate, caller, writes, channel: () => newest });
   } catch (cause) {
     await core.stop();
     throw cause;
@@ -111,16 +116,17 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
 class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   readonly #core: NodeCore;
   readonly #reader: DirectReader;
-  readonly #writes: OpenWrites;
+  readonly #writer: DirectWriter;
   #ports: Promise<OpenPorts> | null = null;
   #closed: Promise<void> | null = null;
   #closedListener: () => void = () => undefined;
 
-  constructor(core: NodeCore, caller: Caller, writes: OpenWrites) {
+  constructor(host: DirectHost) {
+    const { core, gate, caller } = host;
     super(caller);
     this.#core = core;
-    this.#reader = new DirectReader(core, gateOf(core), caller);
-    this.#writes = writes;
+    this.#reader = new DirectReader(core, gate, caller);
+    this.#writer = new DirectWriter(host);
   }
 
   /** Runs `run` when the directory is free. */
@@ -130,7 +136,9 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
 
   override bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): EmbeddedBucket<T> {
     const chosen = options?.codec === bytes ? { ...options, codec: OWN_BYTES as Codec<T> } : options;
-    return new DirectBucket(...this.bucketParts(name, chosen), this.#reader, this.#writes);
+    const values = new Values(chosen);
+    const calls = new DirectCalls(this.#writer, name, options.read);
+    return new DirectBucket(calls, values, this.#reader, this.#writer.host.writes);
   }
 
   async serve(options: ServeOptions): Promise<ServedAddresses> {

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { BucketUsage } from "../../src/cluster/bucket-usage.ts";
+import { Router } from "../../src/cluster/router.ts";
 import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult } from "../../src/record/result.ts";
@@ -188,4 +189,36 @@ test("putMany repeats entries that the node refused for now, and the last value 
   await db.bucket("0").putMany([...entries(2, "first"), ["k0", "last"]]);
   expect(refusals).toHaveBeenCalledTimes(4);
   expect(await db.bucket("0").getMany(["k0", "k1"])).toEqual(["last", "first"]);
+});
+
+test("a write is repeated after a temporary refusal, but not after a final or unknown one", async () => {
+  await using db = await open(MEMORY);
+  const bucket = db.bucket("0");
+  using refusals = spyOn(BucketUsage.prototype, "refusal");
+  for (const code of ["QUOTA_EXCEEDED", "UNKNOWN_OUTCOME"] as const) {
+    refusals.mockReturnValueOnce(errorResult(code, "refused"));
+    await expect(bucket.increment("k")).rejects.toMatchObject({ code });
+  }
+  refusals.mockReturnValueOnce(errorResult("OVERLOADED", "not now"));
+  expect(await bucket.increment("k")).toBe(1);
+});
+
+test("writes without an answer time out as unknown, and free their places", async () => {
+  await using db = await open({ ...MEMORY, timeoutMs: 20, pendingMax: 2 });
+  using _ = spyOn(Router.prototype, "write").mockImplementation(() => undefined);
+  const timedOut = { reason: { code: "DEADLINE_EXCEEDED", retry: "unknown" } };
+  for (let round = 0; round < 2; round++) {
+    const outcomes = await Promise.allSettled(["a", "b", "c"].map((key) => db.bucket("0").put(key, 1)));
+    expect(outcomes).toMatchObject([timedOut, timedOut, { reason: { code: "OVERLOADED" } }]);
+  }
+});
+
+test("writes wait while the node is congested, and keep their order", async () => {
+  await using db = await open({ ...MEMORY, uncommittedBytes: 1024 * 1024, timeoutMs: 50_000 });
+  using begun = spyOn(Router.prototype, "write");
+  const bucket = db.bucket("0", { codec: text });
+  const writes = Array.from({ length: 2_000 }, (_, i) => bucket.put("k", String(i).padEnd(2_000)));
+  expect(begun.mock.calls.length).toBeWithin(1, 1_000);
+  expect(Number(await bucket.get("k"))).toBe(1_999);
+  await Promise.all(writes);
 });

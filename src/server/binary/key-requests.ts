@@ -112,6 +112,12 @@ export class KeyRequests implements Waiter {
     if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.settleReads();
   }
 
+  /** A write without a request, for a caller in this process that has checked bucket and operation. */
+  writeChecked(bucket: BucketRef, operation: WriteOperation, tellsVersion: boolean, waiter: Waiter, tag: number): void {
+    this.#bucket = bucket;
+    this.#write(operation, { once: null, tellsVersion }, waiter, tag);
+  }
+
   /** Finds the bucket of a request. A name other than the last one is checked first. */
   #problem(name: string, mode: BinaryReadMode, staleMs: number): BinaryReply | null {
     if (mode === "stale" && staleMs > STALE_MS_MAX) {

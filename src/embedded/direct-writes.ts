@@ -1,0 +1,164 @@
+/**
+ * Single writes that go straight to the coordinator, without a request, a timer and a retry loop for each. They count against the
+ * same limits as other calls and use the channel's session, so they keep their order with requests. A write that is invalid, has
+ * to wait or has to be repeated becomes an ordinary request. Main thread.
+ */
+import type { Caller, ReplyOf } from "../client/caller.ts";
+import type { CallOptions, ReadMode } from "../client/database.ts";
+import { bytesOf, isConditional, KeyCalls } from "../client/key-calls.ts";
+import type { Patience } from "../client/patience.ts";
+import { impatienceError, judge, lostError } from "../client/retry-policy.ts";
+import type { NodeGate } from "../env/node-gate.ts";
+import type { BucketRef } from "../node/local-reads.ts";
+import type { NodeCore } from "../node/node-core.ts";
+import { isReadOperation, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";
+import { formOf, operationReply } from "../server/binary/replies.ts";
+import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+import { detachedResult, type EmbeddedChannel } from "./embedded-channel.ts";
+import { GATE_CLOSED, reportDefect } from "./failures.ts";
+import type { OpenWrites } from "./open-writes.ts";
+
+/** Writes that begin within this time share one timer. */
+const GROUP_MS = 1;
+const WRITE_REPLIES = ["done", "flag", "integer", "value", "absent"] as const;
+
+/** The parts of an open database that direct calls use. */
+export interface DirectHost {
+  readonly core: NodeCore;
+  readonly gate: NodeGate;
+  readonly caller: Caller;
+  readonly writes: OpenWrites;
+  channel(): EmbeddedChannel;
+}
+
+interface OpenWrite {
+  readonly calls: KeyCalls;
+  readonly operation: WriteOperation;
+  readonly tellsVersion: boolean;
+  readonly byteCount: number;
+  /** Its slot in OpenWrites. */
+  readonly slot: number;
+  readonly resolve: (reply: OperationReply | Promise<OperationReply>) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** The calls of one bucket. A write without a condition, a signal or a timeout of its own is tried directly. */
+export class DirectCalls extends KeyCalls {
+  readonly ref: BucketRef;
+  readonly #writer: DirectWriter;
+
+  constructor(writer: DirectWriter, bucket: string, readMode: ReadMode | undefined) {
+    super(writer.host.caller, bucket, readMode);
+    this.#writer = writer;
+    this.ref = writer.host.core.node.coordinator.bucket(bucket);
+  }
+
+  override send<Type extends OperationReply["type"]>(
+    operation: KeyOperation,
+    tellsVersion: boolean,
+    options: CallOptions,
+    types: readonly Type[],
+  ): Promise<ReplyOf<Type>> {
+    const isPlain = options.signal === undefined && options.timeoutMs === undefined && !isConditional(operation);
+    const reply = isPlain && !isReadOperation(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
+    return (reply as Promise<ReplyOf<Type>> | null) ?? super.send(operation, tellsVersion, options, types);
+  }
+}
+
+export class DirectWriter {
+  readonly host: DirectHost;
+  readonly #groups = new Set<WriteGroup>();
+  #newest: WriteGroup | null = null;
+  #newestSinceMs = 0;
+
+  constructor(host: DirectHost) {
+    this.host = host;
+    host.core.onFailure(({ message }) => {
+      for (const group of this.#groups) group.rejectAll(lostError(message));
+    });
+  }
+
+  /** Null if the write needs a request. */
+  write(calls: DirectCalls, operation: WriteOperation, tellsVersion: boolean): Promise<OperationReply> | null {
+    const { caller, gate, writes } = this.host;
+    const channel = this.host.channel();
+    if (calls.ref.id === 0 || caller.isClosed || caller.admission.isQueueing || !channel.isReady) return null;
+    const byteCount = bytesOf(operation);
+    if (problemWith(operation, channel.limits, false) !== null || !caller.admission.enters(byteCount)) return null;
+    const { promise, resolve, reject } = Promise.withResolvers<OperationReply>();
+    const group = this.#group();
+    const slot = writes.addKey(operation.key);
+    const tag = group.add({ calls, operation, tellsVersion, byteCount, slot, resolve, reject });
+    try {
+      channel.session.keys.writeChecked(calls.ref, operation, tellsVersion, group, tag);
+    } catch (cause) {
+      reportDefect(gate, cause);
+    }
+    return promise;
+  }
+
+  #group(): WriteGroup {
+    const nowMs = this.host.core.environment.clock.monotonicMs();
+    if (this.#newest !== null && this.#newest.openCount > 0 && nowMs - this.#newestSinceMs < GROUP_MS)
+      return this.#newest;
+    const group = new WriteGroup(this.host, () => this.#groups.delete(group));
+    this.#groups.add(group);
+    this.#newest = group;
+    this.#newestSinceMs = nowMs;
+    return group;
+  }
+}
+
+/** Writes with one deadline. Its timer keeps the process alive until the last one has ended. */
+class WriteGroup {
+  openCount = 0;
+  readonly #host: DirectHost;
+  readonly #patience: Patience;
+  readonly #ended: () => void;
+  /** By tag; null after the write has ended. */
+  readonly #writes: (OpenWrite | null)[] = [];
+
+  constructor(host: DirectHost, ended: () => void) {
+    this.#host = host;
+    this.#ended = ended;
+    this.#patience = host.caller.patience({});
+    this.#patience.onEnd = () => this.rejectAll(impatienceError(this.#patience, true, null));
+  }
+
+  /** Returns the tag of the write. */
+  add(write: OpenWrite): number {
+    this.openCount += 1;
+    return this.#writes.push(write) - 1;
+  }
+
+  /** Takes the coordinator's result. */
+  resolve(tag: number, result: Parameters<typeof operationReply>[1]): void {
+    const write = this.#end(tag);
+    if (write === null) return;
+    if (!this.#host.gate.isOpen) return write.reject(lostError(GATE_CLOSED));
+    const { calls, operation, tellsVersion } = write;
+    const reply = operationReply(formOf(operation), result);
+    if (reply.type !== "error") return write.resolve(detachedResult(reply));
+    const verdict = judge({ kind: "reply", reply }, false);
+    if (verdict.kind === "failed") return write.reject(verdict.error);
+    write.resolve(calls.send(operation, tellsVersion, { timeoutMs: this.#patience.remainingMs }, WRITE_REPLIES));
+  }
+
+  rejectAll(error: Error): void {
+    for (const tag of this.#writes.keys()) this.#end(tag)?.reject(error);
+  }
+
+  #end(tag: number): OpenWrite | null {
+    const write = this.#writes[tag] ?? null;
+    if (write === null) return null;
+    this.#writes[tag] = null;
+    this.#host.writes.remove(write.slot);
+    this.#host.caller.admission.leave(write.byteCount);
+    this.openCount -= 1;
+    if (this.openCount === 0) {
+      this.#patience.release();
+      this.#ended();
+    }
+    return write;
+  }
+}
