@@ -82,7 +82,7 @@ const SHAPE = {
     .string("must be text")
     .regex(/^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63})?$/, { error: "must be up to 64 letters, digits, '.', '_' or '-'" })
     .default("")
-    .describe("nodes with the same rack may fail together (default: none)"),
+    .describe("nodes with the same rack may fail together"),
   replicationFactor: count(1, 9).default(3).describe("replicas of each shard of a new cluster"),
   cores: count(1, 1024).optional().describe("cores that shards and workers are planned for (default: the machine's)"),
   shards: count(1, 1024)
