@@ -93,6 +93,7 @@ async function scans(reader: Pick<Store, "scan">, count: number): Promise<number
   return entries;
 }
 
+/** Ends early after a scan or a write, which may take long, so that all callers stop on time. */
 async function mixed(count: number): Promise<number> {
   for (let i = 0; i < count; i++) {
     const operation = workload.nextOperation();
@@ -102,15 +103,17 @@ async function mixed(count: number): Promise<number> {
       const limit = 1 + random.below(SCAN);
       const length = store.scan(key, limit);
       checkScan(key, limit, typeof length === "number" ? length : await length);
-      continue;
+      return i + 1;
     }
     if (operation === "read" || operation === "modify") {
       const found = store.get(key);
       checkValue(found instanceof Promise ? await found : found);
     }
+    if (operation === "read") continue;
     if (operation === "insert") keys[number] = key;
-    if (operation !== "read") await store.put(key, nextValue());
+    await store.put(key, nextValue());
     if (operation === "insert") workload.acknowledgeInsert(number);
+    return i + 1;
   }
   return count;
 }
