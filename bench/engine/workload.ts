@@ -25,8 +25,8 @@ export class KeyBuffer {
   readonly #view = new DataView(this.bytes.buffer, this.bytes.byteOffset, KEY_BYTES);
 
   present(number: number): Uint8Array {
-    this.#view.setUint32(0, number / TWO_32);
-    this.#view.setUint32(4, number % TWO_32);
+    this.#view.setUint32(0, Math.floor(number / TWO_32));
+    this.#view.setUint32(4, number | 0);
     return this.bytes;
   }
 

@@ -7,9 +7,12 @@
 import { fullGC } from "bun:jsc";
 import { YoungGarbage } from "../core/young-garbage.ts";
 
-/** The least growth that is worth a full collection, which pauses a node's thread for 5 to 20 ms. */
-const GROWTH_BYTES_MIN = 32 * 1024 * 1024;
-const COLLECTIONS_PER_CHECK = 8;
+/**
+ * The least growth that is worth a full collection. That takes 10 to 20 ms on a node's main thread; other threads have fewer
+ * objects.
+ */
+const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
+const COLLECTIONS_PER_CHECK = 4;
 
 let collectionCount = 0;
 /** The smallest heap since the last full collection, plus the files mapped since. */

@@ -3,9 +3,8 @@
  * Columns hold the fields of each entry for the index. The shard's thread only.
  */
 import { assert } from "../core/assert.ts";
-import { getU64 } from "../core/bytes.ts";
 import { crc32, crc32Range } from "../core/crc32.ts";
-import { ENTRY_HEADER_BYTES } from "../record/entry-format.ts";
+import { ENTRY_HEADER_BYTES, entryIndex, entryTerm } from "../record/entry-format.ts";
 import {
   encodeGroupHeader,
   GROUP_HEADER_BYTES,
@@ -56,8 +55,8 @@ export class GroupBuffer {
     );
     const ordinal = this.entryCount;
     const checksum = crc32(entry);
-    this.indexes[ordinal] = getU64(this.#view, offset + 8);
-    this.terms[ordinal] = getU64(this.#view, offset + 16);
+    this.indexes[ordinal] = entryIndex(entry);
+    this.terms[ordinal] = entryTerm(entry);
     this.offsets[ordinal] = offset;
     this.byteCounts[ordinal] = entry.length;
     this.checksums[ordinal] = checksum;

@@ -331,7 +331,7 @@ export class BlockBuilder {
   }
 
   #u32(value: number): void {
-    this.#view.setUint32(this.#length, value, true);
+    writeU32(this.#buffer, this.#length, value);
     this.#length += 4;
   }
 

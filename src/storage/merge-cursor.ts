@@ -4,14 +4,20 @@
  * back. While one source provides several versions in a row, each costs one comparison, with the runner-up. One thread.
  */
 import { assert } from "../core/assert.ts";
+import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
 import { compareVersions, type TwoWayCursor, type VersionCursor, type VersionKind } from "../record/version.ts";
 
 /** Moves forward only, which all sources support and which is enough for jobs. */
 export class MergeCursor<Source extends VersionCursor = VersionCursor> implements VersionCursor {
   protected readonly sources: readonly Source[];
+  /** The current source, while the cursor is valid. */
+  protected top: Source;
   /** Indexes of the sources that are not exhausted, as a binary heap with the next one first. */
   readonly #heap: Int32Array;
   #heapCount = 0;
+  /** Bucket and key of each source, read once after each move. */
+  readonly #buckets: Uint32Array;
+  readonly #keys: Uint8Array[];
   /** 1 on the way forward, −1 on the way back. */
   #direction: 1 | -1 = 1;
   /** Position in the heap of the smaller of the root's children; 0 if unknown. */
@@ -20,7 +26,10 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
   /** The cursor takes over the sources and moves them. Invalid before the first `seek`. */
   constructor(sources: readonly Source[]) {
     this.sources = sources;
+    this.top = sources[0]!;
     this.#heap = new Int32Array(sources.length);
+    this.#buckets = new Uint32Array(sources.length);
+    this.#keys = sources.map(() => EMPTY_BYTES);
   }
 
   get valid(): boolean {
@@ -57,16 +66,10 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
   }
 
   next(): void {
-    assert(this.#direction === 1, "a walk goes forward after a seek");
+    assert(this.#direction === 1 && this.valid, "a walk goes forward after a seek");
     const top = this.top;
     top.next();
     this.moved(top);
-  }
-
-  /** The current source. */
-  protected get top(): Source {
-    assert(this.#heapCount > 0, "a cursor that is read is valid");
-    return this.sources[this.#heap[0]!]!;
   }
 
   protected get direction(): 1 | -1 {
@@ -78,8 +81,9 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
     this.#direction = direction;
     this.#heapCount = 0;
     for (let i = 0; i < this.sources.length; i++) if (this.sources[i]!.valid) this.#heap[this.#heapCount++] = i;
+    for (let i = 0; i < this.#heapCount; i++) this.#readKey(this.#heap[i]!);
     for (let i = (this.#heapCount >>> 1) - 1; i >= 0; i--) this.#siftDown(i);
-    this.#runnerUp = 0;
+    this.#takeTop();
   }
 
   /** Restores the heap after the first source has moved. */
@@ -87,17 +91,33 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
     if (!top.valid) {
       this.#heapCount -= 1;
       this.#heap[0] = this.#heap[this.#heapCount]!;
-      this.#runnerUp = 0;
-      if (this.#heapCount > 0) this.#siftDown(0);
+      this.#siftDown(0);
+      this.#takeTop();
       return;
     }
     if (this.#heapCount === 1) return;
+    this.#readKey(this.#heap[0]!);
     if (this.#runnerUp === 0) {
       this.#runnerUp = this.#heapCount > 2 && this.#isBefore(this.#heap[2]!, this.#heap[1]!) ? 2 : 1;
     }
-    if (this.#isBefore(this.#heap[0]!, this.#heap[this.#runnerUp]!)) return;
-    this.#siftDown(0);
+    const first = this.#heap[0]!;
+    const second = this.#heap[this.#runnerUp]!;
+    if (this.#isBefore(first, second)) return;
+    this.#heap[0] = second;
+    this.#heap[this.#runnerUp] = first;
+    this.#siftDown(this.#runnerUp);
+    this.#takeTop();
+  }
+
+  #readKey(index: number): void {
+    const { bucket, key } = this.sources[index]!;
+    this.#buckets[index] = bucket;
+    this.#keys[index] = key;
+  }
+
+  #takeTop(): void {
     this.#runnerUp = 0;
+    if (this.#heapCount > 0) this.top = this.sources[this.#heap[0]!]!;
   }
 
   #siftDown(from: number): void {
@@ -116,8 +136,8 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
   }
 
   #isBefore(a: number, b: number): boolean {
-    const order = compareVersions(this.sources[a]!, this.sources[b]!);
-    return order === 0 ? (a - b) * this.#direction < 0 : order * this.#direction < 0;
+    const byKey = this.#buckets[a]! - this.#buckets[b]! || compareBytes(this.#keys[a]!, this.#keys[b]!);
+    return (byKey || compareVersions(this.sources[a]!, this.sources[b]!) || a - b) * this.#direction < 0;
   }
 }
 
@@ -129,7 +149,7 @@ export class TwoWayMergeCursor extends MergeCursor<TwoWayCursor> implements TwoW
   }
 
   previous(): void {
-    assert(this.direction === -1, "a walk goes back after a seekBefore");
+    assert(this.direction === -1 && this.valid, "a walk goes back after a seekBefore");
     const top = this.top;
     top.previous();
     this.moved(top);
