@@ -160,6 +160,7 @@ test("a loop of scans lets timers run, and a signal ends it", async () => {
   const bucket = db.bucket("0");
   const signal = AbortSignal.timeout(5);
   for (let i = 0; i < 100_000 && !signal.aborted; i++) await bucket.scan().next();
+  expect(signal.aborted).toBe(true);
   await expect(bucket.scan({ signal }).next()).rejects.toBeInstanceOf(edb.CancelledError);
 });
 
