@@ -141,7 +141,7 @@ export class Shard {
   /** The second half of a turn: applies durable, committed entries. */
   applyCommitted(): void {
     this.#guarded(this.#applyAndStop);
-    if (this.#isTurnAsked) this.turn();
+    if (this.#isTurnAsked && !this.#isWorking) this.turn();
   }
 
   /** One bounded step of each kind of background work. True if there is more to do now. */

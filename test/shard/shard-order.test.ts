@@ -272,3 +272,20 @@ test("a writer that finds no arena free is counted, and goes on when the flush h
   expect(harness.stats().appliedIndex).toBe(40);
   expect(harness.get("key-39-39")).toBe("v".repeat(100));
 });
+
+test("a turn that is asked for within a reply of a background step follows that step", () => {
+  using harness = new ShardHarness();
+  harness.run(put("k", "v"));
+  harness.send({ type: "flush", requestId: 100 });
+  harness.shard.turn();
+  const { replies } = harness;
+  replies.push = (reply) => {
+    if (reply.type === "done") {
+      harness.send({ type: "stats", requestId: 101 });
+      harness.shard.turn();
+    }
+    return Array.prototype.push.call(replies, reply);
+  };
+  while (harness.ofType("done").length === 0) harness.shard.backgroundStep();
+  expect(harness.ofType("stats")).toHaveLength(1);
+});
