@@ -1,6 +1,7 @@
 /** Users, roles, keys and revocations in the catalog: each change replaces what it says it replaces, and the last user stays. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes.ts";
+import { shardId } from "../../src/core/ids.ts";
 import {
   type AccessRecord,
   accessKeyOf,
@@ -95,4 +96,23 @@ test("keys of tokens are few, and what is no entry is refused", () => {
     command(CommandType.changeAccess, "user/ann", { bucket: 0, value: utf8("x") }),
   ];
   expect(harness.run(...bad).map(said)).toEqual(bad.map(() => "INVALID_ARGUMENT"));
+});
+
+test("only shard 0 has users", () => {
+  using harness = new ShardHarness({ options: { shard: shardId(1) } });
+  expect(harness.run(found("user/ann")).map(said)).toEqual(["INVALID_ARGUMENT"]);
+});
+
+test("removals that fill a memtable continue in the next one", () => {
+  using harness = new ShardHarness();
+  const keys = Array.from({ length: 600 }, (_, i) => `user/${String(i).padStart(60, "u")}`);
+  const run = (commands: readonly TestCommand[]): string[] => {
+    const index = harness.append(commands);
+    harness.shard.turn();
+    while (harness.shard.backgroundStep());
+    return harness.resultsOf(index).map(said);
+  };
+  run([found("user/root")]);
+  const revisions = run(keys.map((key) => change(key, 0)));
+  expect(run(keys.map((key, i) => remove(key, Number(revisions[i]))))).toEqual(keys.map(() => "ok"));
 });

@@ -165,3 +165,11 @@ test("main reads memtables again after a put has replaced the only open version"
   harness.run(long("k", MIB), setBit("k", 7), put("k", "short"));
   expect(harness.state.readable(harness.lastIndex)).toBe(true);
 });
+
+test("a shard says that it is catching up after long writes, and stops saying so when it has caught up", () => {
+  using harness = new ShardHarness({ memtableBytes: 8 * MIB, options: { valueBytesMax: 2 * MIB } });
+  for (let i = 0; i < 8 && !harness.state.isCatchingUp; i++) harness.run(setRange(`k${i}`, 2 * MIB - 1, "x"));
+  expect(harness.state.isCatchingUp).toBe(true);
+  while (harness.shard.backgroundStep());
+  expect(harness.state.isCatchingUp).toBe(false);
+});

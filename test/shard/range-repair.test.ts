@@ -5,6 +5,7 @@ import { CommandType } from "../../src/record/command-format.ts";
 import { encodeTransaction } from "../../src/record/transaction-format.ts";
 import { encodeSessionTtl } from "../../src/record/session-format.ts";
 import { utf8 } from "../../src/core/bytes.ts";
+import { tableKeyOf } from "../../src/storage/key-ranges.ts";
 import { BUCKET, command, i64, KIB, put, testOptions } from "./shard-harness.ts";
 import { repair, Replicas, ROOT } from "./replicas.ts";
 
@@ -187,6 +188,11 @@ test("a transaction that is refused for damage leaves no key behind that says wh
   const others = counters.map((key) => `other-${key}`);
   for (const key of others) replicas.write(put(key, "10"));
   for (const key of counters) replicas.write(move(`other-${key}`, key));
+  expect(broken.state.quarantinedCount).toBe(broken.quarantined + 1);
+  // No damaged table reaches these keys, but the replica must not offer them to others.
+  const ranges = [{ smallest: tableKeyOf(BUCKET, utf8("other-")), largest: tableKeyOf(BUCKET, utf8("other-z")) }];
+  const offered = broken.ask({ type: "rangeOpen", requestId: 0, minIndex: logIndex(0), ranges });
+  expect(offered).toMatchObject({ result: { code: "CORRUPTION" } });
   const refused = broken.shown(counters).split("\n");
   expect(refused.some((line) => line.endsWith("CORRUPTION"))).toBe(true);
   const agreesOrRefuses = (): void => {
@@ -208,4 +214,21 @@ test("a transaction that is refused for damage leaves no key behind that says wh
   expect(broken.shown([...counters, ...others])).toBe(whole.shown([...counters, ...others]));
   expect(broken.disk.files().filter((path) => path.endsWith(".quarantine"))).toEqual([]);
   expect(broken.content()).toEqual(whole.content());
+});
+
+test("a compaction is given up as soon as a read finds one of its tables damaged", () => {
+  using replicas = new Replicas(1, { stepBytes: 512 });
+  const [replica] = replicas.all as [Replicas["all"][0]];
+  const tables = () => replica.disk.files().filter((path) => TABLE.test(path));
+  for (const key of KEYS) replicas.write(put(key, "v".repeat(700)));
+  replica.maintain("flush");
+  replica.damage(TABLE, 2, 0.5);
+  replicas.reopen(replica);
+  const before = tables();
+  replica.send({ type: "compact", requestId: 1000 });
+  replica.shard.turn();
+  for (let i = 0; i < 1000 && tables().length === before.length; i++) replica.shard.backgroundStep();
+  expect(tables()).not.toEqual(before);
+  expect(replica.shown(KEYS)).toContain("CORRUPTION");
+  expect(tables()).toEqual(before);
 });

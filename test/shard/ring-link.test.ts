@@ -327,3 +327,20 @@ test("a snapshot goes from one shard to another through the rings, while a compa
   for (const shard of [from, to]) await shard.stop();
   threads.stop();
 });
+
+test("an idle worker sleeps", async () => {
+  const directory = temporaryDirectory();
+  directories.push(directory);
+  const [shard] = start(directory, 1);
+  await shard?.until("opened");
+  // Compilers and the collector may still be at work, so one quiet interval is enough.
+  let isQuiet = false;
+  for (let i = 0; i < 50 && !isQuiet; i++) {
+    const before = process.cpuUsage();
+    await Bun.sleep(200);
+    const { user, system } = process.cpuUsage(before);
+    isQuiet = user + system < 15_000;
+  }
+  await shard?.stop();
+  expect(isQuiet).toBe(true);
+});

@@ -1,5 +1,7 @@
 /** A shard that is told to stop says how that ended, whatever its disk does. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { EnvelopeError } from "../../src/core/errors.ts";
+import { Log } from "../../src/log/log.ts";
 import { SimDisk } from "../../src/sim/sim-disk.ts";
 import { KIB, put, ShardHarness } from "./shard-harness.ts";
 
@@ -20,4 +22,16 @@ test("a failure while it stops is told, and everything is there at the next star
   disk.kill();
   harness.reopen();
   expect(harness.content().size).toBe(40);
+});
+
+test("a failed write of the last proof is reported", () => {
+  const disk = new SimDisk(1, { capacityBytes: 1 << 30, sync: null });
+  using harness = new ShardHarness({ directory: "/data", disk });
+  harness.run(put("k", "v"));
+  using write = spyOn(Log.prototype, "write");
+  write.mockImplementation(() => {
+    throw new EnvelopeError("IO", "no next segment");
+  });
+  harness.stop();
+  expect(harness.ofType("failed").map(({ code }) => code)).toEqual(["IO"]);
 });

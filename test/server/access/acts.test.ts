@@ -150,3 +150,17 @@ test("a password that is hidden from the log is set as it was sent", async () =>
     expect([line, client.text()]).toEqual([line, "+OK\r\n".repeat(at + 1)]);
   }
 });
+
+test("a revocation of all tokens names their user", async () => {
+  await root("TOKEN REVOKE USER ann");
+  const [act] = await recorded("token|revoke");
+  expect(act.details).toEqual({ user: "ann" });
+});
+
+test.each([
+  ["USER LIST more", "-ERR syntax error"],
+  ["CLIENT LIST TYPE normal more", "-ERR syntax error"],
+  ["CLIENT PAUSE 0 READ", "-ERR CLIENT PAUSE mode must be WRITE or ALL"],
+])("%s is refused", async (line, error) => {
+  expect(await root(line)).toBe(`${error}\r\n`);
+});

@@ -99,6 +99,12 @@ test("of a thousand guesses at a name ten are looked at, and other names at that
   expect((await login(fake, "ann", "ann-secret")).kind).toBe("in");
 });
 
+test("beyond the budget a repeated guess waits too, and does not show that it was tried before", async () => {
+  const fake = started();
+  for (let i = 0; i < 10; i++) await login(fake, "ann", `guess-${i}`);
+  expect((await login(fake, "ann", "guess-0")).kind).toBe("wait");
+});
+
 test("guesses that come at once are not looked at beyond the budget either", async () => {
   const fake = started();
   const outcomes = await Promise.all(Array.from({ length: 200 }, (_, at) => login(fake, "ann", `guess-${at}`)));
