@@ -22,7 +22,7 @@ beforeAll(() => {
   succeed(["git", "clone", "--quiet", "--depth", "1", `file://${ROOT}`, join(repository, "clone")], repository);
 }, 60_000);
 
-afterAll(removeProjects);
+afterAll(removeProjects, 120_000);
 
 function expectClient(project) {
   const runtime = Bun.which("node") ?? process.execPath;

@@ -56,7 +56,7 @@ beforeAll(() => {
   linkDependencies(project);
 }, 60_000);
 
-afterAll(removeProjects);
+afterAll(removeProjects, 120_000);
 
 test("a program uses it by its name: open, serve and connect, with threads", () => {
   const far = HAS_NODE ? ["far.mjs"] : [];

@@ -112,7 +112,7 @@ beforeAll(() => {
   tarball = pack(ROOT, temporaryProject());
 }, 60_000);
 
-afterAll(removeProjects);
+afterAll(removeProjects, 120_000);
 
 test.each(PROJECTS)(
   "%s, %j, %s",
