@@ -143,3 +143,11 @@ test("a directory whose cluster uses a feature that this build lacks is refused"
   identity.saveFeatures({ agreed: [...OWN_FEATURES, 999], announced: [] });
   expect(() => start(["n1"])).toThrow("uses feature 999, which this build lacks; start a newer one");
 });
+
+test("a defect while saving is not taken for a disk error", () => {
+  const { disk, hears } = start(["n1", "n2"]);
+  disk.syncDirectory = () => {
+    throw new TypeError("a defect");
+  };
+  expect(() => hears(2, OWN_FEATURES)).toThrow("a defect");
+});

@@ -86,3 +86,19 @@ test("a replica that hears no leader asks the others in turn, and gives up what 
     { type: "empty", votesFrom: 9 },
   ]);
 });
+
+test("a leader asks for a turn to send a change of members, and a farewell", () => {
+  const leading = answered();
+  while (leading.group.configuration.voters.length === 3) {
+    leading.tick();
+    leading.confirm(leading.round);
+    leading.wakeCount = 0;
+    leading.group.reconcile(AIM, NEIGHBOURS);
+  }
+  expect(leading.wakeCount).toBeGreaterThan(0);
+  leading.turn();
+  leading.acknowledge();
+  leading.wakeCount = 0;
+  leading.group.members?.asked(n3);
+  expect(leading.wakeCount).toBe(1);
+});

@@ -238,3 +238,8 @@ test("directories that belonged together do so after they have branched off unde
   const again = claim({ joins: true, nodeName: "n9", memberNames: ["n9"] });
   expect([again.pointsPerShard, again.features.valueBytesMax]).toEqual([100, 1000]);
 });
+
+test("an identity of the first format without members is damaged", () => {
+  writeFileSync(join(directory, "node.meta"), version1({ nodeName: "n2" }));
+  expect(() => claim()).toThrow("a node identity without its fields");
+});

@@ -509,3 +509,11 @@ test("a node that founded a cluster of its own, and is awaited in another one, i
     "n2 belongs to another cluster",
   ]);
 });
+
+test("a transport that has stopped dials no new member", () => {
+  const { members, dialed, transport } = setUp();
+  transport.stop();
+  dialed.splice(0);
+  members.adopt({ version: 1, nextId: 4, members: [record(1, "n1", ""), record(2, "n2", "aa"), record(3, "n3", "")] });
+  expect(dialed).toEqual([]);
+});

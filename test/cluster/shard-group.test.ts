@@ -550,3 +550,13 @@ test("a shard that is behind has its entries held back for as long as it says, a
   expect(entries()).toBe(before + 1);
   expect(group.congested).toBe(false);
 });
+
+test("more reads in one turn than a batch holds are all answered", () => {
+  const leading = new LeadingGroup();
+  const waiter = recorder();
+  for (let tag = 0; tag < 1000; tag++) {
+    leading.group.admission.get(keyRead(range("a")), { minIndex: 0, asker: nodeId(2), proof: "round" }, waiter, tag);
+  }
+  leading.turn();
+  expect(waiter.said).toEqual(Array.from({ length: 1000 }, (_, tag) => `${tag}:nil`));
+});

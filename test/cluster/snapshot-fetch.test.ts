@@ -1,5 +1,6 @@
 /** A follower's way to a snapshot: whatever comes late or twice, Raft and the shard hear the same end of it. */
 import { expect, test } from "bun:test";
+import { GroupSnapshots } from "../../src/cluster/group-snapshots.ts";
 import type { Answer, Question } from "../../src/cluster/shard-questions.ts";
 import { SnapshotFetch } from "../../src/cluster/snapshot-fetch.ts";
 import { logIndex, nodeId } from "../../src/core/ids.ts";
@@ -84,4 +85,16 @@ test("a snapshot that is gone before all of it has come is abandoned", () => {
   expect(follower.take()).toEqual(["ask what it is"]);
   follower.fetch.given(LEADER, { kind: "gone", snapshot: 7 });
   expect(follower.take()).toEqual(["abandoned"]);
+});
+
+test("the ticks of a group repeat a request that was lost", () => {
+  let nowMs = 0;
+  const asked: number[] = [];
+  const events = { frame: (to) => asked.push(to), wake: () => undefined };
+  const context = { options: { shard: 0 }, clock: { monotonicMs: () => nowMs }, log: SILENT, events };
+  const snapshots = new GroupSnapshots({}, context, {}, {}, () => undefined);
+  snapshots.carryOut({ snapshotsWanted: [], install: { from: LEADER, id: 7, index: logIndex(5) } });
+  nowMs += 2_500;
+  snapshots.tick();
+  expect(asked).toEqual([LEADER, LEADER]);
 });
