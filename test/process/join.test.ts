@@ -138,14 +138,12 @@ test("members are shown, added and removed from any node; what would cost a quor
   await cluster.restart(3);
   await allConnected([0, 1, 2, 3], 4);
 
-  await cluster.kill(2);
-  for (;;) {
-    const refused = await run("remove", "n2");
-    if (refused.code === 1 && refused.err.includes("NO_QUORUM")) {
-      expect(refused.err).toMatch(/would be left with 1 of 2 voters connected|has no leader/);
-      break;
-    }
-  }
+  // Replicas may have moved to n4 by now. Without n3 and n4, every shard of n2 needs it.
+  await Promise.all([cluster.kill(2), cluster.kill(3)]);
+  while ([...(await membersAt(1)).values()].filter((connected) => connected).length > 2) await Bun.sleep(50);
+  const refused = await run("remove", "n2");
+  expect([refused.code, refused.err.includes("NO_QUORUM")]).toEqual([1, true]);
+  expect(refused.err).toMatch(/would be left with [01] of [23] voters connected|has no leader/);
   expect((await run("remove", "n2", "--force", "n3")).code).toBe(2);
 });
 

@@ -68,6 +68,8 @@ test(
     for (let i = 0; i < keys; i++) await said(first, "DEL", `a${i}`);
     while ((await said(second, "SET", "b", VALUE)) !== "OK") await Bun.sleep(50);
     expect(await said(first, "BUCKET", "QUOTA", "small", "0")).toBe("OK");
+    // The leader of the other shard learns the change a moment later, or when it is asked.
+    for (const client of clients) expect(await told(client, "small", "quota-bytes")).toBe(0);
     for (let i = 0; i < 2 * QUOTA_VALUES; i++) expect(await said(first, "SET", `c${i}`, VALUE)).toBe("OK");
     for (const client of clients) client.close();
   },
