@@ -191,3 +191,11 @@ test("some key is found behind many removed ones, and round the end", () => {
   harness.settle();
   expect(harness.answerOf(id)?.kind).toBe("nil");
 });
+
+test("a scan sees the keys of a frozen memtable whose flush has not begun", () => {
+  using harness = new ShardHarness();
+  const keys = [..."hgfedcba"];
+  harness.run(...keys.map((key) => put(key, "v".repeat(10_000))));
+  expect([harness.state.newestArena, harness.retiredArenas]).toEqual([2, []]);
+  expect([...harness.content().keys()]).toEqual(keys.toReversed());
+});
