@@ -166,7 +166,7 @@ export interface Coordinator {
   openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void;
   /** Ends a session; ok. */
   closeSession(session: number, waiter: Waiter, tag: number): void;
-  /** Reads one key as the connection's mode has it: version or nil. It may wait for more of its kind until `settleReads`. */
+  /** Reads one key as the connection's mode has it: version or nil. It may wait for more of its kind until `executeReads`. */
   read(ordering: Ordering, bucket: BucketRef, key: ByteRange, metadataOnly: boolean, waiter: Waiter, tag: number): void;
   /** Reads one key as the leader has it, whatever the connection's mode, with the stamp of its version: stamped or nil. */
   readStamped(
@@ -183,7 +183,7 @@ export interface Coordinator {
    */
   watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void;
   /** Executes the gathered reads; those that memory can answer are answered now. */
-  settleReads(): void;
+  executeReads(): void;
   /** One page of the keys of one shard (0 ≤ shard < shardCount), see ReadRequest. */
   page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
   /** One page of the keys and values of one shard: entries. */

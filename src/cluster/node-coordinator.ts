@@ -43,7 +43,7 @@ export class NodeCoordinator extends Router implements Coordinator {
     return this.#node.turns.isScheduled;
   }
 
-  settleReads(): void {
+  executeReads(): void {
     this.#node.turns.touched.executeReads();
   }
 

@@ -150,7 +150,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#gate.run(this.#lookUpReads, undefined);
   };
 
-  readonly #lookUpReads = (): void => this.#services.coordinator.settleReads();
+  readonly #lookUpReads = (): void => this.#services.coordinator.executeReads();
 
   // ── private parts ──
 

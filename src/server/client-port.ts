@@ -178,7 +178,7 @@ export class ClientPort implements BinaryPort, RespPort {
    * of a turn can avoid a delay until the next one.
    */
   flush(): void {
-    this.coordinator.settleReads();
+    this.coordinator.executeReads();
     const batch = this.#dirty;
     if (batch.length === 0) return;
     this.#dirty = this.#flushing;

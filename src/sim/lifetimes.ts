@@ -68,7 +68,7 @@ function put(node: SimNode, key: string, pass: Pass): string {
 function get(node: SimNode, key: string, pass: Pass): string {
   return asked(node, pass, (coordinator, resolve) => {
     coordinator.read(coordinator.newOrdering(), coordinator.bucket("0"), whole(key), true, { resolve }, 0);
-    coordinator.settleReads();
+    coordinator.executeReads();
   });
 }
 

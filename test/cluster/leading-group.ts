@@ -268,7 +268,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
   return Object.assign(router, {
     backlog,
     pump: () => backlog.pump(),
-    settleReads() {
+    executeReads() {
       for (const { group } of lanes) group.executeReads();
     },
   });

@@ -112,7 +112,7 @@ test("a connection says how its reads are answered", () => {
   read(1);
   router.setReadMode(ordering, "lease", 0);
   read(2);
-  router.settleReads();
+  router.executeReads();
   expect(waiter.said).toEqual(["2:nil"]);
 });
 

@@ -355,7 +355,7 @@ test("a read takes the long way because another client looks a name up, and stil
   router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("v")), waiter, 1);
   router.read(router.newOrdering(), router.bucket("unknown"), range("k"), false, waiter, 2);
   router.read(ordering, bucket, range("k"), false, waiter, 3);
-  router.settleReads();
+  router.executeReads();
   const own = requests.findLast((request) => request.type === "read");
   expect(own?.type === "read" && own.read.type === "get" && own.read.bucket).toBe(1);
   expect(own?.type === "read" && own.minIndex > group.commitIndex).toBe(true);
@@ -370,7 +370,7 @@ test("a read behind a write that both waited for the bucket's id sees that write
   leading.holdReads();
   router.write(ordering, bucket, new Write().set(CommandType.put, range("k"), range("v")), waiter, 1);
   router.read(ordering, bucket, range("k"), false, waiter, 2);
-  router.settleReads();
+  router.executeReads();
   const lookUp = requests.find((request) => request.type === "read");
   if (lookUp?.type !== "read") throw new Error("the catalog was not asked");
   const entry = encode({ id: 70 });
@@ -411,7 +411,7 @@ test("keys that are in one shard only by what a bucket's seed was taken for are 
     });
     router.transact(ordering, bucket, { conditions: [], operations }, waiter, tag);
   }
-  router.settleReads();
+  router.executeReads();
   const catalogShard = shards[0]!;
   const lookUp = catalogShard.requests.find((request) => request.type === "read");
   if (lookUp?.type !== "read") throw new Error("the catalog was not asked");

@@ -267,7 +267,7 @@ export class FakeCoordinator implements Coordinator {
     }
   }
 
-  settleReads(): void {
+  executeReads(): void {
     // Every read is answered at once.
   }
 

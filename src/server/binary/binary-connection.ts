@@ -163,7 +163,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     this.#frames.frameBytesMax = this.port.binary.limits.frameBytesMax;
   }
 
-  /** The port settles reads before it flushes. */
+  /** The port executes reads before it flushes. */
   gathering(): void {
     this.touch();
   }

@@ -109,7 +109,7 @@ export class KeyRequests implements Waiter {
     if (!isReadOperation(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, this, tag);
-    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.settleReads();
+    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.executeReads();
   }
 
   /** A write without a request, for a caller in this process that has checked bucket and operation. */

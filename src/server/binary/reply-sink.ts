@@ -5,7 +5,7 @@ export interface ReplySink {
   reply(id: number, reply: BinaryReply): void;
   /** The agreed compression of bodies, or null. It applies to replies after the welcome. */
   agreed(compression: CompressionName | null): void;
-  /** Reads may be waiting for others: `settleReads` of the coordinator must be called by the end of the turn. */
+  /** Reads may be waiting for others: `executeReads` of the coordinator must be called by the end of the turn. */
   gathering(): void;
   /** Operations of requests that were answered early have returned, so there may be room for more. */
   eased(): void;

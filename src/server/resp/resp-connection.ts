@@ -258,7 +258,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(shape, isValue);
     if (isValue) this.share.willRead();
     this.readFor(request, keyIndex, !isValue, this, tag);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.executeReads();
   }
 
   /** Reads a value that the reply is made of. */
@@ -266,7 +266,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
     this.readFor(request, keyIndex, false, new ValueReply(this, write), tag);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.settleReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.executeReads();
   }
 
   /** Proposes a command; its result is the reply. `valueIndex` 0: no value. */
