@@ -8,22 +8,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { freePorts } from "../test/process/free-ports.ts";
 
 const ROUNDS = 3000;
 const { values } = parseArgs({ options: { checkout: { type: "string" }, list: { type: "boolean" } } });
 const main = resolve(values.checkout ?? join(import.meta.dir, ".."), "src/main.ts");
 const data = mkdtempSync(join(tmpdir(), "envelopedb-calls-"));
 
-function freeAddress(): string {
-  using listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
-  return `127.0.0.1:${listener.port}`;
-}
-
 type Counts = [name: string, count: number][];
 let onCounts: (counts: Counts) => void = () => undefined;
-const address = freeAddress();
+const [address = "", peer = "", http = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
 const flags = ["--data", data, "--shards", "1", "--workers", "1", "--log-level", "warn"];
-const ports = ["--client", address, "--peer", freeAddress(), "--http", freeAddress()];
+const ports = ["--client", address, "--peer", peer, "--http", http];
 const preload = join(import.meta.dir, "calls-preload.ts");
 const node = Bun.spawn([process.execPath, "--preload", preload, main, "node", ...flags, ...ports], {
   ipc: (counts) => onCounts(counts),

@@ -43,8 +43,8 @@ const LOADS: Readonly<Record<string, Load>> = {
   bitfield: onLarge(60, (i) => ["BITFIELD", large(i), "SET", "u8", String(i * 1000), "1"]),
   expire: onLarge(60, (i) => ["EXPIRE", large(i), "1000"]),
   getex: onLarge(60, (i) => ["GETEX", large(i), "EX", "1000"]),
-  copy: onLarge(60, (i) => ["COPY", large(0), `copy${i % 7}`, "REPLACE"]),
-  copies: onLarge(60, (i) => ["COPY", large(i), `copy${i}`, "REPLACE"]),
+  copy: onLarge(100, (i) => ["COPY", large(0), `copy${i % 7}`, "REPLACE"]),
+  copies: onLarge(100, (i) => ["COPY", large(i), `copy${i}`, "REPLACE"]),
   rename: onLarge(60, (i) => ["RENAME", i % 2 === 0 ? large(0) : "renamed", i % 2 === 0 ? "renamed" : large(0)]),
   bitop: onLarge(50, (i) => ["BITOP", "OR", `or${i % 5}`, large(i), large(i + 1)]),
   multi: {

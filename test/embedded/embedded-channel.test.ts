@@ -35,7 +35,7 @@ class ForgetfulCoordinator extends FakeCoordinator {
     super.read(ordering, bucket, key, metadataOnly, forgetful, tag);
   }
 
-  override settleReads(): void {
+  override executeReads(): void {
     this.settleCount += 1;
   }
 }

@@ -1,6 +1,6 @@
 /** Whatever becomes of its log lines, a node serves, and it stops in order. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RespClient } from "../../src/client/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
@@ -12,7 +12,6 @@ setDefaultTimeout(60_000);
 const PORTS = ["--client", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
 /** More than a pipe holds. */
 const LINE_COUNT = 3_000;
-const READER_LATE_SECONDS = 1;
 
 /** Where standard error of a node goes, as bash says it. */
 const PLACES = {
@@ -52,12 +51,14 @@ test("a process that logs more than anybody reads is not held up, and says after
     process.stdout.write("logged\\n");
     setInterval(() => out.info("later"), 100);`;
   const errors = join(directory.path, "errors");
-  const lateReader = `exec "$@" 2> >(sleep ${READER_LATE_SECONDS}; exec cat >${errors})`;
+  const lateReader = `exec "$@" 2> >(for _ in {1..600}; do [ -e ${errors} ] && break; sleep 0.1; done; exec cat >${errors})`;
   const command = ["bash", "-c", lateReader, "bash", process.execPath, "-e", script];
   const child = Bun.spawn(command, { stdout: "pipe" });
   const { value } = await child.stdout.getReader().read();
   expect(new TextDecoder().decode(value)).toBe("logged\n");
-  while (!existsSync(errors) || !readFileSync(errors, "utf8").includes("log lines were lost")) await Bun.sleep(20);
+  // The reader begins when its file exists.
+  await Bun.write(errors, "");
+  while (!readFileSync(errors, "utf8").includes("log lines were lost")) await Bun.sleep(20);
   child.kill("SIGKILL");
   const lines = readFileSync(errors, "utf8").split("\n").slice(0, -1);
   const entries = lines.map((line): Record<string, unknown> => JSON.parse(line));

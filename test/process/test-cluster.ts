@@ -3,11 +3,11 @@
  * and restarted by their own handle, and gone when the test is.
  */
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespClient } from "../../src/client/resp-client.ts";
 import { parseTargets, type TargetTls } from "../../src/client/target.ts";
+import { freePorts } from "./free-ports.ts";
 import { PeerLinks } from "./peer-links.ts";
 
 export const MAIN = join(import.meta.dir, "../../src/main.ts");
@@ -342,21 +342,4 @@ async function firstLine(stream: ReadableStream<Uint8Array>, msMax: number): Pro
   }
   reader.releaseLock();
   return text;
-}
-
-/** Ports that were free a moment ago. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from(
-      { length: count },
-      () =>
-        new Promise<ReturnType<typeof createServer>>((resolve) => {
-          const server = createServer();
-          server.listen(0, "127.0.0.1", () => resolve(server));
-        }),
-    ),
-  );
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

@@ -28,7 +28,7 @@ const TIME_OPTIONS: Readonly<Record<string, bigint>> = { ex: 1000n, px: 1n, exat
 export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   {
     // Times are kept in 53 bits of milliseconds, which every language's numbers hold exactly.
-    what: "An expiry beyond the year 287396 is an invalid expire time.",
+    what: "An expiry beyond the year 287396 is reduced to that year.",
     omits: (step) => timesIn(step).some((ms) => ms > CALENDAR_END_MS - 10_000_000_000_000n && ms <= I64_MAX),
   },
   {
@@ -93,7 +93,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   },
   {
     // Redis keeps the connection and is silent for ever. The generator keeps the two apart.
-    what: "A broken request is answered and its connection closed, whatever CLIENT REPLY was told.",
+    what: "A broken request is answered and its connection closed, regardless of CLIENT REPLY.",
   },
 ];
 
