@@ -30,6 +30,8 @@ export class Elections {
   /** The leader of this term, or NO_NODE if unknown. */
   leader: NodeId = NO_NODE;
   #changed = true;
+  /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
+  #hasRefusedOlder = false;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
 
   constructor(
@@ -81,12 +83,16 @@ export class Elections {
   /**
    * Whether this member may become leader. One that a change has removed may do so until it knows that the change is committed:
    * it can be the only one whose log contains it (thesis §4.2.2).
+   *
+   * So may a learner that blocks an election: a candidate whose log promotes it needs its vote, but the learner has entries of a
+   * later leader, which is gone. It needs a majority of the voters without itself, and leads only until they have its log.
    */
   get isElectable(): boolean {
     const { mayCampaign, mayVote } = this.#restraint;
     const { current, currentIndex, previous } = this.#log.configurations;
     const { id } = this.#options;
     if (!mayCampaign || !mayVote || !this.#log.isWhole) return false;
+    if (this.#hasRefusedOlder && current.learners.includes(id)) return true;
     return current.voters.includes(id) || (currentIndex > this.#log.commitIndex && previous.voters.includes(id));
   }
 
@@ -111,6 +117,7 @@ export class Elections {
   lead(): void {
     assert(this.#hardState.isSaved && this.#hardState.vote === this.#options.id, "a leader's own vote is on disk");
     this.#timer.reset();
+    this.#hasRefusedOlder = false;
     this.#enterRole("leader", this.#options.id);
   }
 
@@ -126,6 +133,7 @@ export class Elections {
     assert(this.role !== "leader", "one leader a term");
     assert(this.leader === NO_NODE || this.leader === leader, "one leader a term");
     this.#timer.hear();
+    this.#hasRefusedOlder = false;
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
   }
 
@@ -143,6 +151,7 @@ export class Elections {
   onPreVote(message: PreVoteRequest): void {
     const { term } = this.#hardState;
     const granted = message.term > term && this.#mayVote && !this.isLoyal && this.#isWorthy(message);
+    if (!this.isLoyal && !this.#log.isUpToDate(message.lastIndex, message.lastTerm)) this.#hasRefusedOlder = true;
     this.reply("preVoteReply", message.from, granted ? message.term : term, granted);
   }
 

@@ -89,9 +89,11 @@ export class Leadership {
     return index;
   }
 
-  /** Whether the change that removes this leader is committed. It led until then and steps down now (Raft §6). */
+  /** Whether this leader is no voter, and its configuration and first entry are committed. Then it steps down (Raft §6). */
   get isRemoved(): boolean {
-    return !this.#roster.isVoter && this.#log.configurations.currentIndex <= this.#log.commitIndex;
+    return (
+      !this.#roster.isVoter && Math.max(this.#log.configurations.currentIndex, this.startIndex) <= this.#log.commitIndex
+    );
   }
 
   readIndex(context: number): true | ReadRefusal {

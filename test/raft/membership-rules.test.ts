@@ -443,3 +443,45 @@ describe("a member that was removed", () => {
     expect(one.raft.progressOf(2 as NodeId)?.matchIndex).toBe(2);
   });
 });
+
+describe("a learner with the newest log", () => {
+  /** Node 2 led term 3, reached only the learner, and is gone. The log of node 4 ends with the learner's promotion in term 2. */
+  function learner() {
+    const one = member(3, { term: 1 });
+    tell(one, append(3, [0, 0], [changeEntry(1, 1, [2, 3, 4], [1]), entry(2, 3)], 1));
+    one.persist();
+    return { one, waited: wait(one) };
+  }
+
+  function wait(one: Member) {
+    for (let ticks = 0; ticks < 30; ticks++) one.raft.tick();
+    one.collect();
+    return one.raft.role;
+  }
+
+  test("does not campaign unless it has refused a candidate", () => {
+    const { one, waited } = learner();
+    tell(one, { type: "preVote", from: 4, term: 4, lastIndex: 2, lastTerm: 3 });
+    expect([waited, wait(one)]).toEqual(["follower", "follower"]);
+  });
+
+  test("is elected by a majority of the voters, and leads until they have its log", () => {
+    const { one } = learner();
+    expect(tell(one, { type: "preVote", from: 4, term: 4, lastIndex: 2, lastTerm: 2 })).toMatchObject([
+      { granted: false },
+    ]);
+    const roles = [wait(one)];
+    for (const type of ["preVoteReply", "voteReply"] as const) {
+      for (const from of [3, 4]) {
+        tell(one, { type, from, term: 4, granted: true });
+        one.persist();
+        roles.push(one.raft.role);
+      }
+    }
+    expect(roles).toEqual(["preCandidate", "preCandidate", "candidate", "candidate", "leader"]);
+    tell(one, accepted(4, 3, 3));
+    expect(one.raft.commitIndex).toBe(1);
+    expect(replies(tell(one, accepted(4, 3, 4)), "timeoutNow")).toHaveLength(1);
+    expect([one.raft.commitIndex, wait(one)]).toEqual([3, "follower"]);
+  });
+});
