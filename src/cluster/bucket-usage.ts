@@ -180,6 +180,7 @@ export class BucketUsage {
         found.keys += result.matchCount;
         const { next } = result;
         if (next !== null) {
+          this.#notePartial(bucket, usage, found);
           const after = next.slice();
           this.#clock.after(PAGE_PAUSE_MS, () => this.#readPage(bucket, usage.term, after, take, end));
           return;
@@ -199,6 +200,14 @@ export class BucketUsage {
       usage.underwayCopies = 0;
       this.#readPage(bucket, usage.term, null, take, end);
     });
+  }
+
+  /** A first count may never catch up with a fast writer, so a part that fills the quota by itself counts at once. */
+  #notePartial(bucket: number, usage: Usage, found: { bytes: number; keys: number }): void {
+    const quota = this.#quotas.quotaOf(bucket);
+    if (quota === null || usage.countedBytes >= 0) return;
+    const partial = { countedBytes: found.bytes, countedKeys: found.keys };
+    if (this.#fullness({ ...usage, ...partial }, quota).counted >= 1) Object.assign(usage, partial);
   }
 
   #readPage(

@@ -265,3 +265,14 @@ test("a value that is copied has an unknown size, so it is counted when it might
   expect(shard.countCount - before).toBeWithin(15, 35);
   expect(shard.transact(write(CommandType.rename, "a", "b"))).toBe(true);
 });
+
+test("a first count that never ends refuses writes once it has found the quota", () => {
+  const shard = new Shard();
+  const page = { kind: "page", keys: [], matchCount: 1, byteCount: 400, next: Uint8Array.of(1) };
+  shard.readLatest = (_, waiter) => waiter.resolve(0, page) ?? true;
+  const codes = Array.from({ length: 4 }, () => {
+    shard.step();
+    return shard.usage.refusal({ type: put, bucket: BUCKET, key: whole(utf8("k")), value: whole(utf8("v")) })?.code;
+  });
+  expect(codes).toEqual([undefined, undefined, undefined, "QUOTA_EXCEEDED"]);
+});
