@@ -12,6 +12,7 @@ import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { compareUserKeys, type VersionCursor } from "../../src/record/version.ts";
 import { isStressValue, type MemtableStress, stressKeys } from "./stress-protocol.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -38,7 +39,7 @@ function checkedWalk(cursor: VersionCursor): number {
 }
 
 test("a reader beside a writer sees what has been applied, whole and in order", async () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const memory = createShardMemory(128 << 10, 3);
   const state = new SharedState(memory.state);

@@ -7,6 +7,7 @@ import { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../src/bridge/ring-port.ts";
 import { Random } from "../../src/core/random.ts";
 import { randomBody, readNumbered, type RingStress, writeNumbered } from "./stress-protocol.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -32,7 +33,7 @@ function sendStop(port: MainRingPort): void {
 }
 
 for (const ringBytes of [1024, 16 << 10]) {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   test(`both directions at once through ${ringBytes} bytes (seed ${seed})`, async () => {
     const requestTotal = 20_000;
     const random = new Random(seed);

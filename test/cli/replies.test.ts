@@ -4,6 +4,7 @@ import { type Reply, replyText } from "../../src/client/reply.ts";
 import { ReplyCounter } from "../../src/client/reply-counter.ts";
 import { ReplyReader } from "../../src/client/reply-reader.ts";
 import { formatReply, rawReply } from "../../src/cli/reply-text.ts";
+import { newSeed } from "../seed.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -64,7 +65,7 @@ function cutAtRandom(bytes: Uint8Array, random: Random): Uint8Array[] {
 
 describe("replies", () => {
   test("the same bytes give the same replies however they are cut, and as many as were sent", () => {
-    const seed = (Math.random() * 2 ** 32) >>> 0;
+    const seed = newSeed();
     const random = new Random(seed);
     for (let round = 0; round < 200; round++) {
       const sent = Array.from({ length: 1 + random.below(20) }, () => randomReply(random, 0));

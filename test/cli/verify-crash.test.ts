@@ -5,11 +5,12 @@ import { Random } from "../../src/core/random.ts";
 import { SimDisk } from "../../src/sim/sim-disk.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
 test("after any power cut and any number of recoveries nothing is reported as damage", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const disk = new SimDisk(seed, { capacityBytes: 1 << 30, sync: null });
   const harness = new ShardHarness({ directory: "/shards", disk, memtableBytes: 64 * KIB });

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes.ts";
 import { globMatches, globPrefix } from "../../src/core/glob.ts";
 import { Random } from "../../src/core/random.ts";
+import { newSeed } from "../seed.ts";
 
 const CASES: readonly [pattern: string, text: string, expected: boolean][] = [
   ["", "", true],
@@ -54,7 +55,7 @@ function naive(pattern: string, text: string): boolean {
 }
 
 test("random globs agree with the plain definition, and every match begins with the prefix", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const draw = (letters: string, most: number): string =>
     Array.from({ length: random.below(most) }, () => letters[random.below(letters.length)]).join("");

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type ErrorCode, EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
 import { availableBytes, RealDisk } from "../../src/env/real-disk.ts";
+import { newSeed } from "../seed.ts";
 
 const directories: string[] = [];
 
@@ -221,7 +222,7 @@ test("direct reads bring any range into any memory, or the disk says why it has 
   if (obstacle !== null) return expect(obstacle).toContain("O_DIRECT");
   const direct = disk.open(path, "readDirect");
   expect(direct.size()).toBe(bytes.length);
-  const first = Math.floor(Math.random() * 1e9);
+  const first = newSeed();
   for (let seed = first; seed < first + 200; seed++) {
     const random = new Random(seed);
     const into = new Uint8Array(random.below(random.chance(0.1) ? bytes.length : 20_000)).subarray(random.below(9));

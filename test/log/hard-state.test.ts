@@ -5,6 +5,7 @@ import { Random } from "../../src/core/random.ts";
 import { HardStateFile } from "../../src/log/hard-state-file.ts";
 import { append, CLUSTER_ID, DIRECTORY, entriesOf, openLog } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { newSeed } from "../seed.ts";
 
 const IDENTITY = { shard: shardId(0), clusterId: CLUSTER_ID };
 const COPIES = [`${DIRECTORY}/hard-state.0.meta`, `${DIRECTORY}/hard-state.1.meta`] as const;
@@ -151,7 +152,7 @@ describe("the hard state", () => {
   });
 
   test("after a power cut is the last one saved, or the one that was being saved", () => {
-    const seed = Number(process.env["EDB_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = newSeed();
     const random = new Random(seed);
     let disk = saved(new MemoryDisk(), 1, 1);
     for (let round = 2; round < 200; round++) {

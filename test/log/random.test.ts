@@ -3,6 +3,7 @@ import { Random } from "../../src/core/random.ts";
 import type { Log } from "../../src/log/log.ts";
 import { at, contents, entryOf, openLog } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -24,7 +25,7 @@ class Model {
 }
 
 test("random writes, restarts and power cuts never lose what was told durable", () => {
-  const base = Number(process.env["EDB_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+  const base = newSeed();
   for (let run = 0; run < RUNS; run++) {
     const seed = base + run;
     try {

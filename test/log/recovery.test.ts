@@ -19,6 +19,7 @@ import {
   segmentFile,
 } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -308,7 +309,7 @@ describe("a recovery", () => {
 });
 
 describe("a power cut", () => {
-  const seed = Number(process.env["EDB_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+  const seed = newSeed();
 
   test("while released segments are deleted leaves no hole", () => {
     const random = new Random(seed);

@@ -3,9 +3,10 @@ import { utf8 } from "../../src/core/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { bitAt, countBits, findBit } from "../../src/server/commands/kit/bit-search.ts";
 import { commonSubsequence } from "../../src/server/commands/kit/common-subsequence.ts";
+import { newSeed } from "../seed.ts";
 
 function newRandom(): { readonly seed: number; readonly random: Random } {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   return { seed, random: new Random(seed) };
 }
 

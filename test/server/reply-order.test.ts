@@ -2,6 +2,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { RespConnection } from "../../src/server/resp/resp-connection.ts";
 import { command, RawClient, startPort } from "./started-port.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -69,7 +70,7 @@ function randomRequest(random: Random): string[] {
 }
 
 test("replies leave in the order of requests, whatever the order of answers", async () => {
-  const seed = Date.now() >>> 0;
+  const seed = newSeed();
   const random = new Random(seed);
   for (const requestsInflightMax of [1, 7, 1024]) {
     const server = startPort({ requestsInflightMax }, { random: new Random(random.u32()) });

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { ChangingValue, PAGE_BYTES } from "../../src/shard/changing-value.ts";
+import { newSeed } from "../seed.ts";
 
 interface Pair {
   readonly value: ChangingValue;
@@ -20,7 +21,7 @@ function written(model: Uint8Array, offset: number, bytes: Uint8Array): Uint8Arr
 }
 
 test("a changed value is what was written to it, and its copies and its source stay as they were", () => {
-  const seed = Date.now() % 1_000_000;
+  const seed = newSeed();
   const random = new Random(seed);
   for (let round = 0; round < 20; round++) {
     const source = randomBytes(random, random.below(3) === 0 ? random.below(50) : random.below(3 * PAGE_BYTES));

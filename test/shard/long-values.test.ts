@@ -7,6 +7,7 @@ import { encodeBit, encodeRange } from "../../src/record/part-format.ts";
 import type { Result } from "../../src/record/result.ts";
 import { encodeTransaction, type TransactionOperation } from "../../src/record/transaction-format.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, START_MS, type TestCommand } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -142,7 +143,7 @@ function randomChange(random: Random): TestCommand {
 }
 
 test("an entry of many commands comes to the same as each of them in an entry of its own", () => {
-  const seed = Date.now() % 1_000_000;
+  const seed = newSeed();
   const random = new Random(seed);
   using together = new ShardHarness({ memtableBytes: 128 * KIB });
   using apart = new ShardHarness({ memtableBytes: 128 * KIB });

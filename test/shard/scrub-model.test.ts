@@ -11,6 +11,7 @@ import type { Result } from "../../src/record/result.ts";
 import { SimDisk } from "../../src/sim/sim-disk.ts";
 import { readTableFile } from "../../src/storage/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -138,7 +139,7 @@ class Run {
 }
 
 test("with bits flipping in tables, whatever is said is true", () => {
-  const first = Math.floor(Math.random() * 2 ** 31);
+  const first = newSeed();
   let refusedCount = 0;
   let flipCount = 0;
   for (let seed = first; seed < first + 3; seed++) {

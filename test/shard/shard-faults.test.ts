@@ -7,6 +7,7 @@ import { SharedState } from "../../src/bridge/shared-state.ts";
 import { SimDisk } from "../../src/sim/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { encodeEntry, KIB, put, ShardHarness, SILENT, type TestCommand, testOptions } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -236,7 +237,7 @@ test("a damaged table is an error and never a wrong value", () => {
 
 /** What a follower lives through: entries that are superseded, syncs that end late, commits, restarts. */
 test("random conflicts: what is committed is applied in order, and nothing else ever is", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const disk = new HeldSyncDisk();
   using harness = new ShardHarness({ disk, options: { pendingBytesMax: 4 * KIB } });

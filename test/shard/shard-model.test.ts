@@ -1,5 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes.ts";
+import { addExtendedFloats, formatExtendedFloat, parseExtendedFloat } from "../../src/core/extended-float.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
@@ -20,12 +21,9 @@ import {
   type TestCommand,
   testOptions,
 } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
-
-function newSeed(): number {
-  return Math.floor(Math.random() * 2 ** 32);
-}
 
 interface ModelValue {
   readonly text: string;
@@ -59,8 +57,9 @@ class Model {
       this.values.set(key, { text: bytes.toString("latin1"), expiryMs: old?.expiryMs ?? 0 });
     } else if (one.type === CommandType.incrementFloat) {
       if (old !== undefined && !/^-?\d+(\.\d+)?$/.test(old.text)) return;
-      const sum = Number(old?.text ?? "0") + Number(value);
-      this.values.set(key, { text: String(sum), expiryMs: old?.expiryMs ?? 0 });
+      // Not with doubles: as in Redis, a sum may be 165.60000000000000001.
+      const [a, b] = [old?.text ?? "0", value].map((digits) => parseExtendedFloat(utf8(digits), 0, digits.length));
+      this.values.set(key, { text: formatExtendedFloat(addExtendedFloats(a, b)), expiryMs: old?.expiryMs ?? 0 });
     } else if (one.type === CommandType.increment) {
       if (old !== undefined && !/^-?[1-9]\d*$|^0$/.test(old.text)) return;
       const by = Buffer.from(one.value ?? []).readBigInt64LE();

@@ -8,6 +8,7 @@ import { CommandType } from "../../src/record/command-format.ts";
 import type { Snapshot } from "../../src/shard/snapshots.ts";
 import { MemoryDisk } from "../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -58,7 +59,7 @@ function checkHistory(seed: number): void {
 }
 
 test("a snapshot goes on seeing what was visible when it was taken", () => {
-  const first = Math.floor(Math.random() * 1e9);
+  const first = newSeed();
   for (let seed = first; seed < first + 15; seed++) checkHistory(seed);
 }, 60_000);
 

@@ -8,6 +8,7 @@ import { SimDisk, SimulatedCrash } from "../../src/sim/sim-disk.ts";
 import type { ValueOptions } from "../../src/storage/value-options.ts";
 import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "./shard-harness.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(120_000);
 
@@ -134,7 +135,7 @@ test.each([
   ["collected values", COLLECTED],
   ["hot and cold values", HOT_AND_COLD],
 ])("%s in the log: what was promised is there after any crash, and nothing else", (_, values) => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   let kept = 0;
   let collected = 0;
   for (let run = 0; run < 12; run++) {

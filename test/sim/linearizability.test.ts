@@ -10,6 +10,7 @@ import {
   type OrderedPair,
   type Verdict,
 } from "../../src/sim/linearizability.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -100,7 +101,7 @@ function bruteForce(history: readonly Operation<RegisterInput, string>[], order:
 }
 
 test("the verdict is that of trying every order", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const wrong: unknown[] = [];
   let goodCount = 0;

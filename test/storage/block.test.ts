@@ -14,6 +14,7 @@ import {
 import { RunningKey } from "../../src/storage/running-key.ts";
 import { newestOfEach, randomKey, randomVersions } from "./support/random-versions.ts";
 import { flipped, type PlainVersion } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 function tableKey(bucket: number, key: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(key.length + 4);
@@ -91,7 +92,7 @@ function checkFind(seed: number): void {
 
 describe("a block", () => {
   test("finds the newest version of every key in it, now and as of any stamp, no other key, and walks from anywhere", () => {
-    const first = Math.floor(Math.random() * 1e9);
+    const first = newSeed();
     for (let seed = first; seed < first + 60; seed++) checkFind(seed);
   });
 

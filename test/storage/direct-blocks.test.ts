@@ -24,6 +24,7 @@ import type { TreeOptions } from "../../src/storage/tree-options.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { newestOfEach, randomKey, randomVersions } from "./support/random-versions.ts";
 import { flipped, IDENTITY, PACKED, type PlainVersion, put, SMALL, walk, walkBack } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 const KIB = 1024;
 const ROOMY = 64 * 1024 * KIB;
@@ -118,7 +119,7 @@ function checkAgainstMapping(disk: Disk, path: string, seed: number): void {
 
 describe("a table read directly", () => {
   test("answers as one that is mapped, whatever the sizes", () => {
-    const first = Math.floor(Math.random() * 1e9);
+    const first = newSeed();
     for (let seed = first; seed < first + 12; seed++) checkAgainstMapping(new MemoryDisk(), "d/1.sst", seed);
   });
 
@@ -127,7 +128,7 @@ describe("a table read directly", () => {
     try {
       const disk = new RealDisk();
       if (disk.directReadObstacle(directory) !== null) return;
-      const first = Math.floor(Math.random() * 1e9);
+      const first = newSeed();
       for (let seed = first; seed < first + 4; seed++) checkAgainstMapping(disk, join(directory, `${seed}.sst`), seed);
     } finally {
       rmSync(directory, { recursive: true, force: true });

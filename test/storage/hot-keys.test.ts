@@ -26,6 +26,7 @@ import {
   SMALL,
   walk,
 } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 const FILE = valueFileId(2);
 
@@ -36,7 +37,7 @@ function placeOf(keys: HotKeys, hash: number): number | null {
 }
 
 test("a hash leads to the place noted last or to none, within the memory it was given", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
+  const seed = newSeed();
   const random = new Random(seed);
   const keys = new HotKeys(10_000);
   expect(keys.byteCount).toBeLessThanOrEqual(10_000);

@@ -7,6 +7,7 @@ import { Tree } from "../../src/storage/tree.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { randomKey, randomVersions } from "./support/random-versions.ts";
 import { findIn, flush, IDENTITY, KEEP_ALL, type PlainVersion, run, SMALL, sameVersion } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 function foundBy({ found }): Omit<PlainVersion, "bucket" | "key"> | null {
   if (found === null) return null;
@@ -55,6 +56,6 @@ function checkBatches(seed: number): void {
 }
 
 test("keys looked up together come to the same as each by itself", () => {
-  const first = Math.floor(Math.random() * 1e9);
+  const first = newSeed();
   for (let seed = first; seed < first + 25; seed++) checkBatches(seed);
 });

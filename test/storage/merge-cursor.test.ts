@@ -4,9 +4,10 @@ import { compareUserKeys } from "../../src/record/version.ts";
 import { MergeCursor, TwoWayMergeCursor } from "../../src/storage/merge-cursor.ts";
 import { randomKey, randomVersions } from "./support/random-versions.ts";
 import { ArrayCursor, inOrder, type PlainVersion, put, walk, walkBack } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 test("a merge shows the versions of all sources in order, from any key on", () => {
-  const first = Math.floor(Math.random() * 1e9);
+  const first = newSeed();
   for (let seed = first; seed < first + 40; seed++) {
     const random = new Random(seed);
     const sources = Array.from({ length: random.between(0, 7) }, () => [] as PlainVersion[]);

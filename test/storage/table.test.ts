@@ -30,6 +30,7 @@ import {
   walk,
   walkBack,
 } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -125,7 +126,7 @@ function checkAgainstList(seed: number): void {
 
 describe("a table", () => {
   test("gives back every version, the newest of each key, and nothing else", () => {
-    const first = Math.floor(Math.random() * 1e9);
+    const first = newSeed();
     for (let seed = first; seed < first + 40; seed++) checkAgainstList(seed);
   });
 

@@ -7,6 +7,7 @@ import type { TreeOptions } from "../../src/storage/tree-options.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { type Answer, Model, sorted } from "./support/model.ts";
 import { ArrayCursor, IDENTITY, position, run, SMALL } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -110,7 +111,7 @@ function atEveryChange(
 }
 
 describe("a crash at any step", () => {
-  const seed = Math.floor(Math.random() * 1e9);
+  const seed = newSeed();
 
   test(
     "of power leaves the old state or the new one, never a mix, and no orphans",
@@ -180,7 +181,7 @@ describe("a failed sync", () => {
   test(
     "of any file stops the work, and what is found afterwards is the old state or the new one",
     () => {
-      const seed = Math.floor(Math.random() * 1e9);
+      const seed = newSeed();
       for (let n = 0, done = false; !done; n++) {
         const disk = new MemoryDisk();
         const states = new Map<number, [string, Answer][]>();

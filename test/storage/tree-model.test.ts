@@ -12,6 +12,7 @@ import type { TreeOptions } from "../../src/storage/tree-options.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import { Model, sorted } from "./support/model.ts";
 import { ArrayCursor, IDENTITY, type PlainVersion, position, SMALL } from "./support/versions.ts";
+import { newSeed } from "../seed.ts";
 
 setDefaultTimeout(60_000);
 
@@ -135,7 +136,7 @@ function checkRun(disk: Disk, directory: string, seed: number, actions: number):
 }
 
 test("a tree agrees with a sorted Map through flushes, compactions, aborts and reopens", () => {
-  const first = Math.floor(Math.random() * 1e9);
+  const first = newSeed();
   let compactionsMost = 0;
   for (let seed = first; seed < first + 12; seed++) {
     const disk = new MemoryDisk();
@@ -149,7 +150,7 @@ test("a tree agrees with a sorted Map through flushes, compactions, aborts and r
 test("the same on a real disk", () => {
   const directory = mkdtempSync(join(tmpdir(), "envelopedb-tree-"));
   try {
-    checkRun(new RealDisk(), join(directory, "shard-0000"), Math.floor(Math.random() * 1e9), 300);
+    checkRun(new RealDisk(), join(directory, "shard-0000"), newSeed(), 300);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

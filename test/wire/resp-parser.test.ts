@@ -3,6 +3,7 @@ import { utf8 } from "../../src/core/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import type { RespLimits } from "../../src/wire/resp-frame.ts";
 import { ParseStatus, RespParser } from "../../src/wire/resp-parser.ts";
+import { newSeed } from "../seed.ts";
 
 const LIMITS: RespLimits = { valueBytesMax: 1000, argumentsMax: 8, lineBytesMax: 200, frameBytesMax: 3000 };
 
@@ -65,7 +66,7 @@ function cut(stream: Uint8Array, random: Random): Uint8Array[] {
 
 describe("requests", () => {
   test("are the same however the bytes were cut", () => {
-    const seed = Date.now() >>> 0;
+    const seed = newSeed();
     const random = new Random(seed);
     for (let round = 0; round < 400; round++) {
       const stream = randomStream(random);

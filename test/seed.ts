@@ -1,0 +1,9 @@
+/** Seeds of random tests, so that a run can be repeated. `EDB_SEED=N` chooses others, or replays one test with its printed seed. */
+let next = Number(process.env["EDB_SEED"] ?? 1);
+
+export function newSeed(): number {
+  const seed = next;
+  // Some tests count up from their seed.
+  next += 10_000;
+  return seed;
+}
