@@ -4,7 +4,7 @@
  * thread only.
  */
 import type { ShardBoot, ShardLink } from "../bridge/shard-protocol.ts";
-import type { NodeId } from "../core/ids.ts";
+import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Ready } from "../raft/ready.ts";
@@ -76,7 +76,7 @@ export class GroupSnapshots {
 
   tick(): void {
     this.#source.tick();
-    this.#fetch.tick();
+    this.#fetch.tick(this.#raft.isLed ? this.#raft.leader : NO_NODE);
   }
 
   #configurationOf({ configuration }: OfferedSnapshot): Configuration {

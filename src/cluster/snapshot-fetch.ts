@@ -107,11 +107,13 @@ export class SnapshotFetch {
     }
   }
 
-  tick(): void {
+  /** A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch. */
+  tick(leader: NodeId): void {
     const fetching = this.#fetching;
     if (fetching === null || !fetching.isAsked) return;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - fetching.heardMs > GIVE_UP_MS) this.#abandon(fetching, "the leader gives nothing");
+    const silenceMsMax = leader === fetching.offer.from ? GIVE_UP_MS : ASK_AGAIN_MS;
+    if (nowMs - fetching.heardMs > silenceMsMax) this.#abandon(fetching, "the leader gives nothing");
     else if (nowMs - fetching.askedMs > ASK_AGAIN_MS) this.#ask(fetching);
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { GroupSnapshots } from "../../src/cluster/group-snapshots.ts";
 import type { Answer, Question } from "../../src/cluster/shard-questions.ts";
 import { SnapshotFetch } from "../../src/cluster/snapshot-fetch.ts";
-import { logIndex, nodeId } from "../../src/core/ids.ts";
+import { logIndex, NO_NODE, nodeId } from "../../src/core/ids.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import { OK } from "../../src/record/result.ts";
 
@@ -48,7 +48,7 @@ function ending(): Follower {
   fetch.given(LEADER, { kind: "description", snapshot: 7, description: new Uint8Array(1) });
   follower.answer({ type: "installBegun", requestId: 1, files: [{ byteCount: 3, heldBytes: 0 }] });
   follower.nowMs += 2_500;
-  fetch.tick();
+  fetch.tick(LEADER);
   fetch.given(LEADER, { kind: "piece", snapshot: 7, file: 0, offset: 0, bytes: new Uint8Array(3) });
   follower.answer({ type: "done", requestId: 2, result: OK });
   expect(follower.take()).toEqual([
@@ -87,12 +87,22 @@ test("a snapshot that is gone before all of it has come is abandoned", () => {
   expect(follower.take()).toEqual(["abandoned"]);
 });
 
+test("a silent source that no longer leads is given up after seconds", () => {
+  const follower = new Follower();
+  follower.fetch.begin({ from: LEADER, id: 7, index: logIndex(5) });
+  follower.fetch.tick(NO_NODE);
+  expect(follower.take()).toEqual(["ask what it is"]);
+  follower.nowMs += 2_500;
+  follower.fetch.tick(NO_NODE);
+  expect(follower.take()).toEqual(["abandoned"]);
+});
+
 test("the ticks of a group repeat a request that was lost", () => {
   let nowMs = 0;
   const asked: number[] = [];
   const events = { frame: (to) => asked.push(to), wake: () => undefined };
   const context = { options: { shard: 0 }, clock: { monotonicMs: () => nowMs }, log: SILENT, events };
-  const snapshots = new GroupSnapshots({}, context, {}, {}, () => undefined);
+  const snapshots = new GroupSnapshots({ isLed: true, leader: LEADER }, context, {}, {}, () => undefined);
   snapshots.carryOut({ snapshotsWanted: [], install: { from: LEADER, id: 7, index: logIndex(5) } });
   nowMs += 2_500;
   snapshots.tick();
