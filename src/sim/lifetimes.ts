@@ -43,7 +43,9 @@ export function judgeLifetimes(nodes: readonly SimNode[], random: Random, pass: 
     pass(2 * BOUND_MS, () => false);
     const late = get(reader, key, pass);
     const isInTime = early === "version" || (early === "nil" && jumpMs > 0);
-    if (written === "ok" && isInTime && late === "nil") return [];
+    // The network may lose all answers. Then the key itself proves that a put was executed.
+    const isWritten = written === "ok" || (written === "UNKNOWN_OUTCOME" && early === "version");
+    if (isWritten && isInTime && late === "nil") return [];
     const clocks = `the clock of ${victim.name} set by ${jumpMs} ms`;
     return [`a key written by ${writer.name} (${written}) was ${early}, then ${late} for ${reader.name}, ${clocks}`];
   });
