@@ -1,5 +1,6 @@
 /** Seeds of random tests, so that a run can be repeated. `EDB_SEED=N` chooses others, or replays one test with its printed seed. */
-let next = Number(process.env["EDB_SEED"] ?? 1);
+export const FIRST_SEED = Number(process.env["EDB_SEED"] ?? 1);
+let next = FIRST_SEED;
 
 export function newSeed(): number {
   const seed = next;

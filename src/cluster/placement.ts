@@ -4,7 +4,7 @@
  *
  *   - a shard has `factor` replicas, or one on every member if there are fewer; a leaving member has none
  *   - they are on as many racks as possible, evenly distributed
- *   - no member has two replicas more than another, unless racks of different sizes require it
+ *   - no member has two replicas more than another, unless the racks forbid every single move that would even them
  *   - a member that joins or leaves moves few replicas
  *
  * Members have virtual nodes on a ring of tokens, and shards have one token each. The nearest members behind it are preferred

@@ -8,6 +8,9 @@ import { WAITING_NODES_MAX } from "../../src/bridge/node-list.ts";
 import { compareBytes, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
+import { FIRST_SEED } from "../seed.ts";
+
+fc.configureGlobal({ seed: FIRST_SEED });
 
 const ARENA_BYTES = 512 * 1024;
 

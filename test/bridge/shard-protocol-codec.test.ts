@@ -20,6 +20,9 @@ import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { EnvelopeError, type ErrorCode } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId, shardId, type Term, term } from "../../src/core/ids.ts";
 import type { Result } from "../../src/record/result.ts";
+import { FIRST_SEED } from "../seed.ts";
+
+fc.configureGlobal({ seed: FIRST_SEED });
 
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const safe = fc.maxSafeNat();

@@ -1,6 +1,9 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { parseExact } from "../../src/core/exact-json.ts";
+import { FIRST_SEED } from "../seed.ts";
+
+fc.configureGlobal({ seed: FIRST_SEED });
 
 const SEED = 20261218;
 const digits = (min, max) => fc.stringMatching(new RegExp(`^[0-9]{${min},${max}}$`));

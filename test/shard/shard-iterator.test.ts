@@ -9,6 +9,9 @@ import type { ShardIterator } from "../../src/shard/shard-iterator.ts";
 import type { Snapshot } from "../../src/shard/snapshots.ts";
 import { MemoryDisk } from "../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness, testOptions } from "./shard-harness.ts";
+import { FIRST_SEED } from "../seed.ts";
+
+fc.configureGlobal({ seed: FIRST_SEED });
 
 interface Pair {
   readonly key: string;
