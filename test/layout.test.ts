@@ -83,7 +83,7 @@ const WORLD: readonly { readonly words: RegExp; readonly except: readonly string
   { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/cli/"] },
   { words: /["'](node:)?(net|tls)["']/, except: ["src/cli/", "src/client/"] },
   { words: /\bBun\.(listen|connect|udpSocket)\b/, except: ["src/cli/"] },
-  { words: /\bBun\.serve\b/, except: ["src/server/http/http-port.ts"] },
+  { words: /\bBun\.serve\b/, except: [] },
   { words: /\bBun\.(file|write|mmap)\b/, except: ["src/cli/"] },
 ];
 

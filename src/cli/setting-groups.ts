@@ -7,6 +7,7 @@ const GROUPS: Readonly<Record<string, readonly SettingName[]>> = {
   "Users and certificates": [
     ...(["initialUser", "initialPasswordFile", "insecureOpen", "loginTimeoutMs", "loginChecks"] as const),
     ...(["tlsCertificate", "tlsKey", "tlsAuthority", "tlsClient", "tlsPeer", "tlsHttp"] as const),
+    ...(["httpHosts", "httpCorsOrigins", "httpSessionMs"] as const),
   ],
   "Clients and their limits": [
     ...(["keyBytesMax", "valueBytesMax", "argumentsMax", "lineBytesMax", "requestTimeoutMs"] as const),

@@ -110,8 +110,14 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
 export interface ServeOptions {
   /** `host:port` for clients of both protocols; port 0: a free one. */
   readonly client: string;
-  /** `host:port` for health and status (default: none). */
+  /** `host:port` for REST, gRPC and monitoring (default: none). */
   readonly http?: string;
+  /** Further host names under which `http` serves data, separated by commas (default: none). */
+  readonly httpHosts?: string;
+  /** Origins of web pages that may call `http`, separated by commas (default: none). */
+  readonly httpCorsOrigins?: string;
+  /** Lifetime of a login by cookie (default: 43200000). */
+  readonly httpSessionMs?: number;
 
   /** A user with all rights, created if there is no user yet (default: none). */
   readonly initialUser?: string;

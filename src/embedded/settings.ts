@@ -57,6 +57,9 @@ const OPEN_SETTINGS = [
 const SERVE_SETTINGS = [
   "client",
   "http",
+  "httpHosts",
+  "httpCorsOrigins",
+  "httpSessionMs",
   "initialUser",
   "initialPasswordFile",
   "insecureOpen",

@@ -40,6 +40,8 @@ export interface TlsNetworkOptions {
   /** Handshakes of one listener at once; further connections are closed. */
   readonly handshakesMax: number;
   readonly refused: (remoteAddress: string, why: string) => void;
+  /** The protocols that a listener offers by ALPN, the preferred one first. */
+  readonly protocols?: readonly string[];
 }
 
 export class TlsNetwork implements Network {
@@ -53,7 +55,8 @@ export class TlsNetwork implements Network {
 
   listen(address: string, accept: Accept): Listener {
     const { hostname, port } = splitAddress(address);
-    const { credentials, callers } = this.#options;
+    const { credentials, callers, protocols } = this.#options;
+    const asks = { ...asked(callers), ...offered(protocols) };
     const handshakes = new Map<RealSocket, Timer>();
     const finished = (socket: RealSocket): void => {
       handshakes.get(socket)?.cancel();
@@ -64,7 +67,7 @@ export class TlsNetwork implements Network {
         hostname,
         port,
         allowHalfOpen: true,
-        tls: serverTlsOptions(credentials.current, callers),
+        tls: { ...tlsOptions(credentials.current), ...asks },
         socket: {
           ...CALLBACKS,
           error: (socket, error) => this.#failed(socket, error),
@@ -79,7 +82,7 @@ export class TlsNetwork implements Network {
           },
         },
       });
-      const close = replaceable(server, credentials, asked(callers));
+      const close = replaceable(server, credentials, asks);
       return { port: server.port, close };
     } catch (cause) {
       throw cannotListen(address, cause);
@@ -237,9 +240,10 @@ function replaceable(
   };
 }
 
-/** The options of a listener of Bun. */
-export function serverTlsOptions(material: TlsMaterial, callers: CallerCertificates): TLSOptions {
-  return { ...tlsOptions(material), ...asked(callers) };
+/** Bun wants the names as they are sent: each after its length. */
+function offered(protocols: readonly string[] | undefined) {
+  if (protocols === undefined) return {};
+  return { ALPNProtocols: Buffer.from(protocols.map((name) => String.fromCharCode(name.length) + name).join("")) };
 }
 
 /** A resumed session skips the client's certificate. Where one is required, tickets for resumption are disabled. */

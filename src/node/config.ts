@@ -18,6 +18,7 @@ import { isAddress } from "../core/address.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { parseByteSize } from "../core/byte-size.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { HTTP_SHAPE } from "./config-http.ts";
 import { TLS_SHAPE, tlsFault } from "./config-tls.ts";
 import { type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
 
@@ -67,7 +68,11 @@ const SHAPE = {
   cluster: name.default("envelopedb").describe("name of the cluster"),
   client: address.default("127.0.0.1:9001").describe("address for clients"),
   peer: address.optional().describe("address for other nodes (default: this node's in --peers, else 127.0.0.1:9101)"),
-  http: address.default("127.0.0.1:9201").describe("address for health and status"),
+  http: address.default("127.0.0.1:9201").describe("address for REST, gRPC and monitoring"),
+  ...HTTP_SHAPE,
+  httpSessionMs: count(1_000, 2 ** 31 - 1)
+    .default(43_200_000)
+    .describe("lifetime of a login by cookie"),
   data: z.string("must be a path").min(1, { error: "must not be empty" }).default("./data").describe("data directory"),
   peers: peers
     .default([])

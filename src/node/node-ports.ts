@@ -16,7 +16,9 @@ import type { NodeNetworks } from "./node-tls.ts";
 import { binaryServices } from "../server/binary/binary-services.ts";
 import type { BinaryServices } from "../server/binary/binary-session.ts";
 import { ClientPort } from "../server/client-port.ts";
-import { type HttpPort, type NodeStatus, startHttpPort } from "../server/http/http-port.ts";
+import type { NodeStatus } from "../server/http/http-node.ts";
+import type { HttpPort } from "../server/http/http-port.ts";
+import { httpSettings } from "./node-http.ts";
 import type { NodeControl } from "../server/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/direct-files.ts";
 
@@ -84,30 +86,30 @@ export async function openPorts(
   let http: HttpPort | null = null;
   const close = async (): Promise<void> => {
     clients.close();
-    await http?.stop();
+    http?.close();
     networks.stop();
   };
   try {
     door.start();
+    // A database inside a process seldom needs this code.
+    const httpCode = wanted.http === null ? null : await import("../server/http/http-port.ts");
     if (core.isAlone) await core.until(() => node.hasLeaders && door.isKnown);
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));
     node.tellClientAddress(usableByOthers(client));
-    if (wanted.http !== null) http = listenForHttp(wanted.http, networks, door, () => status());
+    if (httpCode !== null && wanted.http !== null) {
+      const served = { port: clients, settings: httpSettings(settings), status: () => status() };
+      http = new httpCode.HttpPort(wanted.http, core.gated(networks.http), served);
+    }
     const addresses = { client, http: http?.address ?? null, peer: wanted.peer };
     const status = (): NodeStatus => statusOf(core.node, settings, addresses, networks.certificate());
     log.info("serving", { ...addresses, shards: settings.shards });
-    return { addresses, status, onShutdown, close, end: () => door.stop() };
+    return { addresses, status, onShutdown, close, end: () => door.stop().finally(() => http?.end()) };
   } catch (cause) {
     await close();
     await door.stop();
     throw cause;
   }
-}
-
-function listenForHttp(address: string, networks: NodeNetworks, door: NodeAccess, status: () => NodeStatus): HttpPort {
-  const { hostname, port } = splitAddress(address);
-  return startHttpPort(hostname, port, door.access, status, networks.http);
 }
 
 function statusOf(

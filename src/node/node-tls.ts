@@ -9,10 +9,9 @@ import type { CertificateNames, CertificateStatus } from "../env/credentials.ts"
 import type { Environment } from "../env/environment.ts";
 import type { Network } from "../env/network.ts";
 import { FileCredentials } from "../env/tls-files.ts";
-import { serverTlsOptions, TlsNetwork, type TlsNetworkOptions } from "../env/tls-network.ts";
-import type { HttpTls } from "../server/http/http-port.ts";
+import { TlsNetwork, type TlsNetworkOptions } from "../env/tls-network.ts";
 
-const HTTP_RETRY_MS = 1_000;
+const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 /** Limit of simultaneous handshakes of a port; it is lower if there are few file descriptors. */
 const HANDSHAKES_MAX = 1024;
 const HANDSHAKES_SHARE = 16;
@@ -22,8 +21,7 @@ const PORTS_WITH_HANDSHAKES = 2;
 export interface NodeNetworks {
   readonly client: Network;
   readonly peer: Network;
-  /** Null if TLS is off. */
-  readonly http: HttpTls | null;
+  readonly http: Network;
   /** Total for all ports: these file descriptors are not available to clients and members. */
   readonly handshakesMax: number;
   /** Checks at once whether the files have changed; null if there are none. */
@@ -41,7 +39,7 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
   const { tlsCertificate, tlsKey, tlsAuthority, tlsClient, tlsPeer, tlsHttp, cluster, id } = settings;
   if (tlsCertificate === undefined || tlsKey === undefined) {
     const nothing = {
-      http: null,
+      http: network,
       renewCertificates: null,
       handshakesMax: 0,
       onRefused: () => undefined,
@@ -60,7 +58,7 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
         : `does not name this node: ${own} must be among its alternative names, which are ${hosts.join(", ") || "none"}`,
   });
   const refusalLogs = new Map<string, RefusalLog>();
-  const secured = (port: string, options: Pick<TlsNetworkOptions, "callers" | "objection">): Network => {
+  const secured = (port: string, options: Pick<TlsNetworkOptions, "callers" | "objection" | "protocols">): Network => {
     const refusals = new RefusalLog(clock, log, port);
     refusalLogs.set(port, refusals);
     const refused = (from: string, why: string): void => refusals.note(from, why);
@@ -76,13 +74,13 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     peer: tlsPeer === "off" ? network : secured("peer", { callers: "required", objection: foreign }),
     http:
       tlsHttp === "off"
-        ? null
-        : {
-            options: () => serverTlsOptions(credentials.current, tlsHttp === "required" ? "required" : "unasked"),
-            onChange: (run) => credentials.onChange(run),
-            later: (run) => void clock.after(HTTP_RETRY_MS, run),
-          },
-    handshakesMax: PORTS_WITH_HANDSHAKES * handshakesMax,
+        ? network
+        : secured("http", {
+            callers: tlsHttp === "required" ? "required" : "unasked",
+            objection: () => null,
+            protocols: HTTP_PROTOCOLS,
+          }),
+    handshakesMax: (PORTS_WITH_HANDSHAKES + (tlsHttp === "off" ? 0 : 1)) * handshakesMax,
     renewCertificates: () => credentials.look(),
     certificate: () => credentials.status,
     onRefused: (run) => {

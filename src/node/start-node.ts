@@ -9,7 +9,7 @@ import type { Environment } from "../env/environment.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
 import { connectionsWithin, openPorts, withPort } from "./node-ports.ts";
 import { openNetworks } from "./node-tls.ts";
-import type { NodeStatus } from "../server/http/http-port.ts";
+import type { NodeStatus } from "../server/http/http-node.ts";
 
 export interface RunningNode {
   readonly clientAddress: string;

@@ -19,6 +19,8 @@ export class ClientMemory {
   /** Number of closed connections. */
   cutOffCount = 0;
   bytesMax: number;
+  /** Connections of the HTTP port. */
+  readonly others = new Set<MemoryHolder>();
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #clock: Clock;
   #isRelieving = false;
@@ -49,7 +51,7 @@ export class ClientMemory {
 
   #relieve(): void {
     if (this.bytes <= this.bytesMax) return;
-    const largestFirst = [...this.#holders()].sort((a, b) => b.countedBytes - a.countedBytes);
+    const largestFirst = [...this.#holders(), ...this.others].sort((a, b) => b.countedBytes - a.countedBytes);
     for (const holder of largestFirst) {
       if (this.bytes <= this.bytesMax) return;
       this.cutOffCount += 1;

@@ -67,6 +67,8 @@ export class ClientPort implements BinaryPort, RespPort {
   /** Number of RANDOMKEY commands. */
   samplesAsked = 0;
   readonly traffic = new Traffic();
+  /** Connections of the HTTP port that count towards `connectionsMax`. */
+  otherConnectionCount = 0;
   #refusingCount = 0;
   /** Commands of closed connections. */
   #pastCommandCount = 0;
@@ -144,6 +146,10 @@ export class ClientPort implements BinaryPort, RespPort {
 
   get connectionCount(): number {
     return this.#connections.size;
+  }
+
+  get isFull(): boolean {
+    return this.#connections.size + this.otherConnectionCount >= this.settings.connectionsMax;
   }
 
   /** Number of clients of the binary protocol. */
@@ -234,7 +240,7 @@ export class ClientPort implements BinaryPort, RespPort {
   }
 
   forget(connection: PortClient): void {
-    if (!this.#connections.delete(connection.id)) return;
+    this.#connections.delete(connection.id);
     this.#pastCommandCount += connection.commandCount;
     this.#stalled.delete(connection);
   }
@@ -245,7 +251,7 @@ export class ClientPort implements BinaryPort, RespPort {
   };
 
   #accept(connection: Connection): ConnectionHandler {
-    if (this.#closed || this.#connections.size >= this.settings.connectionsMax) return this.#refuse(connection);
+    if (this.#closed || this.isFull) return this.#refuse(connection);
     this.traffic.acceptedCount += 1;
     const client = new RespConnection(this.traffic.acceptedCount, this, connection);
     this.#connections.set(client.id, client);

@@ -1,7 +1,8 @@
 /** Requests that are none at the HTTP port: one short refusal, then closed; never read as two. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes.ts";
-import { type HttpPort, type NodeStatus, startHttpPort } from "../../src/server/http/http-port.ts";
+import type { NodeStatus } from "../../src/server/http/http-node.ts";
+import { type StartedHttp, startHttp } from "../server/started-http.ts";
 import { fakeAccess } from "../server/fake-access.ts";
 import { RawClient } from "../server/started-port.ts";
 
@@ -20,11 +21,11 @@ const POST = "POST /health HTTP/1.1\r\nHost: x\r\n";
 const HIDDEN = "0\r\n\r\nGET /status HTTP/1.1\r\nHost: x\r\n\r\n";
 const MUCH = 1024 * 1024;
 
-let http: HttpPort;
+let http: StartedHttp;
 let port: number;
 
 beforeAll(() => {
-  http = startHttpPort("127.0.0.1", 0, fakeAccess().access, () => STATUS, null);
+  http = startHttp(fakeAccess().access, () => STATUS);
   port = Number(http.address.split(":")[1]);
 });
 

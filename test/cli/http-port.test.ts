@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import { type Certificate, createAuthority } from "../../src/cli/certificate-authority.ts";
-import { serverTlsOptions } from "../../src/env/tls-network.ts";
+import { RealClock } from "../../src/env/real-clock.ts";
+import { TlsNetwork } from "../../src/env/tls-network.ts";
 import { fakeAccess } from "../server/fake-access.ts";
-import { type NodeStatus, startHttpPort } from "../../src/server/http/http-port.ts";
+import type { NodeStatus } from "../../src/server/http/http-node.ts";
+import { startHttp } from "../server/started-http.ts";
 
 const STATUS: NodeStatus = {
   node: "n1",
@@ -36,7 +38,7 @@ const withShards = (changes: Partial<NodeStatus["shards"][number]>): NodeStatus 
 
 test("tells the status as it is now, and health by whether reads are answered, whatever becomes of writes", async () => {
   let status = STATUS;
-  const port = startHttpPort("127.0.0.1", 0, fakeAccess().access, () => status, null);
+  const port = startHttp(fakeAccess().access, () => status);
   try {
     const base = `http://${port.address}`;
     expect(await (await fetch(`${base}/status`)).json()).toEqual(STATUS);
@@ -58,17 +60,17 @@ test("tells the status as it is now, and health by whether reads are answered, w
     expect((await fetch(`${base}/other`)).status).toBe(404);
     expect((await fetch(`${base}/status`, { method: "POST", body: "x" })).status).toBe(405);
   } finally {
-    await port.stop();
+    port.stop();
   }
 });
 
 test("a taken port is refused by its number", async () => {
-  const port = startHttpPort("127.0.0.1", 0, fakeAccess().access, () => STATUS, null);
+  const port = startHttp(fakeAccess().access, () => STATUS);
   try {
     const number = Number(port.address.split(":").at(-1));
-    expect(() => startHttpPort("127.0.0.1", number, fakeAccess().access, () => STATUS, null)).toThrow(String(number));
+    expect(() => startHttp(fakeAccess().access, () => STATUS, { port: number })).toThrow(String(number));
   } finally {
-    await port.stop();
+    port.stop();
   }
 });
 
@@ -79,13 +81,23 @@ test("under TLS callers show a certificate where one is required, and meet the n
     by.issue({ commonName: "x", hosts: ["127.0.0.1"], purposes: [purpose], days: 1, fromMs: Date.now() });
   let own = await issue(authority, "server");
   let changed: () => void = () => undefined;
-  const port = startHttpPort("127.0.0.1", 0, fakeAccess().access, () => STATUS, {
-    options: () => serverTlsOptions({ ...own, authority: authority.certificate }, "required"),
-    onChange: (run) => {
+  const credentials = {
+    get current() {
+      return { ...own, authority: authority.certificate };
+    },
+    onChange: (run: () => void) => {
       changed = run;
     },
-    later: (run) => setTimeout(run, 1),
+  };
+  const network = new TlsNetwork(new RealClock(), {
+    credentials,
+    callers: "required",
+    checksHost: false,
+    objection: () => null,
+    handshakesMax: 8,
+    refused: () => undefined,
   });
+  const port = startHttp(fakeAccess().access, () => STATUS, { network });
   const ask = async (by: typeof authority, shown: Certificate | null): Promise<number> => {
     const pair = shown === null ? {} : { cert: shown.certificate, key: shown.key };
     const response = await fetch(`https://${port.address}/health`, {
@@ -105,14 +117,14 @@ test("under TLS callers show a certificate where one is required, and meet the n
     expect(await ask(foreign, caller)).toBe(200);
     await expect(ask(authority, caller)).rejects.toThrow();
   } finally {
-    await port.stop();
+    port.stop();
   }
 });
 
 test("where there are users the status takes a login, and health does not", async () => {
   const fake = fakeAccess({ mayBeOpen: false });
   fake.enter("ann", ["reader"]);
-  const port = startHttpPort("127.0.0.1", 0, fake.access, () => STATUS, null);
+  const port = startHttp(fake.access, () => STATUS);
   const basic = (pair: string): string => `Basic ${Buffer.from(pair).toString("base64")}`;
   try {
     const answers: [string, number][] = [
@@ -131,6 +143,6 @@ test("where there are users the status takes a login, and health does not", asyn
     }
     expect((await fetch(`http://${port.address}/health`)).status).toBe(200);
   } finally {
-    await port.stop();
+    port.stop();
   }
 });

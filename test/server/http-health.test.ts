@@ -1,6 +1,7 @@
 /** A node that takes no part in its cluster is not healthy, whoever leads, and says why. */
 import { expect, test } from "bun:test";
-import { type NodeStatus, startHttpPort } from "../../src/server/http/http-port.ts";
+import type { NodeStatus } from "../../src/server/http/http-node.ts";
+import { startHttp } from "./started-http.ts";
 import { fakeAccess } from "./fake-access.ts";
 
 const STATUS: NodeStatus = {
@@ -16,7 +17,7 @@ const STATUS: NodeStatus = {
 
 test("health names what keeps a node from its cluster, and answers 200 once that is over", async () => {
   let status: NodeStatus = { ...STATUS, problem: "n1 refuses it" };
-  const port = startHttpPort("127.0.0.1", 0, fakeAccess().access, () => status, null);
+  const port = startHttp(fakeAccess().access, () => status);
   try {
     const ill = await fetch(`http://${port.address}/health`);
     expect([ill.status, await ill.json()]).toEqual([
@@ -27,6 +28,6 @@ test("health names what keeps a node from its cluster, and answers 200 once that
     const well = await fetch(`http://${port.address}/health`);
     expect([well.status, Object.keys((await well.json()) as object).includes("problem")]).toEqual([200, false]);
   } finally {
-    await port.stop();
+    port.stop();
   }
 });

@@ -63,6 +63,13 @@ export class ConnectionLogin {
     });
   }
 
+  /** Takes over a login that was checked elsewhere. One that is not valid any more counts as none. */
+  assume(identity: Identity | null): void {
+    const principal = identity === null ? null : this.#access.principalOf(identity);
+    this.#identity = principal === null ? null : identity;
+    this.#become(principal ?? this.#access.stranger);
+  }
+
   /** Resets the connection to the state before its login. */
   logOut(): void {
     this.#identity = null;

@@ -24,7 +24,10 @@ const FORGET_COUNT = 16;
 const NOT_AGREED =
   "ERR nodes of an older version would still accept these tokens: upgrade all nodes first, or end every token by TOKEN ROTATE NOW";
 
-export function isRevoked(content: AccessContent, { id, userId, revision }: TokenClaims): boolean {
+export function isRevoked(
+  content: AccessContent,
+  { id, userId, revision }: Pick<TokenClaims, "id" | "userId" | "revision">,
+): boolean {
   return content.revocations.has(id) || (content.revocations.get(entryOf(userId))?.revision ?? 0) > revision;
 }
 

@@ -6,6 +6,7 @@
  *   REVOKETOKENS                       all tokens of the user end
  *   ROLES <role>[,<role>…] | none
  *   GRANT <bucket> <prefix>* <rights>  as often as needed; the bucket is a glob, rights are read,write,admin,cluster or all
+ *   NOGRANTS                           removes all grants
  *   ENABLED | DISABLED
  *   RATE <commands a second>           0: the default rate
  *   BUCKET <name> | NOBUCKET           where the connections of the user start (user-bucket.ts)
@@ -76,6 +77,7 @@ export function parseUserOptions(request: RequestArguments, first: number): User
 function takeWord(word: string, options: UserOptions): boolean {
   if (word === "enabled" || word === "disabled") options.enabled = word === "enabled";
   else if (word === "nobucket") options.bucket = "";
+  else if (word === "nogrants") options.grants = [];
   else return takePasswordOption(word, options);
   return true;
 }

@@ -108,6 +108,11 @@ export class BinarySession {
     this.#carryOut(id, request, deadlineMs);
   }
 
+  /** For a client of another protocol, which has logged in there. */
+  skipGreeting(): void {
+    this.#greeting = "done";
+  }
+
   /** The client has disconnected. */
   end(): void {
     this.#pending.close();

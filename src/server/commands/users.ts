@@ -36,7 +36,7 @@ import { SYNTAX, unknownSubcommand, wrongArity } from "../texts.ts";
 import { reply, replyWhenDone } from "./kit/replies.ts";
 
 const USER_OPTIONS =
-  "[ROLES <role>,...] [GRANT <bucket> <prefix>* <rights> ...] [ENABLED|DISABLED] [RATE <commands a second>] [BUCKET <name>|NOBUCKET]";
+  "[ROLES <role>,...] [GRANT <bucket> <prefix>* <rights> ...|NOGRANTS] [ENABLED|DISABLED] [RATE <commands a second>] [BUCKET <name>|NOBUCKET]";
 
 const ROLE_FORMS = [
   subcommand("list", 2, "", "The names of all roles.", role),

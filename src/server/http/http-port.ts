@@ -1,137 +1,109 @@
 /**
- * The HTTP port of a node, with two small documents for operators and supervisors.
+ * The HTTP port of a node: REST and gRPC, over HTTP/1.1 and HTTP/2.
  *
- *   GET /health   200 if reads of every shard are answered, otherwise 503; {"status", "node", "shardsWithoutLeader", "writable"}
- *                 and "problem" if something keeps the node from taking part in its cluster
- *   GET /status   the state of the node, as JSON (NodeStatus)
+ *   socket → http-connection.ts → exchange.ts → dispatch.ts → gate.ts (site, login) → route → caller.ts → coordinator
  *
- * If the node is not open, /status needs a login: `Authorization: Basic` with user and password, or `Bearer` with a token. The
- * port only reads, through one callback. Everything else gets 400, 404 or 405. Main thread only.
+ * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
-import type { MemberStatus, ShardStatus } from "../../cluster/coordinator.ts";
-import type { FeatureStatus } from "../../cluster/feature-agreement.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import type { CertificateStatus } from "../../env/credentials.ts";
-import { visibleJson } from "../../core/visible-text.ts";
-import type { Access } from "../access/access.ts";
-import { httpRefusal } from "../access/http-login.ts";
+import type { Timer } from "../../env/clock.ts";
+import type { Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
+import type { ClientPort } from "../client-port.ts";
+import { Dispatch } from "./dispatch.ts";
+import type { Exchange } from "./exchange.ts";
+import { Gate } from "./gate.ts";
+import { type ConnectionHome, HttpConnection, lastReply } from "./http-connection.ts";
+import { HttpError } from "./http-error.ts";
+import type { HttpNode } from "./http-node.ts";
+import { HttpParsers } from "./http-parsers.ts";
 
-const REQUEST_BYTES_MAX = 16 * 1024;
-const IDLE_SECONDS = 10;
+/** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
+const SPARE_CONNECTIONS = 8;
+/** Refused clients that get a reason at the same time. Others are disconnected, because they would occupy descriptors. */
+const REFUSING_MAX = 4;
+const SWEEP_MS_MAX = 500;
+const SWEEPS_PER_IDLE_TIME = 4;
 
-export interface NodeStatus {
-  readonly node: string;
-  readonly cluster: string;
-  readonly version: string;
-  /** Null: the node has no such port. */
-  readonly addresses: { readonly client: string; readonly peer: string | null; readonly http: string | null };
-  readonly shards: readonly ShardStatus[];
-  readonly members: readonly MemberStatus[];
-  readonly figures: Readonly<Record<string, number>>;
-  /** Of TLS; null without. */
-  readonly certificate: CertificateStatus | null;
-  /** The features of the members' builds. */
-  readonly features: readonly FeatureStatus[];
-  /** What keeps the node from taking part in its cluster, and what to do about it. */
-  readonly problem?: string;
-}
-
-export interface HttpPort {
+export class HttpPort implements ConnectionHome {
   /** The bound host:port, with the actual port if 0 was requested. */
   readonly address: string;
-  stop(): Promise<void>;
-}
+  readonly port: ClientPort;
+  readonly parsers = new HttpParsers();
+  readonly #gate: Gate;
+  readonly #dispatch: Dispatch;
+  readonly #listener: Listener;
+  readonly #connections = new Set<HttpConnection>();
+  #refusingCount = 0;
+  #sweep: Timer | null = null;
 
-/** TLS for this port. */
-export interface HttpTls {
-  /** The present options. */
-  readonly options: () => Bun.TLSOptions;
-  readonly onChange: (run: () => void) => void;
-  /** Calls back after a while. */
-  readonly later: (run: () => void) => void;
-}
-
-/** Binds `host`:`port` (0: a free one), with TLS unless `tls` is null. Throws CONFIG if the address is not available. */
-export function startHttpPort(
-  host: string,
-  port: number,
-  access: Access,
-  status: () => NodeStatus,
-  tls: HttpTls | null,
-): HttpPort {
-  const serve = (onPort: number) =>
-    Bun.serve({
-      hostname: host,
-      port: onPort,
-      ...(tls === null ? {} : { tls: tls.options() }),
-      idleTimeout: IDLE_SECONDS,
-      maxRequestBodySize: REQUEST_BYTES_MAX,
-      fetch: (request, self) => answer(request, self.requestIP(request)?.address ?? "", access, status),
-      error: () => json(500, { error: { code: "IO", message: "the status could not be read" } }),
-    });
-  try {
-    let server = serve(port);
-    const boundPort = server.port ?? port;
-    let isStopped = false;
-    // Bun cannot replace the certificate of a running server. So the port is closed and opened again, and open requests are still
-    // answered.
-    const openAnew = (): void => {
-      if (isStopped) return;
-      void server.stop(false);
-      try {
-        server = serve(boundPort);
-      } catch (cause) {
-        if ((cause as NodeJS.ErrnoException).code !== "EADDRINUSE") throw cause;
-        tls?.later(openAnew);
-      }
-    };
-    tls?.onChange(openAnew);
-    const shownHost = host.includes(":") ? `[${host}]` : host;
-    const stop = (): Promise<void> => {
-      isStopped = true;
-      return server.stop(true);
-    };
-    return { address: `${shownHost}:${boundPort}`, stop };
-  } catch (cause) {
-    const why = (cause as NodeJS.ErrnoException).code ?? String(cause);
-    throw new EnvelopeError(
-      "CONFIG",
-      `cannot listen for HTTP on ${host}:${port}: ${why}; choose another address or stop its owner`,
-    );
+  /** Throws CONFIG if the address is not available. */
+  constructor(address: string, network: Network, node: HttpNode) {
+    this.port = node.port;
+    this.#gate = new Gate(node);
+    this.#dispatch = new Dispatch(node, this.#gate);
+    this.#listener = network.listen(address, (connection) => this.#accept(connection));
+    this.address = `${address.slice(0, address.lastIndexOf(":"))}:${this.#listener.port}`;
   }
-}
 
-async function answer(request: Request, host: string, access: Access, status: () => NodeStatus): Promise<Response> {
-  const path = URL.parse(request.url)?.pathname;
-  if (path === undefined) return json(400, problem("path and host make no URL"));
-  if (path !== "/health" && path !== "/status") return json(404, problem(`nothing at ${path}; try /health or /status`));
-  if (request.method !== "GET" && request.method !== "HEAD") return json(405, problem("only GET is answered here"));
-  if (path === "/health") return health(status());
-  const refusal = await httpRefusal(request, host, access);
-  if (refusal === null) return json(200, status());
-  const { code, message } = refusal;
-  return json(refusal.status, { error: { code, message } }, refusal.headers);
-}
+  /** Accepts nothing more. Open requests are answered, and streams end with SHUTTING_DOWN. */
+  close(): void {
+    this.#listener.close();
+    this.#gate.close();
+    for (const connection of this.#connections) connection.finish();
+  }
 
-function health(status: NodeStatus): Response {
-  const orphans = status.shards.filter(({ readable }) => !readable).map(({ shard }) => shard);
-  const { problem: why } = status;
-  const healthy = orphans.length === 0 && why === undefined;
-  return json(healthy ? 200 : 503, {
-    status: healthy ? "ok" : "unavailable",
-    node: status.node,
-    shardsWithoutLeader: orphans,
-    writable: status.shards.every(({ writable }) => writable),
-    ...(why === undefined ? {} : { problem: why }),
-  });
-}
+  /** Closes the connections that are left after `close`. */
+  end(): void {
+    for (const connection of this.#connections) connection.end();
+  }
 
-function problem(message: string): { error: { code: string; message: string } } {
-  return { error: { code: "INVALID_ARGUMENT", message } };
-}
+  answer(exchange: Exchange): Promise<void> {
+    return this.#dispatch.answer(exchange);
+  }
 
-function json(statusCode: number, body: unknown, headers: Readonly<Record<string, string>> = {}): Response {
-  const shown = visibleJson(JSON.stringify(body));
-  const always = { "content-type": "application/json;charset=utf-8", "cache-control": "no-store" };
-  return new Response(shown, { status: statusCode, headers: { ...always, ...headers } });
+  forget(connection: HttpConnection): void {
+    this.#connections.delete(connection);
+    this.port.memory.others.delete(connection);
+    this.#count();
+  }
+
+  #accept(socket: Connection): ConnectionHandler {
+    if (this.#connections.size >= SPARE_CONNECTIONS && this.port.isFull) return this.#refuse(socket);
+    const connection = new HttpConnection(this, socket);
+    this.#connections.add(connection);
+    this.port.memory.others.add(connection);
+    this.#count();
+    if (this.#sweep === null) this.#sweepLater();
+    return connection;
+  }
+
+  #count(): void {
+    this.port.otherConnectionCount = Math.max(0, this.#connections.size - SPARE_CONNECTIONS);
+  }
+
+  #refuse(socket: Connection): ConnectionHandler {
+    this.port.traffic.refusedCount += 1;
+    this.#refusingCount += 1;
+    if (this.#refusingCount > REFUSING_MAX) socket.terminate();
+    else {
+      const reply = lastReply(new HttpError(503, "OVERLOADED", "the node has too many connections (connectionsMax)"));
+      socket.write(reply, 0, reply.length);
+      socket.shutdown();
+    }
+    const onClose = (): void => {
+      this.#refusingCount -= 1;
+    };
+    return { onData: () => undefined, onDrain: () => undefined, onClose };
+  }
+
+  #sweepLater(): void {
+    const { clock, settings, shares } = this.port;
+    this.#sweep = clock.after(Math.min(SWEEP_MS_MAX, settings.frameIdleMs / SWEEPS_PER_IDLE_TIME), () => {
+      this.#sweep = null;
+      const nowMs = clock.monotonicMs();
+      for (const connection of this.#connections) connection.check(nowMs);
+      this.#gate.reviewLogins();
+      shares.ratesChanged();
+      if (this.#connections.size > 0) this.#sweepLater();
+    });
+  }
 }

@@ -1,6 +1,7 @@
 /** The HTTP port of a node with users: who is let in, and what refusals leave in the audit log. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { type HttpPort, type NodeStatus, startHttpPort } from "../../../src/server/http/http-port.ts";
+import type { NodeStatus } from "../../../src/server/http/http-node.ts";
+import { type StartedHttp, startHttp } from "../started-http.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
 
 const STATUS: NodeStatus = {
@@ -9,14 +10,14 @@ const STATUS: NodeStatus = {
 };
 
 let closed: ClosedPort;
-let http: HttpPort;
+let http: StartedHttp;
 beforeEach(() => {
   closed = startClosedPort();
-  http = startHttpPort("127.0.0.1", 0, closed.access, () => STATUS, null);
+  http = startHttp(closed.access, () => STATUS);
 });
 afterEach(async () => {
   closed.started.stop();
-  await http.stop();
+  http.stop();
 });
 
 function ask(authorization: string | null): Promise<Response> {

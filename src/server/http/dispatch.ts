@@ -1,0 +1,84 @@
+/** Takes a request to its route, and the result or error back to the client. Main thread only. */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Exchange } from "./exchange.ts";
+import type { Gate } from "./gate.ts";
+import { errorResponse, HttpError } from "./http-error.ts";
+import type { HttpNode } from "./http-node.ts";
+import { HttpReply, jsonReply } from "./http-reply.ts";
+import { bodyBytesMax, bodyOf, queryOf } from "./request-input.ts";
+import { parseTarget, type RequestTarget } from "./request-target.ts";
+import { isApiPath } from "./route.ts";
+import { RouteTable } from "./route-table.ts";
+import { ROUTES } from "./routes.ts";
+import { PREFLIGHT } from "./site-rules.ts";
+
+export class Dispatch {
+  readonly #node: HttpNode;
+  readonly #gate: Gate;
+  readonly #routes = new RouteTable(ROUTES);
+
+  constructor(node: HttpNode, gate: Gate) {
+    this.#node = node;
+    this.#gate = gate;
+  }
+
+  /** Never rejects. */
+  async answer(exchange: Exchange): Promise<void> {
+    try {
+      await exchange.send(await this.#replyTo(exchange).catch((cause) => errorResponse(this.#expected(cause))));
+    } catch (cause) {
+      if (!exchange.isGone) this.#expected(cause);
+      exchange.cut();
+    } finally {
+      this.#gate.release(exchange);
+    }
+  }
+
+  async #replyTo(exchange: Exchange): Promise<HttpReply> {
+    checkHead(exchange);
+    const target = parseTarget(exchange.request.url ?? "");
+    if (exchange.method === "OPTIONS" && exchange.headers["access-control-request-method"] !== undefined) {
+      this.#gate.checkSite(exchange, { name: "http OPTIONS", access: "public", isApi: true });
+      return PREFLIGHT;
+    }
+    return this.#runRoute(exchange, target);
+  }
+
+  async #runRoute(exchange: Exchange, target: RequestTarget): Promise<HttpReply> {
+    const { method, headers } = exchange;
+    const node = this.#node;
+    exchange.checkLength(bodyBytesMax(node.port.settings));
+    const { route, params } = this.#routes.find(method, target);
+    const purpose = { name: `http ${method} ${route.path}`, access: route.access, isApi: isApiPath(route.path) };
+    const caller = await this.#gate.admit(exchange, purpose);
+    const query = queryOf(route, target.query);
+    const body = await bodyOf(route, exchange);
+    // The rights may have changed while the body arrived.
+    this.#gate.checkAccess(exchange, caller, purpose);
+    const { sessions } = this.#gate;
+    const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
+    if (result instanceof HttpReply) return result;
+    return result === undefined ? new HttpReply(route.status ?? 204) : jsonReply(route.status ?? 200, result);
+  }
+
+  /** A defect of a route fails its request only. */
+  #expected(cause: unknown): EnvelopeError {
+    if (cause instanceof EnvelopeError) return cause;
+    this.#node.port.log.error("an HTTP request failed", {
+      why: cause instanceof Error ? (cause.stack ?? "") : String(cause),
+    });
+    return new HttpError(500, "IO", "the request failed within the node; its log has the reason", { retry: "unknown" });
+  }
+}
+
+/** The rules of RFC 9112 that the parser leaves to its user. */
+function checkHead({ request, headers }: Exchange): void {
+  if (headers.expect !== undefined && headers.expect.toLowerCase() !== "100-continue") {
+    throw new HttpError(417, "INVALID_ARGUMENT", "the only known expectation is 100-continue");
+  }
+  if (request.httpVersion !== "1.1") return;
+  const hosts = request.rawHeaders.filter((name, i) => i % 2 === 0 && name.toLowerCase() === "host");
+  if (hosts.length === 1 && (headers["transfer-encoding"] ?? "chunked").toLowerCase() === "chunked") return;
+  const message = "a request has one header Host, and no Transfer-Encoding but chunked";
+  throw new HttpError(400, "PROTOCOL", message, { headers: { connection: "close" } });
+}

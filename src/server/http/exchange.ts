@@ -1,0 +1,218 @@
+/**
+ * One request and its reply, in HTTP/1.1 or HTTP/2. A body is read only when it is asked for, so after the login, and only up to
+ * a limit. A reply leaves in pieces, each when the client has taken the one before. Main thread only.
+ */
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
+import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
+import type { Writable } from "node:stream";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { ConnectionPort } from "../connection-port.ts";
+import { FrameWatch } from "../frame-watch.ts";
+import { HttpError } from "./http-error.ts";
+import type { HttpReply, ReplyHeaders } from "./http-reply.ts";
+
+export type NodeRequest = IncomingMessage | Http2ServerRequest;
+export type NodeResponse = ServerResponse | Http2ServerResponse;
+
+const PIECE_BYTES = 64 * 1024;
+/** Estimated memory of a request's objects. */
+const OWN_BYTES = 8 * 1024;
+const GONE = new EnvelopeError("CANCELLED", "the client has gone");
+const HTTP2_CANCEL = 8;
+
+/** No browser may run, frame, embed or keep what users have stored. */
+const USUAL_HEADERS: ReplyHeaders = {
+  "cache-control": "no-store",
+  "content-security-policy": "default-src 'none'; frame-ancestors 'none'",
+  "cross-origin-resource-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+};
+
+/** The connection of an exchange. */
+export interface ExchangeOwner {
+  readonly port: ConnectionPort;
+  readonly remoteAddress: string;
+  /** The connection takes no further request. */
+  readonly isFinishing: boolean;
+  /** An exchange holds more or less memory, or has begun to read its body. */
+  changed(): void;
+}
+
+export class Exchange {
+  readonly connection: ExchangeOwner;
+  readonly request: NodeRequest;
+  readonly response: NodeResponse;
+  /** Sent with any reply, also with an error. */
+  addedHeaders: ReplyHeaders = {};
+  /** Bytes of results that wait to be sent. */
+  resultBytes = 0;
+  /** Whether the reply goes on until the client leaves. */
+  isEndless = false;
+  /** Called when the client has gone before the end of the reply. */
+  onGone: (reason: EnvelopeError) => void = () => undefined;
+  isGone = false;
+  #bodyBytes = 0;
+  #unsentBytes = 0;
+  readonly #bodyWatch: FrameWatch;
+  #failBody: ((reason: EnvelopeError) => void) | null = null;
+  #write: { readonly sinceMs: number; readonly done: () => void } | null = null;
+
+  constructor(connection: ExchangeOwner, request: NodeRequest, response: NodeResponse) {
+    this.connection = connection;
+    this.request = request;
+    this.response = response;
+    this.#bodyWatch = new FrameWatch(connection.port.clock);
+    const gone = (): void => this.abandon();
+    request.on("error", gone);
+    response.on("error", gone);
+    ("stream" in response ? response.stream : response).on("close", gone);
+  }
+
+  get method(): string {
+    return this.request.method ?? "";
+  }
+
+  get headers(): IncomingHttpHeaders {
+    return this.request.headers;
+  }
+
+  /** The host and port that the client has dialed. */
+  get authority(): string {
+    return String(this.headers[":authority"] ?? this.headers.host ?? "");
+  }
+
+  get heldBytes(): number {
+    return OWN_BYTES + this.request.readableLength + this.#bodyBytes + this.resultBytes + this.#unsentBytes;
+  }
+
+  /** Whether a body piles up that is not being read. */
+  get isBodyWaiting(): boolean {
+    return this.#failBody === null && !this.request.complete && this.request.readableLength > PIECE_BYTES;
+  }
+
+  /** Throws 413 if the request announces a longer body. */
+  checkLength(bytesMax: number): void {
+    if (Number(this.headers["content-length"] ?? 0) > bytesMax) throw tooLarge(bytesMax);
+  }
+
+  /** Rejects with 413 as soon as the body is known to be too long, and with 408 if it arrives too slowly. */
+  async body(bytesMax: number): Promise<Uint8Array> {
+    this.checkLength(bytesMax);
+    if (this.isGone) throw GONE;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let bytes = new Uint8Array(0);
+    let length = 0;
+    const take = (chunk: Uint8Array): void => {
+      const start = length;
+      length += chunk.length;
+      if (length > bytesMax) return reject(tooLarge(bytesMax));
+      if (length > bytes.length) bytes = new Uint8Array(bytes.buffer.transfer(Math.min(bytesMax, length + start)));
+      bytes.set(chunk, start);
+      this.#bodyBytes = bytes.length;
+      this.#bodyWatch.progress(chunk.length, 0);
+    };
+    this.#failBody = reject;
+    this.#bodyWatch.progress(0, 0);
+    if (this.headers.expect !== undefined) this.response.writeContinue();
+    this.request.on("data", take).once("end", resolve);
+    this.connection.changed();
+    try {
+      await promise;
+    } finally {
+      this.#failBody = null;
+      this.request.off("data", take);
+    }
+    // The body of an HTTP/2 stream also ends when the stream is reset.
+    if (this.isGone || this.request.aborted) throw GONE;
+    return bytes.subarray(0, length);
+  }
+
+  /** Resolves when the reply has left, or the client has gone. */
+  async send({ status, headers, body, trailers }: HttpReply): Promise<void> {
+    if (this.isGone) return;
+    const content = typeof body === "string" ? Buffer.from(body) : body;
+    const hasLength = content instanceof Uint8Array && status !== 204 && status !== 304;
+    this.#writeHead(status, hasLength ? { "content-length": String(content.length), ...headers } : headers);
+    if (this.method === "HEAD") return this.#end();
+    if (content instanceof Uint8Array) {
+      if (content.length <= PIECE_BYTES) return this.#end(content);
+      await this.#sendPieces(content);
+      return this.#end();
+    }
+    for await (const piece of content) {
+      await this.#sendPieces(typeof piece === "string" ? Buffer.from(piece) : piece);
+      if (this.isGone) return;
+    }
+    if (trailers !== null) this.response.addTrailers(trailers());
+    return this.#end();
+  }
+
+  /** Ends a body or a reply that has made no progress for too long. */
+  check(nowMs: number): void {
+    const { settings, traffic } = this.connection.port;
+    const { frameIdleMs, outputIdleMs } = settings;
+    if (this.#failBody !== null && nowMs - this.#bodyWatch.sinceMs >= frameIdleMs) this.#failBody(tooSlow(frameIdleMs));
+    if (this.#write === null || outputIdleMs === 0 || nowMs - this.#write.sinceMs < outputIdleMs) return;
+    traffic.slowReaderCount += 1;
+    this.cut();
+  }
+
+  /** Ends the reply in a way that the client cannot take for a complete one. */
+  cut(): void {
+    if ("stream" in this.response) this.response.stream.close(HTTP2_CANCEL);
+    else this.request.socket.destroy();
+    this.abandon();
+  }
+
+  /** Nothing can be sent any more. */
+  abandon(): void {
+    if (this.isGone) return;
+    this.isGone = true;
+    this.#failBody?.(GONE);
+    this.#write?.done();
+    this.onGone(GONE);
+  }
+
+  /** In HTTP/1.1 only the end of the connection stops a body that is not wanted. */
+  #writeHead(status: number, headers: ReplyHeaders): void {
+    const isLast = !("stream" in this.response) && (!this.request.complete || this.connection.isFinishing);
+    const all = { ...USUAL_HEADERS, ...this.addedHeaders, ...headers, ...(isLast ? { connection: "close" } : {}) };
+    (this.response as ServerResponse).writeHead(status, all);
+  }
+
+  async #sendPieces(bytes: Uint8Array): Promise<void> {
+    this.#unsentBytes = bytes.length;
+    this.connection.changed();
+    for (let at = 0; at < bytes.length && !this.isGone; at += PIECE_BYTES) {
+      await this.#written((output, done) => output.write(bytes.subarray(at, at + PIECE_BYTES), done));
+    }
+    this.#unsentBytes = 0;
+  }
+
+  #end(last?: Uint8Array): Promise<void> {
+    this.#unsentBytes = last?.length ?? 0;
+    return this.#written((output, done) => (this.#unsentBytes === 0 ? output.end(done) : output.end(last, done)));
+  }
+
+  /** Head, framing and content of one step share a write to the socket. */
+  async #written(write: (output: Writable, done: () => void) => void): Promise<void> {
+    if (this.isGone) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#write = { sinceMs: this.connection.port.clock.monotonicMs(), done: resolve };
+    const socket = "stream" in this.response ? null : this.request.socket;
+    socket?.cork();
+    write(this.response, resolve);
+    socket?.uncork();
+    await promise;
+    this.#write = null;
+  }
+}
+
+function tooLarge(bytesMax: number): HttpError {
+  return new HttpError(413, "TOO_LARGE", `the body is too large, the limit is ${bytesMax} bytes`);
+}
+
+export function tooSlow(waitedMs: number): HttpError {
+  const message = `the request was incomplete for ${waitedMs} ms; it was not executed`;
+  return new HttpError(408, "DEADLINE_EXCEEDED", message, { retry: "safe" });
+}

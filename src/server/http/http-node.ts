@@ -1,0 +1,39 @@
+/** The node, as the routes of its HTTP port see it. */
+import type { MemberStatus, ShardStatus } from "../../cluster/coordinator.ts";
+import type { FeatureStatus } from "../../cluster/feature-agreement.ts";
+import type { CertificateStatus } from "../../env/credentials.ts";
+import type { ClientPort } from "../client-port.ts";
+
+export interface NodeStatus {
+  readonly node: string;
+  readonly cluster: string;
+  readonly version: string;
+  /** Null: the node has no such port. */
+  readonly addresses: { readonly client: string; readonly peer: string | null; readonly http: string | null };
+  readonly shards: readonly ShardStatus[];
+  readonly members: readonly MemberStatus[];
+  readonly figures: Readonly<Record<string, number>>;
+  /** Of TLS; null without. */
+  readonly certificate: CertificateStatus | null;
+  /** The features of the members' builds. */
+  readonly features: readonly FeatureStatus[];
+  /** What keeps the node from taking part in its cluster, and what to do about it. */
+  readonly problem?: string;
+}
+
+export interface HttpSettings {
+  readonly hasTls: boolean;
+  /** Names under which clients may address the node, besides IP addresses and localhost. */
+  readonly hosts: readonly string[];
+  /** Origins of other web pages that may call it. */
+  readonly corsOrigins: readonly string[];
+  /** Lifetime of a login by cookie. */
+  readonly sessionMs: number;
+}
+
+export interface HttpNode {
+  /** HTTP shares its users, limits, rates and memory. */
+  readonly port: ClientPort;
+  readonly settings: HttpSettings;
+  status(): NodeStatus;
+}

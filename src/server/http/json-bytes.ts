@@ -1,0 +1,43 @@
+/** Bytes in JSON. A field such as `key` holds text; bytes that are no text are in `keyBase64` instead. */
+import { isUtf8 } from "node:buffer";
+import { z } from "zod";
+import { utf8 } from "../../core/bytes.ts";
+import { badRequest } from "./http-error.ts";
+
+type BytesJson<Name extends string> = { [Field in Name | `${Name}Base64`]?: string | undefined };
+
+/** Control characters except tabs and line breaks. JSON takes six bytes for each. */
+const CONTROL = /[^\t\n\r -\uffff]/;
+
+/** The two fields for a schema. */
+export function bytesFields<Name extends string>(name: Name) {
+  return {
+    [name]: z.string().optional(),
+    [`${name}Base64`]: z.string().optional().describe(`In place of \`${name}\`, for bytes that are not text.`),
+  } as Record<Name | `${Name}Base64`, z.ZodOptional<z.ZodString>>;
+}
+
+export function bytesJson<Name extends string>(name: Name, bytes: Uint8Array): BytesJson<Name> {
+  const text = isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString() : null;
+  const isText = text !== null && !CONTROL.test(text);
+  return (isText ? { [name]: text } : { [`${name}Base64`]: bytes.toBase64() }) as BytesJson<Name>;
+}
+
+/** Null if neither field is there. */
+export function bytesFrom<Name extends string>(name: Name, json: BytesJson<NoInfer<Name>>): Uint8Array | null {
+  const text = json[name];
+  const base64 = json[`${name}Base64`];
+  if (text === undefined) return base64 === undefined ? null : fromBase64(`${name}Base64`, base64, "base64");
+  if (base64 !== undefined) throw badRequest(`give ${name} or ${name}Base64, not both`);
+  if (!text.isWellFormed()) throw badRequest(`${name} has a lone surrogate; send its bytes as ${name}Base64`);
+  return utf8(text);
+}
+
+function fromBase64(name: string, encoded: string, alphabet: "base64" | "base64url"): Uint8Array {
+  try {
+    return Uint8Array.fromBase64(encoded, { alphabet });
+  } catch (cause) {
+    if (cause instanceof SyntaxError) throw badRequest(`${name} is not ${alphabet}`);
+    throw cause;
+  }
+}

@@ -1,0 +1,32 @@
+/** Grants in JSON, and as the words of a command. */
+import { z } from "zod";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
+import { type Grant, Right } from "../../record/access-format.ts";
+import { bytesFields, bytesFrom, bytesJson } from "./json-bytes.ts";
+
+const RIGHT = z.enum(["read", "write", "admin", "cluster"]);
+
+export const GRANT = z
+  .strictObject({
+    bucket: z.string().min(1).describe("A name, or a pattern such as `stock-*`."),
+    ...bytesFields("prefix"),
+    rights: z.array(RIGHT).min(1),
+  })
+  .meta({ id: "Grant" });
+
+type GrantJson = z.infer<typeof GRANT>;
+
+export function grantJson({ bucket, prefix, rights }: Grant): GrantJson {
+  return {
+    bucket,
+    ...bytesJson("prefix", prefix),
+    rights: RIGHT.options.filter((name) => (rights & Right[name]) !== 0),
+  };
+}
+
+export function grantWords(grants: readonly GrantJson[] = []): (string | Uint8Array)[] {
+  return grants.flatMap((grant) => {
+    const pattern = concatBytes([bytesFrom("prefix", grant) ?? EMPTY_BYTES, utf8("*")]);
+    return ["GRANT", grant.bucket, pattern, grant.rights.join(",")];
+  });
+}

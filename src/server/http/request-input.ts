@@ -1,0 +1,94 @@
+/** Reads and validates the query and the body of a request by the schemas of its route. Main thread only. */
+import { isUtf8 } from "node:buffer";
+import { z } from "zod";
+import { text } from "../../core/bytes.ts";
+import type { ClientPortSettings } from "../settings.ts";
+import type { Exchange } from "./exchange.ts";
+import { badRequest, HttpError } from "./http-error.ts";
+import { queryPairs } from "./request-target.ts";
+import { isApiPath, RAW_BODY, type Route } from "./route.ts";
+
+/** For bodies without values. */
+const PLAIN_BODY_BYTES_MAX = 64 * 1024;
+/** Room in a body besides one key and one value of the largest size. */
+const SLACK_BYTES = 1024 * 1024;
+/** Fields and elements in a body. Millions of tiny ones would keep the thread for seconds. */
+const FIELDS_MAX = 100_000;
+const PROBLEMS_SHOWN_MAX = 10;
+const NAME_LENGTH_SHOWN_MAX = 64;
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
+
+/** The largest body of any request: base64 takes four bytes for three. */
+export function bodyBytesMax({ keyBytesMax, valueBytesMax }: ClientPortSettings): number {
+  return Math.ceil(((keyBytesMax + valueBytesMax) * 4) / 3) + SLACK_BYTES;
+}
+
+export function queryOf({ path, query: schema }: Route, query: string): unknown {
+  if (!isApiPath(path) && Object.keys(schema.shape).length === 0) return {};
+  const pairs = [...queryPairs(query)].map(([name, value]) => [name, typed(value, schema.shape[name])]);
+  return validated(schema, Object.fromEntries(pairs), "parameter");
+}
+
+export async function bodyOf({ body: schema, carriesValues, method }: Route, exchange: Exchange): Promise<unknown> {
+  if (method === "GET") return undefined;
+  const { settings } = exchange.connection.port;
+  const { "content-encoding": encoding = "identity", "content-type": type = "" } = exchange.headers;
+  if (encoding !== "identity") throw new HttpError(415, "INVALID_ARGUMENT", "send the body without Content-Encoding");
+  if (schema === RAW_BODY) return exchange.body(settings.valueBytesMax);
+  const bytes = await exchange.body(carriesValues === true ? bodyBytesMax(settings) : PLAIN_BODY_BYTES_MAX);
+  if (bytes.length > 0 && !/^application\/(?:[\w.-]+\+)?json\s*(?:;|$)/i.test(type)) {
+    throw new HttpError(415, "INVALID_ARGUMENT", "send the body with Content-Type: application/json");
+  }
+  return validated(schema ?? NO_FIELDS, bytes.length === 0 ? {} : parsed(bytes), "field");
+}
+
+const NO_FIELDS = z.strictObject({});
+
+/** Throws TOO_LARGE if the JSON has more than FIELDS_MAX parts. */
+function checkJsonFields(bytes: Uint8Array): void {
+  if (bytes.length <= FIELDS_MAX) return;
+  let count = 0;
+  let isInString = false;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) at += byte === BACKSLASH ? 1 : 0;
+    else if ((byte === COMMA || byte === BRACKET || byte === BRACE) && ++count > FIELDS_MAX) throw tooManyFields();
+  }
+}
+
+function tooManyFields(): HttpError {
+  return new HttpError(413, "TOO_LARGE", `the body has more than ${FIELDS_MAX} fields`);
+}
+
+/** The parser's message is not passed on, because it may quote a password. */
+function parsed(bytes: Uint8Array): unknown {
+  if (!isUtf8(bytes)) throw badRequest("the body is not UTF-8");
+  checkJsonFields(bytes);
+  try {
+    return JSON.parse(text(bytes));
+  } catch (cause) {
+    if (cause instanceof SyntaxError || cause instanceof RangeError) throw badRequest("the body is not valid JSON");
+    throw cause;
+  }
+}
+
+/** The text of a parameter as the number or boolean that its schema wants; unchanged if it is none. */
+function typed(value: string, schema: unknown): unknown {
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault) return typed(value, schema.unwrap());
+  if (schema instanceof z.ZodNumber && /^-?\d+(?:\.\d+)?$/.test(value)) return Number(value);
+  if (schema instanceof z.ZodBoolean && /^(?:true|false|)$/i.test(value)) return value.toLowerCase() !== "false";
+  return value;
+}
+
+function validated(schema: z.ZodType, value: unknown, noun: "field" | "parameter"): unknown {
+  const result = schema.safeParse(value);
+  if (result.success) return result.data;
+  const problems = result.error.issues.slice(0, PROBLEMS_SHOWN_MAX).flatMap((issue) => {
+    if (issue.code !== "unrecognized_keys")
+      return [`${z.core.toDotPath(issue.path) || "the request"}: ${issue.message}`];
+    const names = issue.keys.slice(0, PROBLEMS_SHOWN_MAX).map((name) => name.slice(0, NAME_LENGTH_SHOWN_MAX));
+    return names.map((name) => `unknown ${noun} ${z.core.toDotPath([...issue.path, name])}`);
+  });
+  throw badRequest(problems.join("; "));
+}

@@ -1,0 +1,53 @@
+/** Finds the route of a request. */
+import { badRequest, HttpError } from "./http-error.ts";
+import { decodedBytes, decodedText, type RequestTarget } from "./request-target.ts";
+import type { Route } from "./route.ts";
+
+const SHOWN_PATH_LENGTH_MAX = 200;
+
+export class RouteTable {
+  readonly #rows: readonly { readonly route: Route; readonly parts: readonly string[] }[];
+
+  constructor(routes: readonly Route[]) {
+    this.#rows = routes.map((route) => ({ route, parts: route.path.split("/").slice(1) }));
+  }
+
+  /** Throws 404 or 405. */
+  find(method: string, { path, segments }: RequestTarget): { route: Route; params: Record<string, unknown> } {
+    const rows = this.#rows.filter(({ parts }) => matches(parts, segments));
+    const found = rows.find(({ route }) => route.method === (method === "HEAD" ? "GET" : method));
+    if (found !== undefined) return { route: found.route, params: paramsOf(found.parts, segments) };
+    if (rows.length === 0) {
+      const advice = "/v1/openapi.json lists the routes, and a slash within a key is written %2F";
+      throw new HttpError(404, "INVALID_ARGUMENT", `nothing at ${path.slice(0, SHOWN_PATH_LENGTH_MAX)}; ${advice}`);
+    }
+    const allow = rows.map(({ route }) => (route.method === "GET" ? "GET, HEAD" : route.method)).join(", ");
+    throw new HttpError(405, "INVALID_ARGUMENT", `this path takes ${allow}`, { headers: { allow } });
+  }
+}
+
+/** An empty segment is no parameter, and a final slash is not ignored: a missing key must never address its bucket. */
+function matches(parts: readonly string[], segments: readonly string[]): boolean {
+  if (parts.length > segments.length) return false;
+  for (const [i, part] of parts.entries()) {
+    if (part.endsWith("*}")) return true;
+    if (part.startsWith("{") ? segments[i] === "" : segments[i] !== part) return false;
+  }
+  return parts.length === segments.length;
+}
+
+function paramsOf(parts: readonly string[], segments: readonly string[]): Record<string, unknown> {
+  const params: Record<string, unknown> = {};
+  for (const [i, part] of parts.entries()) {
+    if (part.endsWith("*}")) params[part.slice(1, -2)] = restOf(segments.slice(i));
+    else if (part === "{key}") params["key"] = new Uint8Array(decodedBytes(segments[i]!));
+    else if (part.startsWith("{")) params[part.slice(1, -1)] = decodedText(segments[i]!);
+  }
+  return params;
+}
+
+function restOf(segments: readonly string[]): string {
+  const names = segments.map(decodedText);
+  if (names.some((name) => /[/\\]/.test(name))) throw badRequest("this path must not contain encoded slashes");
+  return names.join("/");
+}

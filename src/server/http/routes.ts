@@ -1,0 +1,28 @@
+/** All routes of the HTTP port. */
+import { z } from "zod";
+import { type HttpReply, jsonReply } from "./http-reply.ts";
+import { openApiDocument } from "./openapi.ts";
+import { type Route, route } from "./route.ts";
+import { HEALTH_ROUTES } from "./routes/health.ts";
+import { SESSION_ROUTES } from "./routes/session.ts";
+import { USER_ROUTES } from "./routes/users.ts";
+
+let document: HttpReply | null = null;
+
+export const ROUTES: readonly Route[] = [
+  ...SESSION_ROUTES,
+  ...USER_ROUTES,
+  ...HEALTH_ROUTES,
+  route({
+    id: "getOpenApi",
+    method: "GET",
+    path: "/v1/openapi.json",
+    summary: "This document",
+    access: "public",
+    reply: z.looseObject({ openapi: z.string() }),
+    handle: ({ node }) => {
+      document ??= jsonReply(200, openApiDocument(ROUTES, node.port.settings.version));
+      return document;
+    },
+  }),
+];

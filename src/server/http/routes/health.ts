@@ -1,0 +1,74 @@
+/** Routes for supervisors and operators: whether the node lives, whether it can serve, and its state. */
+import { z } from "zod";
+import type { HttpNode, NodeStatus } from "../http-node.ts";
+import { jsonReply } from "../http-reply.ts";
+import { type Route, route } from "../route.ts";
+
+const HEALTH = z.object({
+  status: z.enum(["ok", "unavailable"]),
+  node: z.string(),
+  shardsWithoutLeader: z.array(z.int()),
+  writable: z.boolean().describe("False while disks are full or leaders are missing."),
+  problem: z.string().optional().describe("What keeps the node from taking part in its cluster."),
+});
+
+export const HEALTH_ROUTES: readonly Route[] = [
+  route({
+    id: "getLiveness",
+    method: "GET",
+    path: "/health/live",
+    summary: "Succeeds while the process answers, whatever the state of its cluster",
+    access: "public",
+    reply: z.object({ status: z.literal("ok"), node: z.string() }),
+    handle: ({ node }) => ({ status: "ok" as const, node: node.port.coordinator.nodeName }),
+  }),
+  route({
+    id: "getReadiness",
+    method: "GET",
+    path: "/health/ready",
+    summary: "Whether clients can log in and read every shard through this node",
+    access: "public",
+    reply: HEALTH.extend({ reason: z.string().optional() }).meta({ id: "Readiness" }),
+    otherStatuses: { 503: "Not ready; `reason` says why" },
+    handle: ({ node }) => {
+      const health = healthOf(node.status());
+      const reason = reasonOf(health, node);
+      return reason === null ? health : jsonReply(503, { ...health, status: "unavailable", reason });
+    },
+  }),
+  route({
+    id: "getHealth",
+    method: "GET",
+    path: "/health",
+    summary: "Whether reads of every shard are answered through this node",
+    access: "public",
+    reply: HEALTH.meta({ id: "Health" }),
+    otherStatuses: { 503: "They are not" },
+    handle: ({ node }) => {
+      const health = healthOf(node.status());
+      return jsonReply(health.status === "ok" ? 200 : 503, health);
+    },
+  }),
+  route({
+    id: "getStatus",
+    method: "GET",
+    path: "/status",
+    summary: "The state of the node, its shards and the members of its cluster",
+    access: "login",
+    reply: z.looseObject({ node: z.string(), cluster: z.string(), version: z.string() }),
+    handle: ({ node }) => jsonReply(200, node.status()),
+  }),
+];
+
+function healthOf({ node, shards, problem }: NodeStatus): z.infer<typeof HEALTH> {
+  const shardsWithoutLeader = shards.filter(({ readable }) => !readable).map(({ shard }) => shard);
+  const status = shardsWithoutLeader.length === 0 && problem === undefined ? "ok" : "unavailable";
+  return { status, node, shardsWithoutLeader, writable: shards.every(({ writable }) => writable), problem };
+}
+
+function reasonOf({ problem, shardsWithoutLeader }: z.infer<typeof HEALTH>, { port }: HttpNode): string | null {
+  if (problem !== undefined) return problem;
+  if (shardsWithoutLeader.length > 0)
+    return `no leader with a majority is known for shard ${shardsWithoutLeader.join(", ")}`;
+  return port.access.isOpen || port.access.content.version > 0 ? null : "this node does not know the users yet";
+}

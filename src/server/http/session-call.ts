@@ -1,0 +1,190 @@
+/**
+ * One request of the binary protocol, made for an HTTP client. Like a connection, it waits while the node is congested and until
+ * its tenant has a share of the turn. The session runs in events of the node's clock and never within a promise, so a defect
+ * there stops the node as anywhere else. Main thread only.
+ */
+import type { EnvelopeError } from "../../core/errors.ts";
+import { NO_REQUEST } from "../../wire/binary-format.ts";
+import type { BinaryReply, BinaryRequest, ErrorReply } from "../../wire/binary-messages.ts";
+import type { ConnectionLogin } from "../access/connection-login.ts";
+import type { BinaryPort } from "../binary/binary-connection.ts";
+import { BinarySession } from "../binary/binary-session.ts";
+import { LoginGuard } from "../binary/guard.ts";
+import { failure } from "../binary/replies.ts";
+import type { ReplySink } from "../binary/reply-sink.ts";
+import { actOf, isWrite } from "../binary/rights.ts";
+import type { PortClient } from "../connection-port.ts";
+import { ConnectionShare } from "../connection-share.ts";
+import { errorReply } from "../error-reply.ts";
+import { FIRST_BUCKET } from "../session.ts";
+import type { TurnTaker } from "../turn-shares.ts";
+import type { Exchange } from "./exchange.ts";
+import { thrown } from "./http-error.ts";
+
+const REQUEST_ID = 1;
+/** Costs in the units of connection-share.ts. */
+const HTTP_COST = 40;
+const ARGUMENTS_PER_OPERATION = 8;
+/** A larger result is dropped while the memory of all clients is over its limit. */
+const SMALL_RESULT_BYTES = 64 * 1024;
+const OVER_RATE = failure("RATE_LIMITED", "too many requests a second; it was not executed");
+const NO_MEMORY = failure("OVERLOADED", "clients hold too much memory (clientMemoryBytes) for this reply");
+
+export class SessionCall implements PortClient, ReplySink, TurnTaker {
+  /** The client port does not list it. */
+  readonly id = 0;
+  readonly commandCount = 1;
+  /** Credits limit the replies. */
+  readonly isFull = false;
+  readonly #port: BinaryPort;
+  readonly #exchange: Exchange;
+  readonly #request: BinaryRequest;
+  readonly #guard: LoginGuard;
+  readonly #session: BinarySession;
+  readonly #share: ConnectionShare;
+  readonly #replies: BinaryReply[] = [];
+  #wake: (() => void) | null = null;
+  #state: "waiting" | "running" | "ended" = "waiting";
+
+  constructor(port: BinaryPort, login: ConnectionLogin, exchange: Exchange, request: BinaryRequest) {
+    this.#port = port;
+    this.#exchange = exchange;
+    this.#request = request;
+    this.#guard = new LoginGuard(login);
+    this.#session = new BinarySession(port.binary, this, this.#guard);
+    this.#session.skipGreeting();
+    const tenant = login.tenantName("bucket" in request ? request.bucket : FIRST_BUCKET);
+    this.#share = new ConnectionShare(port.shares, this, tenant);
+    port.clock.soon(() => this.takeTurn());
+  }
+
+  /** The next reply. Rejects with an error reply. */
+  async next(): Promise<BinaryReply> {
+    if (this.#replies.length === 0) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+    const reply = this.#replies.shift()!;
+    if (reply.type === "error") throw thrown(reply);
+    return reply;
+  }
+
+  /** Allows one more reply of a stream. */
+  grant(): void {
+    this.#port.clock.soon(() => this.takeTurn());
+  }
+
+  end(): void {
+    if (this.#state === "ended") return;
+    this.#state = "ended";
+    this.#session.end();
+    this.#share.end();
+    this.#port.forget(this);
+  }
+
+  // ── for the caller ──
+
+  loginChanged(): void {
+    const objection = this.#isStream && this.#state === "running" ? this.#guard.objection(this.#request) : null;
+    if (objection !== null) this.#fail(objection);
+  }
+
+  finish(reason: EnvelopeError): void {
+    if (this.#isStream || this.#state === "waiting") this.cancel(reason);
+  }
+
+  cancel({ code, message }: EnvelopeError): void {
+    if (this.#state === "waiting" || !mayWrite(this.#request)) this.#fail(failure(code, message, "safe"));
+    else this.#fail(failure(code, `${message}; it may have been executed`, "unknown"));
+  }
+
+  // ── for the port ──
+
+  /** Sends the request, or later a credit. */
+  takeTurn(): void {
+    if (this.#state === "ended") return;
+    const { coordinator, shares, clock } = this.#port;
+    if (this.#state === "running") {
+      if (!shares.hasShare(this.#share.tenant)) return this.#share.wait();
+      return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
+    }
+    if (coordinator.congested) return this.#port.waitForRelief(this);
+    if (!shares.admits(this.#share.tenant)) return this.#share.wait();
+    const request = this.#request;
+    const operationCount = "operations" in request ? request.operations.length : 1;
+    this.#share.worked(HTTP_COST);
+    if (!this.#share.command(operationCount * ARGUMENTS_PER_OPERATION, bytesIn(request))) {
+      return this.reply(REQUEST_ID, OVER_RATE);
+    }
+    this.#state = "running";
+    this.#session.handle(REQUEST_ID, request, clock.monotonicMs());
+  }
+
+  tryContinue(): void {
+    this.takeTurn();
+  }
+
+  flush(): void {}
+
+  // ── from the session ──
+
+  reply(_id: number, reply: BinaryReply): void {
+    if (this.#state === "ended") return;
+    const { memory, traffic } = this.#port;
+    if (reply.type === "error") traffic.noteError(errorReply(reply.code, ""));
+    const byteCount = bytesIn(reply);
+    if (byteCount > SMALL_RESULT_BYTES && memory.bytes > memory.bytesMax) {
+      const dropped = failure("TOO_LARGE", `it was done, but ${NO_MEMORY.message}`);
+      return this.#deliver(mayWrite(this.#request) ? dropped : NO_MEMORY);
+    }
+    this.#share.sent(byteCount);
+    this.#exchange.resultBytes = byteCount + this.#session.scans.heldBytes;
+    if (byteCount > SMALL_RESULT_BYTES) this.#exchange.connection.changed();
+    this.#deliver(byteCount === 0 || reply.type === "page" ? reply : copied(reply));
+  }
+
+  agreed(): void {}
+
+  /** The port executes reads before it flushes. */
+  gathering(): void {
+    this.#port.flushSoon(this);
+  }
+
+  eased(): void {}
+
+  get #isStream(): boolean {
+    return "credits" in this.#request;
+  }
+
+  #fail(error: ErrorReply): void {
+    if (this.#state === "ended") return;
+    this.end();
+    this.#deliver(error);
+  }
+
+  #deliver(reply: BinaryReply): void {
+    this.#replies.push(reply);
+    this.#wake?.();
+  }
+}
+
+function mayWrite(request: BinaryRequest): boolean {
+  if (request.type === "operation") return isWrite(request.operation);
+  return request.type === "batch" ? request.operations.some(isWrite) : actOf(request) !== null;
+}
+
+/** The length of all keys and values in a message. */
+function bytesIn(part: unknown): number {
+  if (typeof part !== "object" || part === null) return 0;
+  if (part instanceof Uint8Array) return part.length;
+  return Object.values(part).reduce((total: number, inner) => total + bytesIn(inner), 0);
+}
+
+/** The bytes of a reply belong to the session, except those of a scan. */
+function copied<Part>(part: Part): Part {
+  if (typeof part !== "object" || part === null) return part;
+  if (part instanceof Uint8Array) return new Uint8Array(part) as Part;
+  if (Array.isArray(part)) return part.map(copied) as Part;
+  return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner)])) as Part;
+}
