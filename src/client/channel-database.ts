@@ -1,9 +1,11 @@
 /** A database over any kind of channel: sockets to a cluster, or calls inside the process. */
+import { invalidKeep, keepFields, parseKeep } from "../core/bucket-keeps.ts";
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
 import type { Caller, CallKind, ReplyOf } from "./caller.ts";
 import { checkedText } from "./codec.ts";
 import type {
+  AlterOptions,
   Bucket,
   BucketInfo,
   BucketOptions,
@@ -13,7 +15,7 @@ import type {
   Database,
   DatabaseStatus,
 } from "./database.ts";
-import { BucketExistsError } from "./errors.ts";
+import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
 import { Values } from "./values.ts";
@@ -68,10 +70,13 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
-    const { durability, ifAbsent, ...options } = given;
+    const { durability, ifAbsent, history, changes, ...options } = given;
+    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
+    // Older nodes know only `createBucket`.
+    const isPlain = !keeps.historyMs && !keeps.changesMs;
     const bucket = checkedText(name);
     const request = (deadlineMs: number): BinaryRequest => ({
-      type: "createBucket",
+      ...(isPlain ? { type: "createBucket" } : { type: "configureBucket", ...keeps }),
       deadlineMs,
       bucket,
       durability: checkedText(durability ?? ""),
@@ -81,6 +86,14 @@ class ChannelBuckets implements Buckets {
     } catch (cause) {
       if (ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
     }
+  }
+
+  async alter(name: string, given: AlterOptions): Promise<void> {
+    checkOptions("buckets.alter", given);
+    const { history, changes, ...options } = given;
+    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
+    const request = { type: "configureBucket", bucket: checkedText(name), durability: null, ...keeps } as const;
+    await ask(this.#caller, "admin", (deadlineMs) => ({ ...request, deadlineMs }), options, "done");
   }
 
   async drop(name: string, options: CallOptions = {}): Promise<void> {
@@ -96,7 +109,11 @@ class ChannelBuckets implements Buckets {
   async list(options: CallOptions = {}): Promise<readonly BucketInfo[]> {
     const request = (deadlineMs: number): BinaryRequest => ({ type: "listBuckets", deadlineMs });
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets.map(({ name, durability }) => ({ name, durability }));
+    return buckets.map(({ name, durability, historyMs, changesMs }) => ({
+      name,
+      durability,
+      ...keepFields(historyMs || null, changesMs || null),
+    }));
   }
 
   async count(name: string, options: CallOptions = {}): Promise<number> {
@@ -110,6 +127,14 @@ class ChannelBuckets implements Buckets {
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
     return buckets[0]?.keyCount ?? 0;
   }
+}
+
+/** Null if the setting is not given. */
+function keptMs(setting: string, given: unknown): number | null {
+  if (given === undefined) return null;
+  const ms = parseKeep(given);
+  if (ms === null) throw new InvalidArgumentError(invalidKeep(setting));
+  return ms;
 }
 
 /** A call that any node can answer. */

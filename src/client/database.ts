@@ -219,9 +219,23 @@ export interface Bucket<T> {
 export interface BucketInfo {
   readonly name: string;
   readonly durability: string;
+  /** How long it keeps history and changes; absent if it keeps none. */
+  readonly historyMs?: number;
+  readonly changesMs?: number;
 }
 
-export interface CreateOptions extends CallOptions {
+/** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */
+export type Duration = number | string;
+
+/** What a bucket keeps besides its present values. `true` is a day; `false` and 0 turn it off. */
+export interface AlterOptions extends CallOptions {
+  /** How long replaced and deleted values stay readable. */
+  readonly history?: Duration | boolean;
+  /** How long events are kept for watches. */
+  readonly changes?: Duration | boolean;
+}
+
+export interface CreateOptions extends AlterOptions {
   /** When a write is acknowledged; default: the cluster's setting. */
   readonly durability?: "sync" | "os" | `interval:${number}`;
   /** An existing bucket is left unchanged, without an error. */
@@ -231,6 +245,8 @@ export interface CreateOptions extends CallOptions {
 export interface Buckets {
   /** BUCKET_EXISTS when there is one of that name. */
   create(name: string, options?: CreateOptions): Promise<void>;
+  /** Changes the given settings. NO_BUCKET when there is none. */
+  alter(name: string, options: AlterOptions): Promise<void>;
   /** NO_BUCKET when there is none. */
   drop(name: string, options?: CallOptions): Promise<void>;
   /** Removes all keys. */

@@ -3,6 +3,7 @@
  * ttl: 5 }` learns about `ttlMs`. The tables follow the types: a new option breaks the compile here.
  */
 import type {
+  AlterOptions,
   BucketOptions,
   CallOptions,
   CommitOptions,
@@ -25,6 +26,7 @@ const READ: Names<ReadOptions> = { ...CALL, read: true };
 const PUT: Names<PutOptions<unknown>> = { ...CALL, ...CONDITION, ...EXPIRY };
 const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
 const SCAN: Names<ScanOptions> = { ...CALL, ...RANGE, versions: true };
+const ALTER: Names<AlterOptions> = { ...CALL, history: true, changes: true };
 const TLS: Names<TlsOptions> = { ca: true, cert: true, key: true, serverName: true };
 const CONNECT: Names<ConnectOptions> = {
   nodes: true,
@@ -59,7 +61,8 @@ const OPTIONS = {
   "batch.check": CONDITION,
   commit: { ...CALL, atomic: true } satisfies Names<CommitOptions>,
   bucket: { codec: true, schema: true, read: true } satisfies Names<BucketOptions<unknown>>,
-  "buckets.create": { ...CALL, durability: true, ifAbsent: true } satisfies Names<CreateOptions>,
+  "buckets.alter": ALTER,
+  "buckets.create": { ...ALTER, durability: true, ifAbsent: true } satisfies Names<CreateOptions>,
   connect: CONNECT,
   tls: TLS,
 };

@@ -4,6 +4,7 @@
  * leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
 import { encode } from "@msgpack/msgpack";
+import { type BucketKeeps, keepFields } from "../core/bucket-keeps.ts";
 import { text, utf8 } from "../core/bytes.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
@@ -11,6 +12,7 @@ import { quotaFields } from "./bucket-quota.ts";
 import type { BucketChanges } from "./coordinator.ts";
 import { BUCKET_PREFIX, bucketKey, type Catalog, PENDING_PREFIX } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
+import { SettingsSpread } from "./settings-spread.ts";
 import { SharedRun } from "./shared-run.ts";
 
 /** Access to shards: linearizable, wherever their leaders are. */
@@ -38,6 +40,7 @@ interface Fenced {
 }
 
 export class BucketAdmin {
+  readonly settings: SettingsSpread;
   readonly #catalog: Catalog;
   readonly #access: SystemAccess;
   /** The fences under way, by bucket id, with their waiting callers. */
@@ -49,17 +52,23 @@ export class BucketAdmin {
   constructor(catalog: Catalog, access: SystemAccess) {
     this.#catalog = catalog;
     this.#access = access;
+    this.settings = new SettingsSpread(access);
     this.#pendingIds = new SharedRun((done) =>
       this.#list(PENDING_PREFIX, null, [], (ids) => done(isList(ids) ? ids.map(Number) : ids)),
     );
   }
 
-  create(name: string, durability: number | null, done: (result: Result) => void): void {
-    const profile = { consistency: "raft", ...(durability === null ? {} : { durability }) };
+  create(
+    name: string,
+    durability: number | null,
+    done: (result: Result) => void,
+    keeps: Partial<BucketKeeps> = {},
+  ): void {
+    const profile = { consistency: "raft", ...(durability === null ? {} : { durability }), ...keeps };
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
       if (result.kind === "integer") {
         this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
-        return done(OK);
+        return this.settings.ensure(this.#catalog.ref(name), done);
       }
       // Another node may have created it, and this node may not know it yet.
       const isThere = result.kind === "error" && result.code === "BUCKET_EXISTS";
@@ -70,11 +79,15 @@ export class BucketAdmin {
 
   alter(name: string, changes: BucketChanges, done: (result: Result) => void): void {
     const { selects } = changes;
-    const fields = encode({ ...quotaFields(changes), ...(selects === undefined ? {} : { selects }) });
+    const keeps = keepFields(changes.historyMs, changes.changesMs);
+    const fields = encode({ ...quotaFields(changes), ...keeps, ...(selects === undefined ? {} : { selects }) });
     this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), fields, (result) => {
       if (result.kind !== "integer") return done(result);
       // Shard 0 has decided; the next caller here must see the result.
-      this.lookUp(name, done);
+      this.lookUp(name, (found) => {
+        if (found.kind === "error" || Object.keys(keeps).length === 0) done(found);
+        else this.settings.ensure(this.#catalog.ref(name), done);
+      });
     });
   }
 
@@ -139,8 +152,9 @@ export class BucketAdmin {
     });
   }
 
-  /** Called regularly on the leader of shard 0: completes fences that another node has begun. */
+  /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */
   resume(): void {
+    for (const bucket of this.#catalog.withKeeps()) this.settings.ensure(bucket);
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 
@@ -153,7 +167,9 @@ export class BucketAdmin {
         // The change of the catalog is final. The rest is completed later, so the caller must not get "not done".
         if (fenced.kind === "error") return done(UNFINISHED);
         if (type === CommandType.dropBucket) return done(OK);
-        this.lookUp(name, (found) => done(found.kind === "error" ? UNFINISHED : OK));
+        this.lookUp(name, (found) =>
+          found.kind === "error" ? done(UNFINISHED) : this.settings.ensure(this.#catalog.ref(name), done),
+        );
       });
     });
   }

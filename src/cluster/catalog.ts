@@ -24,6 +24,7 @@ interface MutableRef extends BucketRef {
   durability: number;
   quota: BucketQuota;
   selects?: string | undefined;
+  keeps?: BucketRef["keeps"];
   revision: number;
 }
 
@@ -42,6 +43,8 @@ interface Profile {
   readonly quotaBytes?: number;
   readonly quotaKeys?: number;
   readonly rate?: number;
+  readonly historyMs?: number;
+  readonly changesMs?: number;
   readonly selects?: string;
 }
 
@@ -77,6 +80,11 @@ export class Catalog {
 
   list(): readonly BucketInfo[] {
     return [...this.#live.values()].map(({ name, id }) => ({ name, id })).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The buckets whose `history` or `changes` have been set. */
+  withKeeps(): readonly BucketRef[] {
+    return [...this.#live.values()].filter(({ keeps }) => keeps !== undefined);
   }
 
   /** Ids with an unfinished fence. */
@@ -161,6 +169,9 @@ export class Catalog {
     ref.durability = profile.durability ?? this.#defaultDurability;
     ref.quota = quotaOf(profile);
     ref.selects = profile.selects;
+    const { historyMs, changesMs } = profile;
+    const hasKeeps = historyMs !== undefined || changesMs !== undefined;
+    ref.keeps = hasKeeps ? { historyMs: historyMs ?? 0, changesMs: changesMs ?? 0, revision } : undefined;
     ref.revision = revision;
     if (ref.quota.bytes > 0 || ref.quota.keys > 0) this.#quotas.set(id, ref.quota);
     if (isNew) this.onNewId(ref);

@@ -3,6 +3,7 @@
  * at the leader or forwards it there, and resolves each operation exactly once: during the call (a read from memory) or later.
  * Main thread only.
  */
+import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import type { Features } from "./features.ts";
 import type { ReadRequest, ScanRequest, ShardStats } from "../bridge/shard-protocol.ts";
 import type { ByteRange } from "../record/command-format.ts";
@@ -33,12 +34,14 @@ export interface BucketRef {
   /** The durability of its writes (record/durability.ts), if the shard has a single voter. */
   readonly durability: number;
   readonly quota: BucketQuota;
+  /** With the revision of the catalog's entry; undefined if they were never set. */
+  readonly keeps?: (BucketKeeps & { readonly revision: number }) | undefined;
   /** Of a numbered bucket: the one that SELECT of the number chooses in its place. */
   readonly selects?: string | undefined;
 }
 
 /** What may be changed of a bucket. */
-export interface BucketChanges extends Partial<BucketQuota> {
+export interface BucketChanges extends Partial<BucketQuota>, Partial<BucketKeeps> {
   /** Of a numbered bucket; its own name: itself. */
   readonly selects?: string;
 }
@@ -135,7 +138,13 @@ export interface Coordinator {
   refreshBuckets(waiter: Waiter, tag: number): void;
   buckets(): readonly BucketInfo[];
   /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. `durability` null: as the node has it. */
-  createBucket(name: string, durability: number | null, waiter: Waiter, tag: number): void;
+  createBucket(
+    name: string,
+    durability: number | null,
+    waiter: Waiter,
+    tag: number,
+    keeps?: Partial<BucketKeeps>,
+  ): void;
   /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
   alterBucket(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
   /** Drops a bucket; ok, or NO_BUCKET. */

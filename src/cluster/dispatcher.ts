@@ -52,7 +52,11 @@ export class Dispatcher implements SystemAccess {
       ask: (name, done) => this.buckets.lookUp(name, done),
       resubmit: (operation) => this.#resubmit(operation),
     });
-    node.catalog.onNewId = (bucket) => this.lookUps.renewed(bucket);
+    node.catalog.onNewId = (bucket) => {
+      // The settings enter each lane before this node's first write with the new id.
+      this.buckets.settings.ensure(bucket);
+      this.lookUps.renewed(bucket);
+    };
   }
 
   submit(work: Work, shard: number, { bucket, ordering, waiter, tag }: Origin): void {

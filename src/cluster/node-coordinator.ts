@@ -3,12 +3,15 @@
  * to the parts that serve them: sessions, buckets, members and status. Main thread only.
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
-import { OK, type Result } from "../record/result.ts";
+import type { BucketKeeps } from "../core/bucket-keeps.ts";
+import { errorResult, OK, type Result } from "../record/result.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
-import type { Features } from "./features.ts";
+import { Feature, type Features } from "./features.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
 import { SessionAdmin } from "./session-admin.ts";
+
+const NOT_UPGRADED = errorResult("UNAVAILABLE", "history and changes need a newer build on every member");
 
 export class NodeCoordinator extends Router implements Coordinator {
   readonly shardCount: number;
@@ -67,12 +70,24 @@ export class NodeCoordinator extends Router implements Coordinator {
     this.dispatcher.buckets.refresh((result) => waiter.resolve(tag, result));
   }
 
-  createBucket(name: string, durability: number | null, waiter: Waiter, tag: number): void {
-    this.dispatcher.buckets.create(name, durability, (result) => waiter.resolve(tag, result));
+  createBucket(
+    name: string,
+    durability: number | null,
+    waiter: Waiter,
+    tag: number,
+    keeps: Partial<BucketKeeps> = {},
+  ): void {
+    if (this.#isTooNew(keeps)) return waiter.resolve(tag, NOT_UPGRADED);
+    this.dispatcher.buckets.create(name, durability, (result) => waiter.resolve(tag, result), keeps);
   }
 
   alterBucket(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void {
+    if (this.#isTooNew(changes)) return waiter.resolve(tag, NOT_UPGRADED);
     this.dispatcher.buckets.alter(name, changes, (result) => waiter.resolve(tag, result));
+  }
+
+  #isTooNew({ historyMs, changesMs }: Partial<BucketKeeps>): boolean {
+    return (historyMs ?? changesMs) !== undefined && !this.features.isAgreed(Feature.moments);
   }
 
   dropBucket(name: string, waiter: Waiter, tag: number): void {

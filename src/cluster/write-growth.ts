@@ -95,6 +95,7 @@ export class WriteGrowth {
       case CommandType.foundAccess:
       case CommandType.alterBucket:
       case CommandType.setLimits:
+      case CommandType.setBucket:
       case CommandType.setReplication:
         return;
       default:

@@ -118,6 +118,8 @@ export const CommandType = {
    * empty (bit-combination-format.ts). Result: integer, the new length.
    */
   combineBits: 36,
+  /** In the system bucket of every shard: the settings of a bucket (bucket-settings-format.ts). Result: ok. */
+  setBucket: 43,
 } as const;
 export type CommandType = (typeof CommandType)[keyof typeof CommandType];
 

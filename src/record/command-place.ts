@@ -44,6 +44,7 @@ const PLACES: Record<keyof typeof CommandType, Place> = {
   removeAccess: "system",
   foundAccess: "system",
   setLimits: "system",
+  setBucket: "system",
   setReplication: "system",
 };
 

@@ -60,6 +60,7 @@ export function applyKeyCommand(context: KeyContext): Result | null {
     case CommandType.removeAccess:
     case CommandType.foundAccess:
     case CommandType.setLimits:
+    case CommandType.setBucket:
     case CommandType.setReplication:
     case CommandType.transaction:
     case CommandType.rename:

@@ -45,6 +45,7 @@ import {
   applySetReplication,
 } from "./apply-members.ts";
 import { applyCloseSession, applyOpenSession, hasRoomForOnce, keepOutcome, knownOutcome } from "./apply-session.ts";
+import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import type { CommandContext } from "./command-context.ts";
 
@@ -233,6 +234,8 @@ function applyCommand(context: CommandContext): Result | null {
       return applyAlterBucket(context);
     case CommandType.setLimits:
       return applySetLimits(context);
+    case CommandType.setBucket:
+      return applySetBucket(context);
     case CommandType.foundCluster:
       return applyFoundCluster(context);
     case CommandType.admitMember:

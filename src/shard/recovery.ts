@@ -17,6 +17,7 @@ import type { Logger } from "../env/environment.ts";
 import { HardStateFile } from "../log/hard-state-file.ts";
 import type { Log } from "../log/log.ts";
 import { LogLoss } from "../log/log-loss.ts";
+import { settingsIn } from "../record/bucket-settings-format.ts";
 import { openLog } from "./open-log.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import { CommandReader } from "../record/command-format.ts";
@@ -125,6 +126,7 @@ export function continueWith(
   for (const change of system) {
     noteFence(fences, change.key);
     noteLimits(context, change);
+    noteSettings(store, change);
   }
   checkArenas(context.valueBytesMax, memory);
   fences.flushed(fences.size);
@@ -352,6 +354,11 @@ function systemContent(store: VersionStore, nowMs: number): SystemChange[] {
 function noteLimits(context: CommandContext, { key, value }: SystemChange): void {
   if (value === null || text(key) !== LIMITS_KEY) return;
   context.valueBytesMax = decodeLimits(value) ?? context.valueBytesMax;
+}
+
+function noteSettings(store: VersionStore, { key, value }: SystemChange): void {
+  const settings = settingsIn(key, value);
+  if (settings !== null) store.settings.set(settings);
 }
 
 function flushedMs(tree: Tree): number {

@@ -19,6 +19,7 @@ import type { Clock } from "../env/clock.ts";
 import { type FoundVersion, type TwoWayCursor, VersionKind } from "../record/version.ts";
 import type { KeyPrefix } from "../storage/key-prefix.ts";
 import type { Tree } from "../storage/tree.ts";
+import { AppliedSettings } from "./applied-settings.ts";
 import { ChangingValue } from "./changing-value.ts";
 import type { FoundValue } from "./key-context.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
@@ -48,6 +49,7 @@ export class VersionStore implements FoundValue {
   readonly arenas: ArenaPool;
   readonly memtables: MemtableSet;
   readonly snapshots: Snapshots;
+  readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
   readonly places: ValuePlaces | null;
   /** Keys whose look-ups must fail. */

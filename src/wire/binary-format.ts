@@ -59,6 +59,7 @@ export const RequestType = {
   closeSession: 14,
   topology: 15,
   status: 16,
+  configureBucket: 25,
 } as const;
 
 export const ReplyType = {

@@ -169,6 +169,15 @@ export type BinaryRequest =
   | { readonly type: "cancel"; readonly target: number }
   /** `done`. `durability` is `sync`, `interval:<ms>` or `os`; empty: the node's default. */
   | { readonly type: "createBucket"; readonly deadlineMs: number; readonly bucket: string; readonly durability: string }
+  /** `done`. Sets how long a bucket keeps history and changes; null: as before. With a `durability` it creates the bucket. */
+  | {
+      readonly type: "configureBucket";
+      readonly deadlineMs: number;
+      readonly bucket: string;
+      readonly durability: string | null;
+      readonly historyMs: number | null;
+      readonly changesMs: number | null;
+    }
   | { readonly type: "dropBucket"; readonly deadlineMs: number; readonly bucket: string }
   | { readonly type: "emptyBucket"; readonly deadlineMs: number; readonly bucket: string }
   /** `buckets`. */
@@ -229,6 +238,9 @@ export interface BucketDescription {
   readonly durability: string;
   /** −1: not counted. */
   readonly keyCount: number;
+  /** Absent if neither was ever set. */
+  readonly historyMs?: number;
+  readonly changesMs?: number;
 }
 
 export interface ScanReplyEntry {

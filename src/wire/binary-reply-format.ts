@@ -12,7 +12,7 @@
  *   flag       [bool]
  *   results    [[result…]]        result: [type of the reply, its body]
  *   page       [isLast bool, [entry…]]        entry: [key bin, expiryMs, value bin]
- *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount]
+ *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?]
  *   session    [session]
  *   topology   [version, shardCount, pointsPerShard, [member…], [leader…]]
  *              member: [name str, clientAddress str, rack str, isLeaving bool, isConnected bool]
@@ -20,6 +20,8 @@
  *   error      [code str, message str, retry: place in RETRIES, from 1]
  *
  * A `version` is present only if the request has asked for it.
+ *
+ * Length: the encoder and the decoder of each basic reply stand side by side.
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
@@ -288,13 +290,16 @@ function decodeEntry(from: PackReader): ScanReplyEntry {
 function encodeBuckets(buckets: readonly BucketDescription[], into: ByteWriter): void {
   packArray(into, 1);
   packArray(into, buckets.length);
-  for (const { name, id, seed, durability, keyCount } of buckets) {
-    packArray(into, 5);
+  for (const { name, id, seed, durability, keyCount, historyMs, changesMs = 0 } of buckets) {
+    packArray(into, historyMs === undefined ? 5 : 7);
     packText(into, name);
     packInteger(into, id);
     packInteger(into, seed);
     packText(into, durability);
     packInteger(into, keyCount);
+    if (historyMs === undefined) continue;
+    packInteger(into, historyMs);
+    packInteger(into, changesMs);
   }
 }
 
@@ -305,8 +310,9 @@ function decodeBucket(from: PackReader): BucketDescription {
   const seed = from.count(U32_MAX);
   const durability = from.text(TEXT_BYTES_MAX);
   const keyCount = from.integer();
-  closeFields(from, extra);
-  return { name, id, seed, durability, keyCount };
+  const keeps = extra >= 2 ? { historyMs: from.count(), changesMs: from.count() } : null;
+  closeFields(from, keeps === null ? extra : extra - 2);
+  return { name, id, seed, durability, keyCount, ...keeps };
 }
 
 function encodeTopology(topology: Topology, into: ByteWriter): void {

@@ -13,6 +13,7 @@
  *   credit          [target request id, credits]
  *   cancel          [target request id]
  *   createBucket    [deadlineMs, bucket str, durability str]
+ *   configureBucket [deadlineMs, bucket str, durability str or nil, historyMs or nil, changesMs or nil]
  *   dropBucket      [deadlineMs, bucket str]
  *   emptyBucket     [deadlineMs, bucket str]
  *   listBuckets     [deadlineMs]
@@ -90,6 +91,8 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
     case "closeSession":
       packIntegers(into, request.deadlineMs, request.session);
       return;
+    case "configureBucket":
+      return encodeConfigure(request, into);
     case "createBucket":
     case "dropBucket":
     case "emptyBucket":
@@ -129,6 +132,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [RequestType.credit, 2],
   [RequestType.cancel, 1],
   [RequestType.createBucket, 3],
+  [RequestType.configureBucket, 5],
   [RequestType.dropBucket, 2],
   [RequestType.emptyBucket, 2],
   [RequestType.listBuckets, 1],
@@ -176,6 +180,8 @@ function decodeTimed(type: number, deadlineMs: number, from: PackReader, operati
         bucket: from.text(NAME_BYTES_MAX),
         durability: from.text(NAME_BYTES_MAX),
       };
+    case RequestType.configureBucket:
+      return decodeConfigure(deadlineMs, from);
     case RequestType.dropBucket:
       return { type: "dropBucket", deadlineMs, bucket: from.text(NAME_BYTES_MAX) };
     case RequestType.emptyBucket:
@@ -327,6 +333,26 @@ function encodeBucketRequest(request: BucketRequest, into: ByteWriter): void {
   packText(into, request.bucket);
   if (request.type === "createBucket") packText(into, request.durability);
   if (request.type === "describeBucket") packBoolean(into, request.countKeys);
+}
+
+type ConfigureRequest = Extract<BinaryRequest, { readonly type: "configureBucket" }>;
+
+function encodeConfigure(request: ConfigureRequest, into: ByteWriter): void {
+  packArray(into, 5);
+  packInteger(into, request.deadlineMs);
+  for (const field of [request.bucket, request.durability, request.historyMs, request.changesMs]) {
+    if (field === null) packNil(into);
+    else if (typeof field === "string") packText(into, field);
+    else packInteger(into, field);
+  }
+}
+
+function decodeConfigure(deadlineMs: number, from: PackReader): ConfigureRequest {
+  const bucket = from.text(NAME_BYTES_MAX);
+  const durability = from.nil() ? null : from.text(NAME_BYTES_MAX);
+  const historyMs = from.nil() ? null : from.count();
+  const changesMs = from.nil() ? null : from.count();
+  return { type: "configureBucket", deadlineMs, bucket, durability, historyMs, changesMs };
 }
 
 function packIntegers(into: ByteWriter, ...values: number[]): void {

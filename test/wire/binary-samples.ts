@@ -1,6 +1,7 @@
 /** Messages of every type with every form of their fields, for tests of the binary protocol. */
 import { utf8 } from "../../src/core/bytes.ts";
 import type { BinaryReply, BinaryRequest, KeyOperation, Topology } from "../../src/wire/binary-messages.ts";
+import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
 
 const KEY = utf8("user:1");
 const ANY_BYTES = Uint8Array.of(0, 0xff, 0x0d, 0x0a, 0x80);
@@ -137,6 +138,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   { type: "credit", target: 7, credits: 300 },
   { type: "cancel", target: 0xffff_ffff },
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
+  ...PAST_REQUESTS,
   { type: "dropBucket", deadlineMs: 0, bucket: "orders" },
   { type: "emptyBucket", deadlineMs: 0, bucket: "orders" },
   { type: "listBuckets", deadlineMs: 0 },
@@ -207,6 +209,7 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   },
   { type: "page", isLast: true, entries: [] },
   { type: "buckets", buckets: [{ name: "0", id: 1, seed: 1, durability: "sync", keyCount: -1 }] },
+  ...PAST_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },
   {

@@ -162,6 +162,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   /** It counts the keys. */
   "bucket info": onNamedBucket("countKeys"),
   "bucket create": onNamedBucket("createBucket"),
+  "bucket alter": onNamedBucket("configureBucket"),
   "bucket drop": onNamedBucket("dropBucket"),
   // Limits are set by other users than those whom they affect.
   "bucket quota": CLUSTER,
@@ -174,6 +175,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
 const ACTS: ReadonlySet<string> = new Set([
   ...[
     "bucket create",
+    "bucket alter",
     "bucket drop",
     "bucket quota",
     "bucket number",

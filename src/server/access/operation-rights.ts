@@ -38,6 +38,7 @@ const BUCKET_RIGHTS = {
   scan: read,
   countKeys: read,
   createBucket: admin,
+  configureBucket: admin,
   dropBucket: admin,
   emptyBucket: admin,
 } as const;

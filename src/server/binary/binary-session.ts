@@ -202,6 +202,7 @@ export class BinarySession {
         return;
       }
       case "createBucket":
+      case "configureBucket":
       case "dropBucket":
       case "emptyBucket":
       case "listBuckets":

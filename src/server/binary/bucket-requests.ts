@@ -1,5 +1,6 @@
 /** Requests about buckets as a whole. Each gets one reply. Main thread only. */
 import type { BucketRef, Coordinator } from "../../cluster/coordinator.ts";
+import { invalidKeep, KEEP_MS_MAX, keepFields } from "../../core/bucket-keeps.ts";
 import { durabilityText, parseDurability } from "../../record/durability.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import type { BinaryReply, BinaryRequest, BucketDescription } from "../../wire/binary-messages.ts";
@@ -9,13 +10,16 @@ import { failure } from "./replies.ts";
 
 export type BucketRequest = Extract<
   BinaryRequest,
-  { readonly type: "createBucket" | "dropBucket" | "emptyBucket" | "listBuckets" | "describeBucket" }
+  {
+    readonly type: "createBucket" | "configureBucket" | "dropBucket" | "emptyBucket" | "listBuckets" | "describeBucket";
+  }
 >;
 
 type Answer = (reply: BinaryReply) => void;
 
 const NOT_COUNTED = -1;
 const DONE: BinaryReply = { type: "done", durability: "sync" };
+const TOO_LONG = failure("INVALID_ARGUMENT", invalidKeep("history or changes"));
 const INVALID_NAME = failure(
   "INVALID_ARGUMENT",
   "invalid bucket name: 1 to 255 bytes of UTF-8 in normal form C, without slashes and control characters",
@@ -45,17 +49,23 @@ export function bucketRequest(
   else change(coordinator, request, answer);
 }
 
-type Change = Extract<BucketRequest, { readonly type: "createBucket" | "dropBucket" | "emptyBucket" }>;
+type Change = Extract<
+  BucketRequest,
+  { readonly type: "createBucket" | "configureBucket" | "dropBucket" | "emptyBucket" }
+>;
 
 function change(coordinator: Coordinator, request: Change, answer: Answer): void {
   const waiter = { resolve: (_: number, result: Result) => answer(failed(result) ?? DONE) };
   if (request.type === "dropBucket") coordinator.dropBucket(request.bucket, waiter, 0);
   else if (request.type === "emptyBucket") coordinator.renewBucket(request.bucket, waiter, 0);
   else {
+    const keeps = request.type === "createBucket" ? {} : keepFields(request.historyMs, request.changesMs);
+    if (Object.values(keeps).some((ms) => ms > KEEP_MS_MAX)) return answer(TOO_LONG);
+    if (request.durability === null) return coordinator.alterBucket(request.bucket, keeps, waiter, 0);
     const durability = request.durability === "" ? null : parseDurability(request.durability);
     if (durability === null && request.durability !== "") {
       answer(failure("INVALID_ARGUMENT", "the durability is sync, os or interval:<milliseconds up to 60000>"));
-    } else coordinator.createBucket(request.bucket, durability, waiter, 0);
+    } else coordinator.createBucket(request.bucket, durability, waiter, 0, keeps);
   }
 }
 
@@ -90,8 +100,15 @@ function described(coordinator: Coordinator, sees: (bucket: string) => boolean):
   return buckets.map(({ name }) => description(coordinator.bucket(name), NOT_COUNTED));
 }
 
-function description({ name, id, seed, durability }: BucketRef, keyCount: number): BucketDescription {
-  return { name, id, seed, durability: durabilityText(durability), keyCount };
+function description({ name, id, seed, durability, keeps }: BucketRef, keyCount: number): BucketDescription {
+  return {
+    name,
+    id,
+    seed,
+    durability: durabilityText(durability),
+    keyCount,
+    ...keepFields(keeps?.historyMs, keeps?.changesMs),
+  };
 }
 
 function failed(result: Result): BinaryReply | null {

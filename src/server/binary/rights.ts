@@ -21,6 +21,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
     case "createBucket":
+    case "configureBucket":
     case "dropBucket":
     case "emptyBucket":
       return ask(bucketRights(request.type), request.bucket, null);
@@ -58,6 +59,8 @@ export function actOf(request: BinaryRequest): string | null {
   switch (request.type) {
     case "createBucket":
       return `bucket|create ${request.bucket}`;
+    case "configureBucket":
+      return `bucket|${request.durability === null ? "alter" : "create"} ${request.bucket}`;
     case "dropBucket":
       return `bucket|drop ${request.bucket}`;
     case "emptyBucket":

@@ -3,7 +3,13 @@ import { Right } from "../../record/access-format.ts";
 import { durabilityText } from "../../record/durability.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { bucketName } from "../bucket-name.ts";
-import { type BucketOptions, createOptions, quotaOptions } from "./kit/bucket-options.ts";
+import {
+  alterOptions,
+  type BucketOptions,
+  createOptions,
+  durationProblem,
+  quotaOptions,
+} from "./kit/bucket-options.ts";
 import { countBucket, emptyBuckets, NUMBERED_BUCKETS, numberedBucket, whenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry, type CommandHandler } from "../command-table.ts";
@@ -20,6 +26,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
       subcommand("list", 2, "", "The names of all buckets.", listBuckets),
       subcommand("info", 3, "<name>", "What the bucket holds, and its limits.", bucket),
       subcommand("create", -3, "<name> [<option> <value> ...]", "Create a bucket.", bucket),
+      subcommand("alter", -5, "<name> HISTORY|CHANGES <duration> ...", "Change what the bucket keeps.", bucket),
       subcommand("drop", 3, "<name>", "Remove a bucket with all its keys.", bucket),
       subcommand("quota", -4, "<name> <limit> ...", "Limit bytes, keys or commands a second.", bucket),
       subcommand("number", 4, "<name> <1-15>", "Let SELECT of the number choose the bucket.", numberBucket),
@@ -138,34 +145,37 @@ function listBuckets(client: ConnectedClient): void {
 
 function bucket(client: ConnectedClient, request: RequestArguments): void {
   const action = request.word(1);
-  const options = action === "quota" ? quotaOptions(request) : createOptions(request);
+  const parse = action === "quota" ? quotaOptions : action === "alter" ? alterOptions : createOptions;
+  const options = parse(request);
   const name = bucketName(request.view(2));
-  if (options === null) client.replyError(SYNTAX);
+  if (options === null) client.replyError(durationProblem(request) ?? SYNTAX);
   else if (name === null) client.replyError(INVALID_BUCKET_NAME);
   else if (action === "info") bucketInfo(client, name);
   else if (action === "create") createBucket(client, name, options);
   else if (action === "quota") client.coordinator.alterBucket(name, options.quota, whenDone(replyWhenDone(client)), 0);
+  else if (action === "alter") client.coordinator.alterBucket(name, options.keeps, whenDone(replyWhenDone(client)), 0);
   else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0);
 }
 
 /** A user who may create the bucket may set its first limits. They apply when the answer arrives. */
-function createBucket(client: ConnectedClient, name: string, { durability, quota }: BucketOptions): void {
+function createBucket(client: ConnectedClient, name: string, { durability, quota, keeps }: BucketOptions): void {
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const created: Done = (error) => {
     if (error !== null || Object.keys(quota).length === 0) done(error);
     else coordinator.alterBucket(name, quota, whenDone(done), 0);
   };
-  coordinator.createBucket(name, durability, whenDone(created), 0);
+  coordinator.createBucket(name, durability, whenDone(created), 0, keeps);
 }
 
 function bucketInfo(client: ConnectedClient, name: string): void {
   const { coordinator } = client;
   const answer = replyLater(client);
   const finish = (error: string | null, keys = 0, bytes = 0): void => {
-    const { id, durability, quota } = coordinator.bucket(name);
+    const { id, durability, quota, keeps } = coordinator.bucket(name);
     const limits = { "quota-bytes": quota.bytes, "quota-keys": quota.keys, rate: quota.rate };
-    const info = { name, id, durability: durabilityText(durability), keys, bytes, ...limits };
+    const kept = { "history-ms": keeps?.historyMs ?? 0, "changes-ms": keeps?.changesMs ?? 0 };
+    const info = { name, id, durability: durabilityText(durability), keys, bytes, ...limits, ...kept };
     answer(error ?? (id === 0 ? noSuchBucket(name) : null), info);
   };
   const count: Done = (error) => {

@@ -1,5 +1,6 @@
-/** Parses the options of BUCKET CREATE and BUCKET QUOTA. */
+/** Parses the options of BUCKET CREATE, ALTER and QUOTA. */
 import type { BucketQuota } from "../../../cluster/coordinator.ts";
+import { type BucketKeeps, invalidKeep, parseKeep } from "../../../core/bucket-keeps.ts";
 import { parseByteSize } from "../../../core/byte-size.ts";
 import { parseDurability } from "../../../record/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -11,21 +12,40 @@ export interface BucketOptions {
   durability: number | null;
   /** The given limits. */
   quota: { -readonly [Field in keyof BucketQuota]?: number };
+  keeps: { -readonly [Field in keyof BucketKeeps]?: number };
 }
 
-/** `[DURABILITY sync|os|interval:<ms>] [QUOTA bytes] [KEYS count] [RATE commands a second]`; null: not understood. */
+/** `[DURABILITY sync|os|interval:<ms>] [QUOTA bytes] [KEYS count] [RATE count]` and those of ALTER; null: not understood. */
 export function createOptions(request: RequestArguments): BucketOptions | null {
-  const options: BucketOptions = { durability: null, quota: {} };
+  const options: BucketOptions = { durability: null, quota: {}, keeps: {} };
   return takePairs(request, 3, options) ? options : null;
 }
 
 /** `[bytes] [KEYS count] [RATE commands a second]`, at least one of them; 0 stands for no limit. Null: not understood. */
 export function quotaOptions(request: RequestArguments): BucketOptions | null {
-  const options: BucketOptions = { durability: null, quota: {} };
+  const options: BucketOptions = { durability: null, quota: {}, keeps: {} };
   const isSized = request.count % 2 === 0;
   if (isSized && !takeQuota("quota", request.text(3), options)) return null;
   const isUnderstood = takePairs(request, isSized ? 4 : 3, options) && options.durability === null;
-  return isUnderstood && Object.keys(options.quota).length > 0 ? options : null;
+  return isUnderstood && Object.keys(options.keeps).length === 0 && Object.keys(options.quota).length > 0
+    ? options
+    : null;
+}
+
+/** `[HISTORY duration] [CHANGES duration]`; null: not understood. */
+export function alterOptions(request: RequestArguments): BucketOptions | null {
+  const options = createOptions(request);
+  return options?.durability === null && Object.keys(options.quota).length === 0 ? options : null;
+}
+
+/** The error for an invalid duration among the options; null if there is none. */
+export function durationProblem(request: RequestArguments): string | null {
+  for (let i = 3; i + 1 < request.count; i += 2) {
+    const word = request.word(i);
+    if ((word === "history" || word === "changes") && parseKeep(request.text(i + 1)) === null)
+      return `ERR ${invalidKeep(word)}`;
+  }
+  return null;
 }
 
 function takePairs(request: RequestArguments, from: number, options: BucketOptions): boolean {
@@ -36,6 +56,10 @@ function takePairs(request: RequestArguments, from: number, options: BucketOptio
       const durability = parseDurability(request.word(i + 1));
       if (durability === null) return false;
       options.durability = durability;
+    } else if (word === "history" || word === "changes") {
+      const ms = parseKeep(request.text(i + 1));
+      if (ms === null) return false;
+      options.keeps[`${word}Ms`] = ms;
     } else if (!takeQuota(word, request.text(i + 1), options)) return false;
   }
   return true;
