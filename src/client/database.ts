@@ -135,7 +135,7 @@ export type StepResult =
   | { readonly kind: "failed"; readonly error: Error };
 
 export interface CommitOptions extends CallOptions {
-  /** All or none, and no read sees a part of it. All keys must be in one shard (a common {tag}): else CROSS_SHARD. */
+  /** All or none, and no read sees a part of it. */
   readonly atomic?: boolean;
 }
 

@@ -4,16 +4,20 @@
  * Rights are checked earlier, by the node that holds the connection.
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
+ *   locks.blocks            the caller parks the operation (commit/lock-gate.ts)
  *   #refusal                fence, disk room, size, backlog, quota; the caller delivers the error
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
+import { SYSTEM_BUCKET } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../record/command-format.ts";
+import { endsCommit, isCommitStep } from "../record/commit-format.ts";
 import { errorResult, integerResult, type Result } from "../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "./apply-load.ts";
 import { BucketUsage, type UsageGroup } from "./bucket-usage.ts";
+import { StepAdmission } from "./commit/step-admission.ts";
 import type { Waiter } from "./coordinator.ts";
 import { FENCED } from "./fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
@@ -21,7 +25,7 @@ import type { GroupContext, GroupEvents } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "./operation.ts";
 import type { KeyRead, ReadTerms } from "./read-batch.ts";
-import { WatchedKeys } from "./watched-keys.ts";
+import { WATCHED_CHANGED, WatchedKeys } from "./watched-keys.ts";
 import type { Write } from "./write.ts";
 
 /** Bytes that may wait in an entry that Raft does not take. */
@@ -30,7 +34,6 @@ const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
-const WATCHED_CHANGED = errorResult("CONFLICT", "a watched key has changed; nothing was done");
 
 export class Admission implements UsageGroup {
   readonly #group: GroupState;
@@ -42,6 +45,9 @@ export class Admission implements UsageGroup {
   readonly #watched = new WatchedKeys();
   /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
   #isWeighed = false;
+  readonly #commitSteps: StepAdmission;
+  /** The entry with the last transaction of one command. */
+  #transactionIndex = 0;
 
   constructor(group: GroupState, core: GroupCore, { clock, events, options }: GroupContext) {
     this.#group = group;
@@ -49,6 +55,7 @@ export class Admission implements UsageGroup {
     this.#clock = clock;
     this.#events = events;
     this.#usage = new BucketUsage(this, clock, options.usage);
+    this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
     this.#load = new ApplyLoad(group.port.memtables);
   }
 
@@ -83,9 +90,14 @@ export class Admission implements UsageGroup {
       waiter.resolve(tag, WATCHED_CHANGED);
       return proposer.openIndex;
     }
+    if (write.bucket === SYSTEM_BUCKET && isCommitStep(write.type)) {
+      const objection = this.#commitSteps.admit(write);
+      if (objection !== null) return objection;
+    }
     const fenced = write.type === CommandType.fence ? fencedBucket(write) : null;
     if (fenced !== null) this.#group.fences.expect(fenced);
     const index = proposer.write(write, waiter, tag);
+    if (write.type === CommandType.transaction) this.#transactionIndex = index;
     if (this.#isWeighed) this.#load.added(index);
     if (proposer.entryIsFull) {
       if (proposer.isDue) proposer.propose(this.#clock.monotonicMs());
@@ -117,7 +129,8 @@ export class Admission implements UsageGroup {
     if (refusal !== null) return refusal;
     const { reader, proposer } = this.#core;
     const minIndex = proposer.awaitedIndex(terms.minIndex);
-    if (work.kind === "index") reader.readIndex({ ...terms, minIndex }, waiter, tag);
+    if (work.kind === "call") this.#events.called(this.#group.shard, work, (result) => waiter.resolve(tag, result));
+    else if (work.kind === "index") reader.readIndex({ ...terms, minIndex }, waiter, tag);
     else if (work.read.type === "stamped" && work.read.isWatched) {
       const watcher = this.#watch(work.read.bucket, work.read.key, waiter);
       // Writes proposed before a watch do not end it, so it has to see them all.
@@ -132,6 +145,17 @@ export class Admission implements UsageGroup {
     return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
   }
 
+  /** Answers an integer once a majority has confirmed that this node leads at the time of this call, or else an error. */
+  confirm(answer: (result: Result) => void): void {
+    const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
+    this.read({ kind: "index" }, terms, { resolve: (_, result) => answer(result) }, 0);
+  }
+
+  /** Whether a transaction could be applied between two reads that are made now. */
+  get isTransactionPending(): boolean {
+    return this.#transactionIndex > this.#group.appliedIndex;
+  }
+
   beginTurn(): void {
     this.#load.beginTurn(this.#group.appliedIndex);
   }
@@ -144,6 +168,8 @@ export class Admission implements UsageGroup {
     this.#group.fences.forgetExpected();
     this.#core.reader.leaderLost();
     this.#load.forget();
+    this.#group.locks.forgetProposed();
+    this.#transactionIndex = 0;
   }
 
   /** Why an operation on this bucket is not executed; `write` is null for a read. An admitted write counts towards its quota. */
@@ -151,7 +177,8 @@ export class Admission implements UsageGroup {
     const { fences, port, hasQuorumRoom } = this.#group;
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
-    if (!port.state.writable || !hasQuorumRoom) return DISK_FULL;
+    // Locked keys cannot be read, so the end of a transaction may use the reserve.
+    if ((!port.state.writable || !hasQuorumRoom) && (port.state.isTight || !endsCommit(write.type))) return DISK_FULL;
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is applied.
     if (encodedBytes(write) > port.memtables.commandBytesMax && write.type !== CommandType.transaction)
       return TOO_LARGE;

@@ -112,10 +112,15 @@ export class BucketUsage {
     const { type, bucket, value } = command;
     if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
     if (!this.#quotas.hasQuotas) return null;
-    const quota = this.#quotas.quotaOf(bucket);
-    if (quota === null) return null;
+    if (this.#quotas.quotaOf(bucket) === null) return null;
     const growth = this.#growth.of(command);
-    if (!growth.isAny) return null;
+    return growth.isAny ? this.growthRefusal(bucket, growth) : null;
+  }
+
+  /** The same for a known growth. */
+  growthRefusal(bucket: number, growth: Pick<WriteGrowth, "byteCount" | "keyCount" | "copyCount">): Result | null {
+    const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
+    if (quota === null) return null;
     const usage = this.#usageOf(bucket);
     const fullness = this.#fullness(usage, quota);
     if (usage.countedBytes < 0 || fullness.most >= (1 + fullness.counted) / 2) this.#count(bucket, usage);

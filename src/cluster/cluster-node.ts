@@ -8,6 +8,7 @@ import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Timer } from "../env/clock.ts";
 import type { RaftMessage } from "../raft/messages.ts";
+import type { Result } from "../record/result.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { AccessAdmin } from "./access-admin.ts";
@@ -15,6 +16,7 @@ import { AccessCatalog } from "./access-catalog.ts";
 import { Catalog } from "./catalog.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
+import { serveLockCalls } from "./commit/lock-calls.ts";
 import { Departure } from "./departure.ts";
 import { FeatureAgreement } from "./feature-agreement.ts";
 import { Founding } from "./founding.ts";
@@ -22,6 +24,7 @@ import { ForwardServers } from "./forward-servers.ts";
 import type { Identity } from "./identity.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { Lane } from "./lane.ts";
+import { LeaderCalls } from "./leader-calls.ts";
 import { LogLimits } from "./log-limits.ts";
 import type { MemberAdmin } from "./member-admin.ts";
 import { Members } from "./members.ts";
@@ -29,6 +32,7 @@ import { Membership } from "./membership.ts";
 import { NodeCoordinator } from "./node-coordinator.ts";
 import { NodeHealth } from "./node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
+import type { LeaderCall } from "./operation.ts";
 import { PeerFrames } from "./peer-frames.ts";
 import { PeerTransport } from "./peer-transport.ts";
 import { encodeRaftMessage } from "./raft-message-format.ts";
@@ -53,6 +57,7 @@ export class ClusterNode implements NodeParts {
   readonly turns: Turns;
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
+  readonly calls = new LeaderCalls();
   readonly servers: ForwardServers;
   readonly lanes: readonly Lane[];
   readonly coordinator: NodeCoordinator;
@@ -106,6 +111,7 @@ export class ClusterNode implements NodeParts {
     this.access = new AccessAdmin(this.#accessCatalog, system, features);
     const parts = { features, system, health: this.health, transfers: this.transfers };
     this.membership = new Membership(environment, settings, identity, members, transport, parts, this.turns.wake);
+    serveLockCalls(this.calls);
     this.#ticks = new Ticks(this, system);
     this.turns.start(this.lanes);
   }
@@ -135,6 +141,14 @@ export class ClusterNode implements NodeParts {
         onRefused: (from, why) => this.#onPeerRefused(from, why),
       },
     );
+  }
+
+  get commonValueBytesMax(): number {
+    return this.features.commonValueBytesMax;
+  }
+
+  later(run: () => void): void {
+    this.coordinator.onRelief(run);
   }
 
   get memberAdmin(): MemberAdmin {
@@ -274,6 +288,8 @@ export class ClusterNode implements NodeParts {
       leadershipChanged: () => {
         this.health.hasNews = true;
       },
+      called: (at: number, { type, body }: LeaderCall, answer: (result: Result) => void) =>
+        this.calls.run(type, { group: this.lanes[at]!.group, body, answer }),
       failed: (failed: number, code: ErrorCode, message: string) => {
         log.error("shard failed", { shard: failed, code, message });
         this.#onFailure?.(failed, code, message);

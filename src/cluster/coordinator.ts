@@ -3,6 +3,8 @@
  * at the leader or forwards it there, and resolves each operation exactly once: during the call (a read from memory) or later.
  * Main thread only.
  */
+import type { LockedWork } from "./commit/job.ts";
+import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import type { Features } from "./features.ts";
 import type { ReadRequest, ScanRequest, ShardStats } from "../bridge/shard-protocol.ts";
@@ -155,10 +157,10 @@ export interface Coordinator {
   /** Proposes a command on one key. The caller may reuse `write` and its bytes after the call. */
   write(ordering: Ordering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void;
   /**
-   * Several operations on keys of one bucket and one shard, carried out as one command: all or none, with nothing between
-   * them. Result: `results`, one for each operation in order, where one that fails has its error in its place and undoes
-   * nothing; CONFLICT when a condition does not hold, and nothing is done; CROSS_SHARD when the keys are in several shards.
-   * Takes what it needs of the transaction's bytes before it returns. Within the limits of transaction-format.ts.
+   * Several operations on keys of any shards and buckets: all or none, with nothing between them. Result: `results`, one for each
+   * operation in order, where one that fails has its error in its place and undoes nothing; CONFLICT when a condition does not
+   * hold, and nothing is done. Takes what it needs of the transaction's bytes before it returns. Later operations of the
+   * connection on the same keys wait for it. The caller checks the rights to all buckets.
    */
   transact(
     ordering: Ordering,
@@ -168,6 +170,10 @@ export interface Coordinator {
     tag: number,
     options?: WriteOptions,
   ): void;
+  /** Locks keys, runs a function over their values and commits its writes. Result: that of the function, or an error. */
+  transactLocked(ordering: Ordering, work: LockedWork, waiter: Waiter, tag: number): void;
+  /** The locks of two-phase commits in all shards and the operations that wait for them, or the error of a shard. */
+  locks(done: (reports: readonly LockReport[] | Result) => void): void;
   /**
    * Opens a session that ends when it has not been used for `ttlMs`; integer: its number for the client. The other
    * methods take the number that combines it with the owner (core/session-owner.ts).

@@ -10,6 +10,7 @@ import { type CommandType, rangeOf } from "../record/command-format.ts";
 import { NIL, type Result } from "../record/result.ts";
 import { BucketAdmin, type SystemAccess } from "./bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
+import type { CallType } from "./call-type.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import type { ClusterTime } from "./cluster-time.ts";
@@ -35,6 +36,10 @@ export interface RoutingParts {
   readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "valueBytesMax">;
   readonly features: Features;
   readonly random: Random;
+  /** The longest value that every member takes. */
+  readonly commonValueBytesMax: number;
+  /** Calls `run` in a later turn, when no shard is congested. */
+  later(run: () => void): void;
 }
 
 export class Dispatcher implements SystemAccess {
@@ -83,6 +88,11 @@ export class Dispatcher implements SystemAccess {
       waiter: { resolve: (_, result) => done(result) },
       tag: 0,
     });
+  }
+
+  /** Sends a request to the main thread of the shard's leader (leader-calls.ts). `body` must not change afterwards. */
+  call(shard: number, type: CallType, body: Uint8Array, done: Done): void {
+    this.submitOwn(shard, { kind: "call", type, body }, done);
   }
 
   command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void {

@@ -76,6 +76,13 @@ export class FeatureAgreement implements Features {
     return this.#members.list().map(({ id }) => this.#announced.get(id)?.valueBytesMax ?? null);
   }
 
+  /** The smallest of those that are known. */
+  get commonValueBytesMax(): number {
+    let least = this.#valueBytesMax;
+    for (const valueBytesMax of this.valueBytesMaxOfMembers) least = Math.min(least, valueBytesMax ?? least);
+    return least;
+  }
+
   /** For an introduction. */
   get agreed(): readonly number[] {
     return [...this.#agreed];

@@ -26,6 +26,8 @@ export const Feature = {
   versionsOfWrites: 7,
   /** A user may have a first bucket for new connections. */
   userBucket: 8,
+  /** Transactions over several shards; forwarded operations name their connection, and may be leader calls. */
+  twoPhaseCommit: 9,
   /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
   moments: 11,
 } as const;

@@ -23,14 +23,14 @@ import { rangeOf } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Waiter } from "./coordinator.ts";
 import { FENCED } from "./fence-set.ts";
-import { ABANDONED, type ConnectionOrdering, isAbandoned, type Operation } from "./operation.ts";
+import { ABANDONED, bucketOf, type ConnectionOrdering, isAbandoned, keyOf, type Operation } from "./operation.ts";
 import type { KeyRead } from "./read-batch.ts";
 import type { ShardGroup } from "./shard-group.ts";
 
 /** The used part of the group. */
 export type FollowingGroup = Pick<
   ShardGroup,
-  "shard" | "isWhole" | "isFollowing" | "commitIndex" | "appliedIndex" | "isFenced" | "getApplied"
+  "shard" | "isWhole" | "isFollowing" | "commitIndex" | "appliedIndex" | "isFenced" | "isLocked" | "getApplied"
 >;
 
 export interface FollowerReadEvents {
@@ -122,6 +122,7 @@ export class FollowerReads {
   /** Reads one key at once if the known state is at most `staleMs` old; otherwise returns false. */
   readStale(read: KeyRead, staleMs: number, waiter: Waiter, tag: number): boolean {
     if (!this.#group.isWhole || this.#group.isFenced(read.bucket) || !this.#isFresh(staleMs)) return false;
+    if (this.#group.isLocked(read.bucket, read.key)) return false;
     this.staleCount += 1;
     this.#group.getApplied(read, this.#freshIndex, waiter, tag);
     return true;
@@ -133,6 +134,9 @@ export class FollowerReads {
     while (this.#asked.length > 0) {
       const batch = this.#asked[0]!;
       if (batch.index === 0 || batch.index > appliedIndex) break;
+      // The transaction may have been acknowledged already. The leader waits for its outcome.
+      if (batch.reads.some(({ work }) => this.#group.isLocked(bucketOf(work), keyOf(work)!)))
+        return this.#giveToLeader();
       this.#asked.shift();
       this.#readBatch(batch);
     }

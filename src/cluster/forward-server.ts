@@ -4,7 +4,7 @@
  * never longer than the peer waits. If this node does not lead, it refuses an operation and the rest of its round (forwarder.ts).
  * Main thread only.
  */
-import { OVERLOADED } from "./admission.ts";
+import { type Admission, OVERLOADED } from "./admission.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
@@ -27,7 +27,7 @@ const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
 /** What a server needs of the group it serves. */
-type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "role" | "isStopped">;
+type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped">;
 
 interface WaitingOperation {
   readonly round: number;
@@ -42,6 +42,8 @@ export class ForwardServer {
   readonly #group: ServedGroup;
   readonly peer: NodeId;
   readonly session: number;
+  /** The peer does not wait for answers any more. */
+  isLost = false;
   readonly #transport: ForwardTransport;
   readonly #wake: () => void;
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded operation");
@@ -138,24 +140,51 @@ export class ForwardServer {
   }
 
   /** Executes or refuses an operation; false if it has to wait. */
-  #execute({ round, followedTerm, operation }: WaitingOperation): boolean {
+  #execute(taken: WaitingOperation): boolean {
+    const { round, followedTerm, operation } = taken;
     const { requestId, work } = operation;
     const group = this.#group;
     const { admission } = group;
     if (admission === null && group.role === "leader" && !group.isStopped) return false;
     if (admission === null || round <= this.#refusedRound) {
-      this.#refusedRound = Math.max(this.#refusedRound, round);
-      this.#answer(requestId, null);
+      this.#refuse(round, requestId);
       return true;
     }
     if (admission.mustWait(work) || admission.isTooHeavy(work)) return false;
+    if (group.locks.any && group.locks.blocks(work, this.#sourceOf(operation))) this.#park(taken);
+    else this.#admit(admission, operation, followedTerm);
+    return true;
+  }
+
+  #refuse(round: number, requestId: number): void {
+    this.#refusedRound = Math.max(this.#refusedRound, round);
+    this.#answer(requestId, null);
+  }
+
+  #sourceOf({ connection }: Forwarded): number {
+    return connection === 0 ? 0 : this.peer * 2 ** 32 + connection;
+  }
+
+  #park({ round, followedTerm, operation }: WaitingOperation): void {
+    const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
+    this.#group.locks.park({
+      work,
+      source: this.#sourceOf(operation),
+      isAbandoned: () => this.isLost,
+      resume: () => this.#admit(this.#group.admission!, { ...operation, work }, followedTerm),
+      redirect: () => this.#refuse(round, operation.requestId),
+      answer: (result) => this.#answer(operation.requestId, result),
+    });
+  }
+
+  #admit(admission: Admission, operation: Forwarded, followedTerm: number): void {
+    const { requestId, work } = operation;
     const outcome =
       work.kind === "write"
         ? admission.write(work, this.#waiter, requestId)
         : admission.read(work, this.#termsOf(operation, followedTerm), this.#waiter, requestId);
     if (typeof outcome === "number") this.#wrote(outcome);
     else if (outcome !== null) this.#answer(requestId, outcome);
-    return true;
   }
 
   #wrote(index: number): void {

@@ -24,6 +24,7 @@ export class ForwardServers {
     const key = `${from}/${lane.group.shard}`;
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
+      if (server !== undefined) server.isLost = true;
       server = new ForwardServer(lane.group, from, session, this.#transport, this.#wake);
       this.#servers.set(key, server);
     }
@@ -32,7 +33,11 @@ export class ForwardServers {
 
   /** The peer does not wait any more for answers or for operations that have not begun. */
   lost(peer: NodeId): void {
-    for (const [key, server] of this.#servers) if (server.peer === peer) this.#servers.delete(key);
+    for (const [key, server] of this.#servers) {
+      if (server.peer !== peer) continue;
+      server.isLost = true;
+      this.#servers.delete(key);
+    }
   }
 
   pump(): void {

@@ -21,7 +21,7 @@ import type { PeerTransport } from "./peer-transport.ts";
 import { Write } from "./write.ts";
 
 /** What a forwarder needs of the transport. */
-export type ForwardTransport = Pick<PeerTransport, "connected" | "frame" | "tellsVersions">;
+export type ForwardTransport = Pick<PeerTransport, "connected" | "frame" | "tellsVersions" | "namesConnections">;
 
 /** Bytes of operations that may wait for a leader, per shard; more are refused. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
@@ -185,10 +185,11 @@ export class Forwarder {
     if (!this.#roundEnded) this.#round = (this.#round + 1) >>> 0;
     this.#roundEnded = true;
     this.#resting = true;
-    this.#putBack(operations);
+    this.putBack(operations);
   }
 
-  #putBack(operations: Operation[]): void {
+  /** Holds operations that were not executed again, in the order of their arrival. */
+  putBack(operations: Operation[]): void {
     this.#held = [...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence);
     for (const operation of operations) this.#heldBytes += workBytes(operation.work);
   }
@@ -196,7 +197,7 @@ export class Forwarder {
   /** Sends operations from `first` on in one frame of bounded size; returns the first that is not in it. */
   #sendFrame(leader: NodeId, operations: readonly Operation[], first: number): number {
     let next = first;
-    const { tellsVersions } = this.#transport;
+    const { tellsVersions, namesConnections } = this.#transport;
     const taken = this.#transport.frame(leader, FrameType.forward, this.#shard, (writer) => {
       const start = writer.length;
       writer.u32(this.#session);
@@ -206,12 +207,13 @@ export class Forwarder {
         const operation = operations[next]!;
         const requestId = this.#nextRequest();
         this.#sent.set(requestId, operation);
-        encodeForwarded(requestId, tellsVersions ? operation : withoutVersion(operation), writer);
+        const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;
+        encodeForwarded(requestId, tellsVersions ? operation : withoutVersion(operation), writer, connection);
         next += 1;
       }
     });
     if (taken) return next;
-    this.#putBack(operations.slice(first));
+    this.putBack(operations.slice(first));
     return operations.length;
   }
 

@@ -8,8 +8,10 @@ import type { Logger } from "../env/environment.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { RaftMessage } from "../raft/messages.ts";
 import type { RaftOptions } from "../raft/ready.ts";
+import type { Result } from "../record/result.ts";
 import type { FrameType } from "../wire/peer-frame-format.ts";
 import type { UsageLimits } from "./bucket-usage.ts";
+import type { LeaderCall } from "./operation.ts";
 
 /** The options of the core, except those that the driver itself provides. */
 export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
@@ -39,6 +41,8 @@ export interface GroupEvents {
   leadershipChanged(): void;
   /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
   systemChanged(shard: number, changes: readonly SystemChange[], isWhole: boolean): void;
+  /** A leader call has arrived, and this node accepts operations. */
+  called(shard: number, call: LeaderCall, answer: (result: Result) => void): void;
   failed(shard: number, code: ErrorCode, message: string): void;
 }
 

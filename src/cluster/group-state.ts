@@ -6,6 +6,8 @@ import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import { type Configuration, isMember, NO_MEMBERS } from "../raft/configuration.ts";
 import type { Role } from "../raft/ready.ts";
+import type { ByteRange } from "../record/command-format.ts";
+import { LockGate } from "./commit/lock-gate.ts";
 import { type DiskCondition, DiskLatency } from "./disk-latency.ts";
 import { FenceSet } from "./fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
@@ -20,6 +22,7 @@ export abstract class GroupState {
   readonly self: NodeId;
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
+  readonly locks = new LockGate(this);
   appliedIndex = 0;
   /** False: so many other voters have full disks that no majority takes more. Kept by node-health.ts. */
   hasQuorumRoom = true;
@@ -112,6 +115,11 @@ export abstract class GroupState {
   /** Whether the bucket is gone in this shard, or is to be gone as soon as the fence under way is applied. */
   isFenced(bucket: number): boolean {
     return this.fences.has(bucket);
+  }
+
+  /** Whether an undecided or unfinished transaction may change the key. */
+  isLocked(bucket: number, key: ByteRange): boolean {
+    return this.locks.any && this.locks.blocksRead(bucket, key, 0);
   }
 
   /** Whether this node's disk has room for more. */

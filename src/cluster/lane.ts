@@ -1,6 +1,6 @@
 /**
  * The queues before one shard, for operations that cannot be executed at once: those that wait for a leader or travel to one,
- * reads that this follower answers, and heavy writes. Main thread only.
+ * reads that this follower answers, heavy writes, and operations that wait for locks. Main thread only.
  */
 import { assert } from "../core/assert.ts";
 import type { Result } from "../record/result.ts";
@@ -10,7 +10,7 @@ import type { Admission } from "./admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Forwarder, type ForwardTransport } from "./forwarder.ts";
 import { HeavyWrites } from "./heavy-writes.ts";
-import type { ConnectionOrdering, Operation } from "./operation.ts";
+import { type ConnectionOrdering, isAbandoned, type Operation } from "./operation.ts";
 import { PROOF_OF } from "./pending-reads.ts";
 import type { ShardGroup } from "./shard-group.ts";
 
@@ -44,6 +44,8 @@ export class Lane {
   readonly #host: LaneHost;
   /** Submitted operations without a result. */
   #openCount = 0;
+  /** Operations that waited for locks when this node stopped leading. */
+  readonly #redirected: Operation[] = [];
 
   constructor(group: ShardGroup, host: LaneHost) {
     const { session, transport, clock, requestTimeoutMs, wake } = host;
@@ -67,6 +69,7 @@ export class Lane {
       answered: (operation, result) => this.#answer(operation, result),
       wake,
     });
+    group.locks.wake = wake;
     group.onApplied = () => {
       if (this.followerReads.busy) wake();
     };
@@ -99,7 +102,9 @@ export class Lane {
 
   /** Whether anything waits here or is under way to another node. */
   get isWaiting(): boolean {
-    return this.forwarder.busy || this.followerReads.busy || this.heavyWrites.count > 0;
+    return (
+      this.forwarder.busy || this.followerReads.busy || this.heavyWrites.count > 0 || this.group.locks.waitingCount > 0
+    );
   }
 
   /** Operations that wait here or are under way to another node. */
@@ -119,13 +124,22 @@ export class Lane {
     const leader = this.group.accepting ? this.group.self : this.leader;
     this.forwarder.expire(nowMs, leader, electionMs, this.#host.requestTimeoutMs);
     this.followerReads.expire(electionMs);
+    this.group.locks.expire(nowMs, this.#host.requestTimeoutMs);
   }
 
   /** Moves what is held towards the leader, and answers what may be answered here. */
   pump(): void {
     if (this.heavyWrites.count > 0) this.#pumpHeavyWrites();
+    if (this.group.locks.waitingCount > 0) this.#pumpParked();
     if (this.followerReads.busy) this.followerReads.pump();
     if (this.forwarder.busy) this.forwarder.pump(this.leader, this.group.accepting);
+  }
+
+  #pumpParked(): void {
+    const { admission, locks } = this.group;
+    if (admission !== null) return locks.pump((work) => admission.mustWait(work));
+    locks.redirectAll();
+    this.forwarder.putBack(this.#redirected.splice(0));
   }
 
   #pumpHeavyWrites(): void {
@@ -158,6 +172,20 @@ export class Lane {
   }
 
   #execute(operation: Operation): void {
+    const { locks } = this.group;
+    const source = operation.ordering?.id ?? 0;
+    if (!locks.any || !locks.blocks(operation.work, source)) return this.#admit(operation);
+    locks.park({
+      work: operation.work,
+      source,
+      isAbandoned: () => isAbandoned(operation),
+      resume: () => this.#admit(operation),
+      redirect: () => this.#redirected.push(operation),
+      answer: (result) => this.#answer(operation, result),
+    });
+  }
+
+  #admit(operation: Operation): void {
     const { admission, shard, term, self: asker, openIndex } = this.group;
     assert(admission !== null, "operations are given to a group that accepts them");
     const { work, ordering, readMode } = operation;

@@ -3,6 +3,8 @@
  * to the parts that serve them: sessions, buckets, members and status. Main thread only.
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
+import { collectLocks } from "./commit/lock-calls.ts";
+import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
@@ -48,6 +50,11 @@ export class NodeCoordinator extends Router implements Coordinator {
 
   executeReads(): void {
     this.#node.turns.touched.executeReads();
+  }
+
+  locks(done: (reports: readonly LockReport[] | Result) => void): void {
+    if (this.features.isAgreed(Feature.twoPhaseCommit)) collectLocks(this.dispatcher, done);
+    else done([]);
   }
 
   openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void {
@@ -159,7 +166,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   }
 
   figures(): Readonly<Record<string, number>> {
-    return this.#node.health.figures(this.#node.turns.count);
+    return { ...this.#node.health.figures(this.#node.turns.count), ...this.commits.figures() };
   }
 
   wallMs(): number {

@@ -7,6 +7,7 @@ import type { ForwardServers } from "./forward-servers.ts";
 import type { Founding } from "./founding.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { Identity } from "./identity.ts";
+import type { LeaderCalls } from "./leader-calls.ts";
 import type { Membership } from "./membership.ts";
 import type { LogLimits } from "./log-limits.ts";
 import type { Members } from "./members.ts";
@@ -24,6 +25,7 @@ export interface NodeParts extends RoutingParts {
   readonly turns: Turns;
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
+  readonly calls: LeaderCalls;
   readonly servers: ForwardServers;
   readonly members: Members;
   readonly membership: Membership;

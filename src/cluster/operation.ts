@@ -6,12 +6,21 @@ import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../record/command-format.ts";
 import { errorResult } from "../record/result.ts";
+import type { KeyOrder } from "./commit/key-order.ts";
 import type { BucketRef, Ordering, ReadMode, Waiter } from "./coordinator.ts";
 import type { Proof } from "./pending-reads.ts";
 import { Write } from "./write.ts";
 
+/** A request to the main thread of a shard's leader (leader-calls.ts). */
+export interface LeaderCall {
+  readonly kind: "call";
+  readonly type: number;
+  readonly body: Uint8Array;
+}
+
 export type Work =
   | Write
+  | LeaderCall
   | { readonly kind: "read"; readonly read: ReadRequest }
   /** The index from which on a replica shows everything that was acknowledged by now. Its result is an integer. */
   | { readonly kind: "index" };
@@ -56,7 +65,13 @@ export class ConnectionOrdering implements Ordering {
   proof: Proof = "round";
   staleMs = 0;
 
-  constructor(shardCount: number) {
+  /** Not null while it has transactions in two phases, or operations that wait for them. */
+  keyOrder: KeyOrder | null = null;
+  /** A u32 that tells it from this node's other connections; 0 stands for none. */
+  readonly id: number;
+
+  constructor(shardCount: number, id: number) {
+    this.id = id;
     this.#shardCount = shardCount;
   }
 
@@ -108,19 +123,20 @@ export function isAbandoned(operation: Operation): boolean {
 export function workBytes(work: Work): number {
   if (work.kind === "write") return encodedBytes(work) + 256;
   if (work.kind === "index") return 128;
+  if (work.kind === "call") return work.body.length + 128;
   const { read } = work;
   return (read.type === "get" || read.type === "stamped" ? read.key.length : 64) + 128;
 }
 
 /** The id of the bucket that work is on. */
 export function bucketOf(work: Work): number {
-  if (work.kind === "index") return SYSTEM_BUCKET;
+  if (work.kind === "index" || work.kind === "call") return SYSTEM_BUCKET;
   return work.kind === "read" ? work.read.bucket : work.bucket;
 }
 
 /** The same work on a bucket that has another id by now. */
 export function withBucket(work: Work, bucket: number): Work {
-  if (work.kind === "index") return work;
+  if (work.kind === "index" || work.kind === "call") return work;
   if (work.kind === "read") return { kind: "read", read: { ...work.read, bucket } };
   return Write.of({ ...work, bucket }, work.isVersioned);
 }

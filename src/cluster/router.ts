@@ -7,7 +7,11 @@ import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { SYNC } from "../record/durability.ts";
-import type { Transaction } from "../record/transaction-format.ts";
+import { encodeTransaction, type Transaction, transactionKeys } from "../record/transaction-format.ts";
+import { Commits } from "./commit/commits.ts";
+import { isUnlogged, lockedJob, type LockedWork, ownedTransaction, transactionJob } from "./commit/job.ts";
+import { inKeyOrder } from "./commit/key-order.ts";
+import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
 import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./coordinator.ts";
 import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./dispatcher.ts";
 import { Feature } from "./features.ts";
@@ -17,11 +21,15 @@ import { ConnectionOrdering } from "./operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./own-times.ts";
 import { PROOF_OF } from "./pending-reads.ts";
 import type { KeyRead, ReadTerms } from "./read-batch.ts";
-import { transactionCommand } from "./transaction-command.ts";
+import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./write.ts";
+
+type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 export class Router {
   readonly dispatcher: Dispatcher;
+  readonly commits: Commits;
+  #lastOrdering = 0;
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false };
@@ -30,9 +38,12 @@ export class Router {
   constructor(node: RoutingParts) {
     this.#node = node;
     this.dispatcher = new Dispatcher(node);
+    this.commits = new Commits(node, this.dispatcher);
   }
 
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
+    if (ordering.keyOrder?.holds(write.key) === true)
+      return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     if (aheadMs !== 0) write.expiryMs = expiryBy(write.expiryMs, aheadMs);
@@ -40,9 +51,9 @@ export class Router {
     // A retry relies on the session's record, so that is always synced.
     write.durability = write.once === undefined ? bucket.durability : SYNC;
     const lane = this.#laneOf(bucket, write.key);
-    const { shard } = lane.group;
+    const { shard, locks } = lane.group;
     const admission = bucket.id === 0 || this.dispatcher.lookUps.any ? null : lane.admissionFor(ordering);
-    if (admission !== null && !admission.isTooHeavy(write)) {
+    if (admission !== null && !(locks.any && locks.blocks(write, ordering.id)) && !admission.isTooHeavy(write)) {
       const outcome = admission.write(write, waiter, tag);
       if (typeof outcome === "number") return ordering.wrote(shard, outcome, admission.term);
       if (outcome !== FENCED) return waiter.resolve(tag, outcome);
@@ -58,11 +69,17 @@ export class Router {
     ownWaiter: Waiter,
     tag: number,
   ): void {
+    if (ordering.keyOrder?.holds(key) === true)
+      return this.#readLater(copyOf(key), metadataOnly, { bucket, ordering, waiter: ownWaiter, tag });
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
-    const { shard, self } = lane.group;
-    if (bucket.id !== 0 && !this.dispatcher.lookUps.any) {
+    const { shard, self, locks } = lane.group;
+    if (
+      bucket.id !== 0 &&
+      !this.dispatcher.lookUps.any &&
+      !(locks.any && locks.blocksRead(bucket.id, key, ordering.id))
+    ) {
       const read = this.#read;
       read.bucket = bucket.id;
       read.key = key;
@@ -89,16 +106,86 @@ export class Router {
     tag: number,
     options?: WriteOptions,
   ): void {
-    const { tokens, time, settings } = this.#node;
-    const command = transactionCommand(
-      tokens,
-      bucket,
-      transactionBy(transaction, time.aheadMs),
-      settings.valueBytesMax,
+    const keys = checkedKeys(transaction);
+    if ("kind" in keys) return waiter.resolve(tag, keys);
+    const origin = { ordering, bucket, waiter, tag };
+    const isFree = ordering.keyOrder === null || !keys.some((key) => ordering.keyOrder?.holds(rangeOf(key)));
+    if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
+    const owned = ownedTransaction(transaction);
+    const ownedKeys = transactionKeys(owned);
+    inKeyOrder(ordering, ownedKeys, (done) => {
+      if (!isFree && this.#transactAtOnce(origin, owned, ownedKeys, options)) return done();
+      this.commits.run(ordering, transactionJob(bucket.name, owned, options), (result) => {
+        waiter.resolve(tag, result);
+        done();
+      });
+    });
+  }
+
+  transactLocked(ordering: ConnectionOrdering, work: LockedWork, waiter: Waiter, tag: number): void {
+    inKeyOrder(
+      ordering,
+      work.keys.map(({ key }) => key),
+      (done) =>
+        this.commits.run(ordering, lockedJob(work), (result) => {
+          waiter.resolve(tag, result);
+          done();
+        }),
     );
-    if ("kind" in command) return waiter.resolve(tag, command);
-    const write = new Write().set(CommandType.transaction, command.key, command.value);
-    this.write(ordering, bucket, options === undefined ? write : write.with(options), waiter, tag);
+  }
+
+  /** Executes a transaction without locks, as plain reads or as one command. False if that is not possible. */
+  #transactAtOnce(
+    origin: KeyOrigin,
+    transaction: Transaction,
+    keys: readonly Uint8Array[],
+    options?: WriteOptions,
+  ): boolean {
+    const { ordering, bucket, waiter, tag } = origin;
+    const { tokens, time, features } = this.#node;
+    if (!isEncodable(bucket.name, transaction)) return false;
+    const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
+    if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
+    // An unknown bucket has no seed yet. Without locks, `splitRefusal` checks the keys later.
+    if (bucket.id === 0 ? hasLocks && keys.length > 1 : !areTogether(tokens, bucket.seed, keys)) return false;
+    if (transaction.isBulk === true && bulkBytes(transaction) > this.#node.commonValueBytesMax) return false;
+    const value = encodeTransaction(transactionBy(transaction, time.aheadMs));
+    if (value.length > this.#node.settings.valueBytesMax)
+      waiter.resolve(tag, tooLong(value.length, this.#node.settings.valueBytesMax));
+    else {
+      const write = new Write().set(CommandType.transaction, rangeOf(keys[0]!), rangeOf(value));
+      this.write(ordering, bucket, options === undefined ? write : write.with(options), waiter, tag);
+    }
+    return true;
+  }
+
+  /** Plain reads see one moment if this node leads their shards, and no transaction on their keys is under way. */
+  #readAtOnce({ ordering, bucket, waiter, tag }: KeyOrigin, transaction: Transaction): boolean {
+    const { conditions, operations, isBulk } = transaction;
+    if (isBulk !== true || conditions.length > 0 || bucket.id === 0 || this.dispatcher.lookUps.any) return false;
+    const groups = new Set<Lane["group"]>();
+    for (const operation of operations) {
+      const key = rangeOf(operation.key);
+      const lane = this.#laneOf(bucket, key);
+      const { locks } = lane.group;
+      if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return false;
+      if (locks.any && locks.blocksRead(bucket.id, key, ordering.id)) return false;
+      groups.add(lane.group);
+    }
+    const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, (results) =>
+      waiter.resolve(tag, { kind: "results", results }),
+    );
+    for (const [place, operation] of operations.entries())
+      this.read(
+        ordering,
+        bucket,
+        rangeOf(operation.key),
+        operation.kind === "read" && operation.metadataOnly,
+        reads,
+        place,
+      );
+    for (const group of groups) group.executeReads();
+    return true;
   }
 
   readStamped(
@@ -111,13 +198,13 @@ export class Router {
   ): void {
     const key = copyOf(range);
     const read = { type: "stamped", bucket: bucket.id, key, metadataOnly, isWatched: false } as const;
-    this.#ask(read, this.#laneOf(bucket, range).group.shard, { bucket, ordering, waiter, tag });
+    this.#askKey(read, { bucket, ordering, waiter, tag });
   }
 
   watch(ordering: ConnectionOrdering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void {
     const isWatched = this.#node.features.isAgreed(Feature.watchedKeys);
     const read = { type: "stamped", bucket: bucket.id, key, metadataOnly: true, isWatched } as const;
-    this.#ask(read, this.#laneOf(bucket, rangeOf(key)).group.shard, { bucket, ordering, waiter, tag });
+    this.#askKey(read, { bucket, ordering, waiter, tag });
   }
 
   page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void {
@@ -135,7 +222,8 @@ export class Router {
   }
 
   newOrdering(): ConnectionOrdering {
-    return new ConnectionOrdering(this.#node.lanes.length);
+    this.#lastOrdering = (this.#lastOrdering % 0xffff_ffff) + 1;
+    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering);
   }
 
   setReadMode(ordering: ConnectionOrdering, mode: ReadMode, staleMs: number): void {
@@ -159,6 +247,27 @@ export class Router {
 
   #laneOf({ seed }: BucketRef, { bytes, start, end }: ByteRange): Lane {
     return this.#node.lanes[this.#node.tokens.shardOf(seed, bytes, start, end)]!;
+  }
+
+  #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {
+    inKeyOrder(ordering, [copyOf(write.key)], (done) => {
+      this.write(ordering, bucket, write, waiter, tag);
+      done();
+    });
+  }
+
+  #readLater(key: Uint8Array, metadataOnly: boolean, origin: KeyOrigin): void {
+    this.#askKey({ type: "get", bucket: origin.bucket.id, key, metadataOnly }, origin);
+  }
+
+  #askKey(read: Extract<ReadRequest, { type: "get" | "stamped" }>, origin: KeyOrigin): void {
+    const { bucket, ordering } = origin;
+    const key = rangeOf(read.key);
+    if (ordering.keyOrder?.holds(key) !== true) return this.#ask(read, this.#laneOf(bucket, key).group.shard, origin);
+    inKeyOrder(ordering, [read.key], (done) => {
+      this.#askKey({ ...read, bucket: bucket.id }, origin);
+      done();
+    });
   }
 
   #ask(read: ReadRequest, shard: number, origin: Origin): void {

@@ -322,6 +322,7 @@ export class ShardGroup extends GroupState {
     assert(core !== null, "a shard that is emptied has been opened");
     core.proposer.giveUp();
     core.reader.expire(Number.POSITIVE_INFINITY);
+    this.locks.learn([], true);
     core.raft.gaveUp(raftBoot(boot, this.#context.options.firstMembers));
     core.disk.restart(boot.commitIndex);
     this.appliedIndex = boot.appliedIndex;
@@ -355,7 +356,9 @@ export class ShardGroup extends GroupState {
     for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result);
   }
 
-  #learn(changes: readonly SystemChange[], isWhole: boolean): void {
+  #learn(all: readonly SystemChange[], isWhole: boolean): void {
+    if (all.length === 0 && !isWhole) return;
+    const changes = this.locks.learn(all, isWhole);
     if (changes.length === 0 && !isWhole) return;
     for (const change of changes) this.fences.learn(change);
     this.#events.wake();

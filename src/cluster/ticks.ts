@@ -1,5 +1,6 @@
 /** The periodic work of a node: Raft's timers, deadlines, gossip, the balance of leaders, unfinished catalog work. Main thread only. */
 import type { NodeId } from "../core/ids.ts";
+import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import { GroupAims } from "./group-aims.ts";
@@ -40,6 +41,7 @@ export class Ticks {
     const isBeat = this.#ticks % times.heartbeatTicks === 0;
     for (const lane of lanes) {
       if (founding.isOver) this.#tickGroup(lane.group, isBeat);
+      if (lane.group.accepting) recoverCommits(lane.group, this.#dispatcher, nowMs);
       if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
     }
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);

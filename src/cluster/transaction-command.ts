@@ -1,52 +1,59 @@
 /**
- * Encodes a transaction as one command of the log, whose key is the first of the transaction's keys. Invalid transactions are
- * refused here, before anything is proposed. Main thread only.
+ * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread only.
  */
 import { EnvelopeError } from "../core/errors.ts";
-import { type ByteRange, type Command, CommandType, rangeOf } from "../record/command-format.ts";
+import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
+import { type Command, CommandType } from "../record/command-format.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import {
   encodedKeys,
-  encodeTransaction,
   type Transaction,
+  TRANSACTION_KEYS_MAX,
   TRANSACTION_OPERATIONS_MAX,
   transactionKeys,
 } from "../record/transaction-format.ts";
 import type { TokenTable } from "../core/token-table.ts";
-import type { BucketRef } from "./coordinator.ts";
+
+const RANGES_MAX = 1024;
 
 const NOTHING_DONE: Result = { kind: "results", results: [] };
-const CROSS_SHARD = errorResult(
-  "CROSS_SHARD",
-  "the keys of a transaction have to be in one shard: keys with the same {tag} are, and these are not",
-);
+const MOVED = errorResult("UNAVAILABLE", "the keys are in other shards than this node assumed; it is safe to retry");
 
-interface TransactionCommand {
-  readonly key: ByteRange;
-  readonly value: ByteRange;
-}
-
-/**
- * The command, or the result if there is none: nothing for a transaction without keys, CROSS_SHARD, TOO_LARGE, INVALID_ARGUMENT.
- * If the bucket is not known here yet, `splitRefusal` checks later whether the keys are in one shard.
- */
-export function transactionCommand(
-  tokens: TokenTable,
-  bucket: BucketRef,
-  transaction: Transaction,
-  bytesMax: number,
-): TransactionCommand | Result {
-  if (Math.max(transaction.conditions.length, transaction.operations.length) > TRANSACTION_OPERATIONS_MAX)
-    return errorResult("TOO_LARGE", `a transaction has at most ${TRANSACTION_OPERATIONS_MAX} operations`);
+/** The keys of a transaction, or its result if it is empty or invalid. */
+export function checkedKeys(transaction: Transaction): readonly Uint8Array[] | Result {
+  const { conditions, operations, ranges = [] } = transaction;
+  if (Math.max(conditions.length, operations.length) > TRANSACTION_KEYS_MAX || ranges.length > RANGES_MAX)
+    return errorResult(
+      "TOO_LARGE",
+      `a transaction has at most ${TRANSACTION_KEYS_MAX} operations and ${RANGES_MAX} ranges; nothing was done`,
+    );
   const keys = keysOf(transaction);
   if (keys instanceof EnvelopeError) return errorResult(keys.code, keys.message);
-  const [first] = keys;
-  if (first === undefined) return NOTHING_DONE;
-  if (bucket.id !== 0 && !areTogether(tokens, bucket.seed, keys)) return CROSS_SHARD;
-  const value = encodeTransaction(transaction);
-  if (value.length > bytesMax)
-    return errorResult("TOO_LARGE", `a transaction of ${value.length} bytes is too large, the limit is ${bytesMax}`);
-  return { key: rangeOf(first), value: rangeOf(value) };
+  return keys.length === 0 && ranges.length === 0 ? NOTHING_DONE : keys;
+}
+
+/** Whether the format of one command can express it. */
+export function isEncodable(bucket: string, { conditions, operations, ranges = [] }: Transaction): boolean {
+  if (ranges.length > 0 || Math.max(conditions.length, operations.length) > TRANSACTION_OPERATIONS_MAX) return false;
+  return (
+    conditions.every((one) => (one.bucket ?? bucket) === bucket) &&
+    operations.every((one) => (one.bucket ?? bucket) === bucket && (one.kind === "read" || one.toBucket === undefined))
+  );
+}
+
+/** The bytes that a shard counts for plain puts and deletes. */
+export function bulkBytes({ operations }: Transaction): number {
+  return operations.reduce(
+    (sum, one) => sum + KEY_OVERHEAD_BYTES + one.key.length + (one.kind === "write" ? one.value.length : 0),
+    0,
+  );
+}
+
+export function tooLong(byteCount: number, bytesMax: number): Result {
+  return errorResult(
+    "TOO_LARGE",
+    `a transaction of ${byteCount} bytes is too large, the limit is ${bytesMax}; nothing was done`,
+  );
 }
 
 /**
@@ -55,10 +62,10 @@ export function transactionCommand(
  */
 export function splitRefusal(tokens: TokenTable, seed: number, { type, value }: Command): Result | null {
   if (type !== CommandType.transaction) return null;
-  return areTogether(tokens, seed, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : CROSS_SHARD;
+  return areTogether(tokens, seed, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : MOVED;
 }
 
-function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
+export function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
   return new Set(keys.map((key) => tokens.shardOf(seed, key, 0, key.length))).size <= 1;
 }
 

@@ -10,6 +10,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { type Command, CommandReader, CommandType, MODIFIER_XX } from "../record/command-format.ts";
 import { RANGE_HEADER_BYTES } from "../record/part-format.ts";
+import { errorResult } from "../record/result.ts";
 import { type EncodedTransaction, mayHaveConditions, transactionIn } from "../record/transaction-format.ts";
 
 /** About 8 MB. Beyond this the oldest key is forgotten. */
@@ -18,6 +19,8 @@ const KEYS_MAX = 65_536;
 const WATCH_MS_MAX = 600_000;
 /** The marks of a term begin at its number times this, so that different leaders never give the same mark. */
 const MARKS_PER_TERM = 2n ** 32n;
+
+export const WATCHED_CHANGED = errorResult("CONFLICT", "a watched key has changed; nothing was done");
 
 interface WatchedKey {
   readonly mark: bigint;
@@ -58,11 +61,15 @@ export class WatchedKeys {
     else this.#keys.set(hash, { ...known, watcherCount: known.watcherCount - 1 });
   }
 
+  hasMark(term: number, bucket: number, key: Uint8Array, mark: bigint): boolean {
+    return term === this.#term && this.#keys.get(murmur3(key, 0, key.length, bucket))?.mark === mark;
+  }
+
   /** Whether a write may be proposed. If so, the keys that it may create are forgotten. */
   admits(term: number, { type, modifiers, bucket, key, value }: Command): boolean {
     if (type !== CommandType.transaction) {
       const isMaking = mayMake(type, modifiers, value.end - value.start);
-      if (isMaking) this.#forget(bucket, key.bytes, key.start, key.end);
+      if (isMaking) this.forget(bucket, key.bytes, key.start, key.end);
       return true;
     }
     const bytes = value.bytes.subarray(value.start, value.end);
@@ -95,8 +102,7 @@ export class WatchedKeys {
     for (const condition of conditions) {
       if (condition.kind !== "untouched") continue;
       const { key, mark } = condition;
-      const isGood = term === this.#term && this.#keys.get(murmur3(key, 0, key.length, bucket))?.mark === mark;
-      if (isGood) this.release(bucket, key);
+      if (this.hasMark(term, bucket, key, mark)) this.release(bucket, key);
       else isUntouched = false;
     }
     return isUntouched;
@@ -112,12 +118,13 @@ export class WatchedKeys {
         const inner = isInner ? null : transactionIn(command.value());
         if (inner !== null && !(inner instanceof EnvelopeError)) this.#forgetMade(bucket, inner, true);
       } else if (type === CommandType.rename || type === CommandType.copy) {
-        this.#forget(bucket, bytes, valueStart, valueEnd);
-      } else if (mayMake(type, modifiers, valueEnd - valueStart)) this.#forget(bucket, bytes, keyStart, keyEnd);
+        this.forget(bucket, bytes, valueStart, valueEnd);
+      } else if (mayMake(type, modifiers, valueEnd - valueStart)) this.forget(bucket, bytes, keyStart, keyEnd);
     }
   }
 
-  #forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
+  /** A write may create the key. */
+  forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
     this.#keys.delete(murmur3(bytes, start, end, bucket));
   }
 }

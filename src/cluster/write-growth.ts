@@ -79,6 +79,12 @@ export class WriteGrowth {
       case CommandType.persist:
       case CommandType.getDelete:
       case CommandType.getExpire:
+      case CommandType.lockPart:
+      case CommandType.stagePart:
+      case CommandType.decideCommit:
+      case CommandType.finishPart:
+      case CommandType.resolveCommit:
+      case CommandType.forgetCommit:
       case CommandType.fence:
       case CommandType.createBucket:
       case CommandType.dropBucket:

@@ -4,6 +4,7 @@
 
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
+const CALL_ARGUMENTS_MAX = 4096;
 const TWO_32 = 0x1_0000_0000;
 
 export const EMPTY_BYTES = new Uint8Array(0);
@@ -15,6 +16,13 @@ export function utf8(text: string): Uint8Array {
 /** Decodes UTF-8. Invalid sequences become U+FFFD, so use this for messages and names, never for data. */
 export function text(bytes: Uint8Array): string {
   return DECODER.decode(bytes);
+}
+
+/** One character for each byte, to use bytes as the key of a Map. */
+export function byteString(bytes: Uint8Array): string {
+  if (bytes.length <= CALL_ARGUMENTS_MAX) return Reflect.apply(String.fromCharCode, null, bytes);
+  const half = bytes.length >>> 1;
+  return byteString(bytes.subarray(0, half)) + byteString(bytes.subarray(half));
 }
 
 /** The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. */

@@ -3,10 +3,11 @@
  * the cluster's time to the caller's.
  *
  * A plain put is acknowledged before it is applied. Usually the same turn applies it, but a shard may be behind after a large
- * turn or while it waits for a flush. A read of such a shard returns NOT_NOW. The catalog is never behind, because a change of a
+ * turn or while it waits for a flush. A read of such a shard, or of a locked key, returns NOT_NOW. The catalog is never behind, because a change of a
  * bucket is acknowledged after this node has applied it. Main thread.
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
+import { recoverCommits } from "../cluster/commit/recovery.ts";
 import type { BucketRef } from "../cluster/coordinator.ts";
 import { expiryBy } from "../cluster/own-times.ts";
 import { TokenTable } from "../core/token-table.ts";
@@ -34,8 +35,9 @@ export class LocalReads {
 
   /** Runs one turn and one background step of every shard, for a caller that cannot wait for the event loop. */
   workNow(): void {
-    const { lanes, turns, time } = this.#node;
+    const { lanes, turns, time, coordinator } = this.#node;
     for (const { group } of lanes) {
+      if (group.accepting) recoverCommits(group, coordinator.dispatcher, time.monotonicMs());
       group.steps?.stir();
       turns.touched.touch(group.shard);
     }
@@ -45,13 +47,17 @@ export class LocalReads {
 
   /** A copy of the value of the key in the first `keyEnd` bytes of `key`, or null. Throws CORRUPTION. */
   get({ id, seed }: BucketRef, key: Uint8Array, keyEnd: number): Uint8Array | null | typeof NOT_NOW {
-    const parts = this.#shards[this.#tokens.shardOf(seed, key, 0, keyEnd)]!.currentParts;
+    const shard = this.#tokens.shardOf(seed, key, 0, keyEnd);
+    const { locks } = this.#node.lanes[shard]!.group;
+    if (locks.any && locks.blocksRead(id, { bytes: key, start: 0, end: keyEnd }, 0)) return NOT_NOW;
+    const parts = this.#shards[shard]!.currentParts;
     return parts === null ? NOT_NOW : readValue(parts, id, key, keyEnd, this.#node.time);
   }
 
   /** Throws CORRUPTION. */
   page({ id }: BucketRef, query: PageQuery, entriesMax: number): DirectPage | typeof NOT_NOW {
-    const { time } = this.#node;
+    const { time, lanes } = this.#node;
+    if (lanes.some(({ group }) => group.locks.any && group.locks.writersOf(id).length > 0)) return NOT_NOW;
     const shards = this.#shards.map((shard) => shard.currentParts);
     if (!shards.every((parts) => parts !== null)) return NOT_NOW;
     const page = readPage(shards, id, query, entriesMax, time);

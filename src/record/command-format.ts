@@ -118,6 +118,13 @@ export const CommandType = {
    * empty (bit-combination-format.ts). Result: integer, the new length.
    */
   combineBits: 36,
+  /** The steps of a two-phase commit, in the system bucket (commit-format.ts). */
+  lockPart: 37,
+  stagePart: 38,
+  decideCommit: 39,
+  finishPart: 40,
+  resolveCommit: 41,
+  forgetCommit: 42,
   /** In the system bucket of every shard: the settings of a bucket (bucket-settings-format.ts). Result: ok. */
   setBucket: 43,
 } as const;

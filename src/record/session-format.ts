@@ -16,7 +16,7 @@ import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { SESSION_WINDOW } from "../core/session-window.ts";
 import { decodeResult, encodeResult } from "./result-format.ts";
-import type { Result } from "./result.ts";
+import { errorResult, type Result } from "./result.ts";
 
 const OPEN_SESSIONS = 1;
 const RESULTS = 2;
@@ -76,3 +76,13 @@ export function decodeKeptResult(value: Uint8Array): KeptResult {
 
 /** Key and value bytes that one command of a session adds besides its result: the key of the result, and the renewed session. */
 export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + TTL_BYTES;
+
+/** A longer result is not kept. A retry then learns only that the command was executed. */
+export const RESULT_BYTES_MAX = 4096;
+export const NOT_KEPT_TEXT = "the command was carried out; its result was too large to be kept";
+
+/** The result, or the error that a session keeps in its place. */
+export function keptForm(result: Result): Result {
+  const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX;
+  return isLong ? errorResult("UNKNOWN_OUTCOME", NOT_KEPT_TEXT) : result;
+}

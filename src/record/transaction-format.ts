@@ -25,40 +25,66 @@ import { EnvelopeError } from "../core/errors.ts";
 import { decodeCombinedBits } from "./bit-combination-format.ts";
 import { CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
-/** The limit applies to the conditions and to the operations of one transaction, each. */
+/** The limit applies to the conditions and to the operations of one encoded transaction, each. */
 export const TRANSACTION_OPERATIONS_MAX = 1024;
+/** The same for a transaction in two phases, whose coordinator keeps about a kilobyte for each key. */
+export const TRANSACTION_KEYS_MAX = 131_072;
 
-export type Condition = { readonly key: Uint8Array } & (
-  | { readonly kind: "absent" }
-  | { readonly kind: "present" }
-  /** The present version was written by the command with this stamp. */
-  | { readonly kind: "stamp"; readonly high: number; readonly low: number }
-  | { readonly kind: "value"; readonly value: Uint8Array }
-  /** The key has been absent since it was watched. Replicas check only that it is absent now. */
-  | { readonly kind: "untouched"; readonly mark: bigint }
-);
+/** A key. `bucket` names another bucket than that of the transaction; it is never encoded. */
+interface KeyIn {
+  readonly key: Uint8Array;
+  readonly bucket?: string | undefined;
+}
 
-export type TransactionOperation =
-  /** Result: version or nil. */
-  | { readonly kind: "read"; readonly key: Uint8Array; readonly metadataOnly: boolean }
-  /** A command on one key, or `rename`, `copy`, or a `transaction` whose value is an encoded one. `expiryMs` 0: none. */
-  | {
-      readonly kind: "write";
-      readonly type: CommandType;
-      readonly modifiers: number;
-      readonly key: Uint8Array;
-      readonly value: Uint8Array;
-      readonly expiryMs: number;
-    };
+export type Condition = KeyIn &
+  (
+    | { readonly kind: "absent" }
+    | { readonly kind: "present" }
+    /** The present version was written by the command with this stamp. */
+    | { readonly kind: "stamp"; readonly high: number; readonly low: number }
+    | { readonly kind: "value"; readonly value: Uint8Array }
+    /** The key has been absent since it was watched. Replicas check only that it is absent now. */
+    | { readonly kind: "untouched"; readonly mark: bigint }
+  );
+
+/** Result: version or nil. */
+interface ReadOperation extends KeyIn {
+  readonly kind: "read";
+  readonly metadataOnly: boolean;
+}
+
+/** A command on one key, or `rename`, `copy`, or a `transaction` whose value is an encoded one. `expiryMs` 0: none. */
+interface WriteOperation extends KeyIn {
+  readonly kind: "write";
+  readonly type: CommandType;
+  readonly modifiers: number;
+  readonly value: Uint8Array;
+  readonly expiryMs: number;
+  /** Of `rename` and `copy`: the bucket of the new key, if that is another. Result: 1 if it was done, else 0. */
+  readonly toBucket?: string | undefined;
+}
+
+export type TransactionOperation = ReadOperation | WriteOperation;
+
+/** Holds if exactly `count` visible keys lie from `low` on and below `high` (null: no bound). */
+export interface RangeCondition {
+  readonly bucket?: string | undefined;
+  readonly low: Uint8Array;
+  readonly high: Uint8Array | null;
+  readonly count: number;
+}
 
 export interface Transaction {
   readonly conditions: readonly Condition[];
   readonly operations: readonly TransactionOperation[];
+  readonly ranges?: readonly RangeCondition[] | undefined;
+  /** It is one command of a client with only plain puts, deletes or reads, and may exceed the limits of bytes. */
+  readonly isBulk?: boolean | undefined;
 }
 
 /** An operation in encoded form. */
 export type EncodedOperation =
-  | Extract<TransactionOperation, { kind: "read" }>
+  | ReadOperation
   /** A command without checksum, origin, stamp and bucket. */
   | { readonly kind: "write"; readonly command: Uint8Array };
 
@@ -98,7 +124,7 @@ export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
 }
 
 /**
- * All keys that a transaction reads or changes, inner transactions included, in order. They must belong to one shard. Throws
+ * All keys that a transaction reads or changes, inner transactions included, in order. Throws
  * INVALID_ARGUMENT if an inner transaction does not parse.
  */
 export function transactionKeys({ conditions, operations }: Transaction): readonly Uint8Array[] {

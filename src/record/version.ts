@@ -73,3 +73,6 @@ export function compareVersions(a: VersionCursor, b: VersionCursor): number {
 export function isVisible(kind: VersionKind, expiryMs: number, nowMs: number): boolean {
   return kind !== VersionKind.tombstone && (expiryMs === 0 || expiryMs > nowMs);
 }
+
+/** The origin of a version whose stamp may come from another shard. An unrelated command of this log may have the same stamp. */
+export const FOREIGN_ORIGIN = 0xffff;

@@ -12,7 +12,7 @@ import type { Feature } from "../cluster/features.ts";
 import type { Write } from "../cluster/write.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ByteRange, CommandType } from "../record/command-format.ts";
-import type { Condition, Transaction } from "../record/transaction-format.ts";
+import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
 import type { RequestArguments } from "../wire/request-arguments.ts";
 import type { RespWriter } from "../wire/resp-writer.ts";
 import type { Access } from "./access/access.ts";
@@ -71,6 +71,8 @@ export interface CommandClient {
   writeFor(write: Write, waiter: Waiter, tag: number): void;
   /** Carries out several operations as one; the result in this shape is the reply. */
   transact(transaction: Transaction, shape: ReplyShape): void;
+  /** The bucket that SELECT of this name chooses, if the client may run the request there. Null: the error has been replied. */
+  otherBucket?(name: string, request: RequestArguments): string | null;
   /** How a command on many keys takes turns with other clients. */
   portions(): Portions;
 }
@@ -79,6 +81,11 @@ export interface CommandClient {
 export interface Portions {
   /** The command must ask for all keys at once, because it is a part of a transaction. */
   readonly areWhole: boolean;
+  /**
+   * Executes the operations as one transaction instead, with their positions as tags. False if it does not: then the caller submits
+   * them one by one. Absent where they are part of a transaction anyway.
+   */
+  together?(count: number, operationAt: (place: number) => TransactionOperation, waiter: Waiter): boolean;
   /** Other clients are active. */
   readonly areShared: boolean;
   /** The command takes so many microseconds by itself. */

@@ -15,7 +15,9 @@ import {
   decodeSessionTtl,
   encodeKeptResult,
   encodeSessionTtl,
+  keptForm,
   OPEN_SESSIONS_PREFIX,
+  RESULT_BYTES_MAX,
   resultKey,
   SESSION_ROOM_BYTES,
   sessionKey,
@@ -27,8 +29,6 @@ import type { CommandContext } from "./command-context.ts";
 
 /** Open sessions of one shard. */
 const SESSIONS_MAX = 4096;
-/** A longer result is not kept. A retry then learns only that the command was executed. */
-const RESULT_BYTES_MAX = 4096;
 /** The command's own version, the result, and the session itself when its time is extended. */
 const WRITES_MAX = 3;
 /** Most bytes and versions of a stored outcome. */
@@ -44,7 +44,6 @@ const NO_SUCH_SESSION = errorResult(
 const TOO_OLD = errorResult("SESSION_GONE", "the command is older than what the session remembers");
 const TOO_MANY = errorResult("OVERLOADED", "too many sessions are open");
 const NO_TIME = errorResult("INVALID_ARGUMENT", "a session lives for some milliseconds");
-const NOT_KEPT = errorResult("UNKNOWN_OUTCOME", "the command was carried out; its result was too large to be kept");
 
 export function applyOpenSession(context: CommandContext): Result | null {
   const { sessionId } = context.command;
@@ -98,7 +97,7 @@ export function keepOutcome(context: CommandContext, result: Result): void {
   if (time === null) return;
   const { nowMs } = context;
   const whole = encodeKeptResult({ sequence, result });
-  const kept = whole.length > RESULT_BYTES_MAX ? encodeKeptResult({ sequence, result: NOT_KEPT }) : whole;
+  const kept = whole.length > RESULT_BYTES_MAX ? encodeKeptResult({ sequence, result: keptForm(result) }) : whole;
   context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, nowMs + 2 * time.ttlMs);
   if (time.expiryMs - nowMs > time.ttlMs / 2) return;
   context.set(SESSION_BUCKET, sessionKey(sessionId), encodeSessionTtl(time.ttlMs), nowMs + time.ttlMs);

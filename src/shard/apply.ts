@@ -35,7 +35,7 @@ import {
   applyFenceDone,
   applyRenewBucket,
 } from "./apply-catalog.ts";
-import { applyKeyCommand } from "./apply-key.ts";
+import { applyKeyCommand } from "../keys/apply-key.ts";
 import { applySetLimits } from "./apply-limits.ts";
 import {
   applyAdmitMember,
@@ -45,6 +45,14 @@ import {
   applySetReplication,
 } from "./apply-members.ts";
 import { applyCloseSession, applyOpenSession, hasRoomForOnce, keepOutcome, knownOutcome } from "./apply-session.ts";
+import {
+  applyDecideCommit,
+  applyFinishPart,
+  applyForgetCommit,
+  applyLockPart,
+  applyResolveCommit,
+  applyStagePart,
+} from "./apply-commit.ts";
 import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -74,7 +82,6 @@ export class Applier {
   #commandCount = 0;
   #entryBytes = 0;
   #index = 0 as LogIndex;
-  #wantResults = false;
   /** Called when a command meets damage. True if the file is durably quarantined. */
   onDamage: (cause: EnvelopeError) => boolean = () => false;
   /** Called when a command of a session is refused without a stored outcome. True if that is recorded durably. */
@@ -107,7 +114,7 @@ export class Applier {
     this.#entryBytes = entry.length;
     this.#offset = ENTRY_HEADER_BYTES;
     this.#ordinal = 0;
-    this.#wantResults = wantResults;
+    this.#context.wantsResults = wantResults;
     this.#context.store.places?.beginEntry(this.#index);
     const kind = entryKind(command.view);
     this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
@@ -167,10 +174,10 @@ export class Applier {
   #applyOne(): boolean {
     const context = this.#context;
     const { type, bucket, flags } = context.command;
-    const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET;
+    const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET && bucket !== SYSTEM_BUCKET;
     const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
     if (result === null) return false;
-    if (this.#wantResults && (isOnce || type !== CommandType.put)) {
+    if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
       this.results.push({ index: this.#index, ordinal: this.#ordinal, result });
     }
     return true;
@@ -256,6 +263,18 @@ function applyCommand(context: CommandContext): Result | null {
       return applyOpenSession(context);
     case CommandType.closeSession:
       return applyCloseSession(context);
+    case CommandType.lockPart:
+      return applyLockPart(context);
+    case CommandType.stagePart:
+      return applyStagePart(context);
+    case CommandType.decideCommit:
+      return applyDecideCommit(context);
+    case CommandType.finishPart:
+      return applyFinishPart(context);
+    case CommandType.resolveCommit:
+      return applyResolveCommit(context);
+    case CommandType.forgetCommit:
+      return applyForgetCommit(context);
     case CommandType.transaction:
       return applyTransaction(context);
     default:

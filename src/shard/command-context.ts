@@ -7,16 +7,17 @@
  */
 import { assert } from "../core/assert.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
+import type { EnvelopeError } from "../core/errors.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
-import { stampMilliseconds } from "../core/stamp.ts";
+import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
-import { isVisible } from "../record/version.ts";
-import { ChangingValue } from "./changing-value.ts";
+import { FOREIGN_ORIGIN, isVisible } from "../record/version.ts";
+import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./fences.ts";
-import type { KeyContext } from "./key-context.ts";
+import type { KeyContext } from "../keys/key-context.ts";
 import type { ShardVersion } from "./open-versions.ts";
 import { SessionCount } from "./session-count.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -31,6 +32,10 @@ export class CommandContext implements KeyContext {
   system: SystemChange[] = [];
   /** The longest value that a computed one may reach, by the log as far as it is applied. */
   valueBytesMax: number;
+  /** Whether main waits for the results of this entry. Only results may depend on it, never writes. */
+  wantsResults = false;
+  /** Reports damage that fails only a result. */
+  onReadDamage: (cause: EnvelopeError) => void = () => undefined;
   /** Whether this shard keeps the catalog. */
   readonly hasCatalog: boolean;
   readonly #version: ShardVersion = new NewVersion();
@@ -57,9 +62,9 @@ export class CommandContext implements KeyContext {
     return this.#find(bucket, bytes, keyStart, keyEnd);
   }
 
-  /** Like `isPresent`, for any key of the command's bucket. */
-  isPresentAt(key: Uint8Array): boolean {
-    return this.#find(this.command.bucket, key, 0, key.length);
+  /** Like `isPresent`, for any key. */
+  isPresentAt(key: Uint8Array, bucket = this.command.bucket): boolean {
+    return this.#find(bucket, key, 0, key.length);
   }
 
   presentValue(): Uint8Array {
@@ -133,6 +138,15 @@ export class CommandContext implements KeyContext {
     const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
     if (value === null) version.setTombstone();
     else if (value instanceof ChangingValue) version.setPages(value, expiryMs);
+    else version.setValue(value, 0, value.length, expiryMs);
+    assert(this.store.write(version), "the caller has checked that there is room");
+  }
+
+  /** Like `set`, with the stamp that another shard has given to a transaction. */
+  setAt({ high, low }: Stamp, bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): void {
+    const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+    version.setStamp(high, low, FOREIGN_ORIGIN);
+    if (value === null) version.setTombstone();
     else version.setValue(value, 0, value.length, expiryMs);
     assert(this.store.write(version), "the caller has checked that there is room");
   }

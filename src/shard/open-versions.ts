@@ -4,7 +4,7 @@
  */
 import { NewVersion } from "../bridge/new-version.ts";
 import { equalBytes } from "../core/bytes.ts";
-import type { ChangingValue } from "./changing-value.ts";
+import type { ChangingValue } from "../keys/changing-value.ts";
 
 export type ShardVersion = NewVersion<ChangingValue>;
 

@@ -115,7 +115,7 @@ function isInside(cursor: VersionCursor, bucket: number, prefix: Uint8Array): bo
 }
 
 /** From the newest version of `key` to the first version of the next key. */
-function skipKey(cursor: VersionCursor, bucket: number, key: Uint8Array): void {
+export function skipKey(cursor: VersionCursor, bucket: number, key: Uint8Array): void {
   for (let i = 0; i < NEIGHBOURS_MAX; i++) {
     cursor.next();
     if (!cursor.valid || cursor.bucket !== bucket || compareBytes(cursor.key, key) !== 0) return;

@@ -1,6 +1,6 @@
 /**
  * All versions of a shard. `write` is the only way in. `find` searches the memtables, newest first, then the tables; the first
- * hit is the newest version, because stamps rise with the log (memtable-set.ts).
+ * hit is the newest version, because the stamps of a key rise with the log (memtable-set.ts).
  *
  * After a successful `find` the fields describe that version. Its value is a range of an arena, a table or a value file, valid
  * until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws CORRUPTION at damage.
@@ -19,9 +19,9 @@ import type { Clock } from "../env/clock.ts";
 import { type FoundVersion, type TwoWayCursor, VersionKind } from "../record/version.ts";
 import type { KeyPrefix } from "../storage/key-prefix.ts";
 import type { Tree } from "../storage/tree.ts";
+import { ChangingValue } from "../keys/changing-value.ts";
+import type { FoundValue } from "../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";
-import { ChangingValue } from "./changing-value.ts";
-import type { FoundValue } from "./key-context.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
 import { type Snapshot, type SnapshotLimits, Snapshots } from "./snapshots.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";

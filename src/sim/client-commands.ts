@@ -7,10 +7,10 @@ import { EnvelopeError, isErrorCode } from "../core/errors.ts";
 import type { Random } from "../core/random.ts";
 import { type ByteRange, CommandType, MODIFIER_NX } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
-import { type Condition, encodeTransaction, type Transaction } from "../record/transaction-format.ts";
+import type { Condition, Transaction } from "../record/transaction-format.ts";
 import type { Call } from "./history.ts";
 import { isRead, type KeyInput } from "./key-model.ts";
-import { firstOf, isPairInput, pairTransaction } from "./pair-model.ts";
+import type { PairInput } from "./pair-model.ts";
 import { EPOCH_MS } from "./sim-clock.ts";
 
 /** Longer than all clock jumps together. */
@@ -24,11 +24,10 @@ export type Outcome = "returned" | "noBucket" | "notExecuted" | "unknown" | "gon
 
 /** Its key, if it has a single one. */
 export function keyRangeOf({ key, input }: Call): ByteRange {
-  if (isPairInput(input)) return rangeOf(firstOf(key));
   return rangeOf(utf8("member" in input ? input.member : key));
 }
 
-export function commandOf({ key }: Call, input: WriteInput): readonly [CommandType, number, ByteRange] {
+export function commandOf(input: Exclude<WriteInput, PairInput>): readonly [CommandType, number, ByteRange] {
   switch (input.kind) {
     case "set":
     case "setExpiring":
@@ -44,9 +43,6 @@ export function commandOf({ key }: Call, input: WriteInput): readonly [CommandTy
       new DataView(value.buffer).setBigInt64(0, input.by, true);
       return [CommandType.increment, 0, rangeOf(value)];
     }
-    case "move":
-    case "clear":
-      return [CommandType.transaction, 0, rangeOf(encodeTransaction(pairTransaction(key, input)))];
   }
 }
 

@@ -18,6 +18,7 @@ import {
   type WriteInput,
 } from "./client-commands.ts";
 import type { Call } from "./history.ts";
+import { isPairInput, pairTransaction } from "./pair-model.ts";
 import { describeResult } from "./key-model.ts";
 import type { Range, Scheduler } from "./scheduler.ts";
 
@@ -154,10 +155,13 @@ export class ClientSession<C extends SessionConnection> {
     const late = (result: Result): void => this.#hear(command, result);
     this.#host.send(connection, { answered, abandoned, late }, (tag) => {
       const { coordinator, ordering } = connection;
-      const [type, modifiers, value] = commandOf(call, input);
-      const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs);
-      write.once = { session, sequence };
-      coordinator.write(ordering, coordinator.bucket(call.bucket), write, this.#host, tag);
+      const bucket = coordinator.bucket(call.bucket);
+      const options = { once: { session, sequence }, isVersioned: false };
+      if (isPairInput(input))
+        return coordinator.transact(ordering, bucket, pairTransaction(call.key, input), this.#host, tag, options);
+      const [type, modifiers, value] = commandOf(input);
+      const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs).with(options);
+      coordinator.write(ordering, bucket, write, this.#host, tag);
     });
   }
 

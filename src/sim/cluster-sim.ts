@@ -17,6 +17,7 @@
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
  */
 import { FullDisks } from "./full-disks.ts";
+import { Bank } from "./bank/bank.ts";
 import { History } from "./history.ts";
 import { Hunt } from "./hunt.ts";
 import { judgeLifetimes } from "./lifetimes.ts";
@@ -32,6 +33,7 @@ import {
   SEASONS,
   shapeOf,
   syncDelayOf,
+  tellerCountOf,
   wireOf,
   workloadOf,
 } from "./season.ts";
@@ -102,6 +104,7 @@ class ClusterSim {
   readonly #misfortunes: Misfortunes;
   readonly #nodes: SimNode[];
   readonly #clients: readonly SimClient[];
+  readonly #bank: Bank;
   readonly #nemesis: Nemesis;
   readonly #watch: Watch;
   readonly #season: Season;
@@ -133,6 +136,8 @@ class ClusterSim {
     const usedCount = SEASONS[season].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(season, usedNodes, shortening.clientsMax);
+    this.#bank = new Bank(this.#scheduler, this.#nodes, tellerCountOf(seed, season), SEASONS[season].thinkMsMax);
+    this.#watched.push(this.#bank.violations);
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#nemesis = this.#newNemesis(season, wire, (name) => {
       const node = newNode(name);
@@ -173,6 +178,7 @@ class ClusterSim {
   run(): ClusterRun {
     this.#scheduler.schedule(this.#troubledMs, null, () => {
       this.#nemesis.end();
+      this.#bank.stop();
       for (const client of this.#clients) client.stop();
     });
     this.#advance(this.#troubledMs, () => false);
@@ -259,7 +265,9 @@ class ClusterSim {
     const restMs = this.#scheduler.nowMs - beganMs;
     if (!this.#isAtRest()) {
       const idle = this.#clients.map((client) => client.isIdle);
-      this.#violations.push(`the cluster did not come to rest: ${JSON.stringify({ idle, nodes: this.#statuses() })}`);
+      this.#violations.push(
+        `the cluster did not come to rest: ${JSON.stringify({ idle, bank: this.#bank.isIdle, nodes: this.#statuses() })}`,
+      );
       return 0;
     }
     this.#readAllKeys(patienceMs);
@@ -277,7 +285,7 @@ class ClusterSim {
 
   #isAtRest(): boolean {
     if (!this.#clients.every((client) => client.isIdle)) return false;
-    return isAtRest(this.#nodes, this.#shape, this.#season === "members");
+    return isAtRest(this.#nodes, this.#shape, this.#season === "members") && this.#bank.isIdle;
   }
 
   /** The nodes without permanent damage. */

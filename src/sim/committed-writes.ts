@@ -16,6 +16,7 @@
 import { assert } from "../core/assert.ts";
 import { text, viewOf } from "../core/bytes.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../record/command-format.ts";
+import { decodeLock } from "../record/commit-format.ts";
 import { decodeTransaction } from "../record/transaction-format.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, entryKind, entryTerm } from "../record/entry-format.ts";
@@ -244,6 +245,8 @@ function contentsOf(entry: Uint8Array): Contents {
     const { bucket, stampHigh, stampLow } = command;
     contents.stamps.push({ high: stampHigh, low: stampLow });
     contents.buckets.push(bucket);
+    if (command.type === CommandType.lockPart)
+      contents.buckets.push(...decodeLock(command.value()).keys.map((key) => key.bucket));
     const name = nameOf(command);
     if (name !== null) contents.writes.push({ name, place: { bucket, index, ordinal }, once: onceOf(command) });
   }

@@ -8,7 +8,7 @@ import type { Range } from "./scheduler.ts";
 import type { Season } from "./season.ts";
 import type { Shortening } from "./shortening.ts";
 
-export type Misfortune = (typeof RATES)[Season][number][0];
+export type Misfortune = (typeof RATES)[keyof typeof RATES][number][0];
 
 /** The frequency of each fault, relative to the sum. */
 const ORDINARY_RATES = [
@@ -115,7 +115,7 @@ const RATES = {
 } as const;
 
 export function chooseMisfortune(random: Random, season: Season): Misfortune {
-  const rates: readonly (readonly [Misfortune, number])[] = RATES[season];
+  const rates: readonly (readonly [Misfortune, number])[] = RATES[season === "transfers" ? "ordinary" : season];
   let dice = random.fraction() * rates.reduce((sum, [, rate]) => sum + rate, 0);
   for (const [misfortune, rate] of rates) {
     dice -= rate;

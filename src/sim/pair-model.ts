@@ -1,5 +1,5 @@
 /**
- * Two keys of one shard whose values add up to zero, as one object of a history. Only transactions change them: one key gains
+ * Two keys whose values add up to zero, as one object of a history. Only transactions change them: one key gains
  * what the other loses, and each answer shows both. So if a transaction is executed partly, sees a part of another one, or does
  * not see its own changes, its answer fits no order.
  */
@@ -37,14 +37,9 @@ export function isPairInput(input: { readonly kind: string }): input is PairInpu
   return input.kind === "move" || input.kind === "look" || input.kind === "clear";
 }
 
-/** Also the key of the transaction. */
-export function firstOf(pair: string): Uint8Array {
-  return utf8(`{${pair}}gains`);
-}
-
 export function pairTransaction(pair: string, input: PairInput): Transaction {
-  const first = firstOf(pair);
-  const second = utf8(`{${pair}}loses`);
+  const first = keyOf(pair, "gains");
+  const second = keyOf(pair, "loses");
   const read = (key: Uint8Array): TransactionOperation => ({ kind: "read", key, metadataOnly: false });
   switch (input.kind) {
     case "move": {
@@ -55,13 +50,18 @@ export function pairTransaction(pair: string, input: PairInput): Transaction {
     case "look":
       return { conditions: [], operations: [read(first), read(second)] };
     case "clear": {
-      const other = utf8(`{${pair}}gone`);
+      const other = keyOf(pair, "gone");
       const operations = [write(CommandType.rename, first, other), read(first), remove(other), remove(second)];
       return { conditions: [], operations };
     }
     default:
       return unreachable(input);
   }
+}
+
+/** The keys of half of the pairs share a shard by their tag. */
+function keyOf(pair: string, role: string): Uint8Array {
+  return utf8(pair.startsWith("pk0") ? `{${pair}}${role}` : `${pair}.${role}`);
 }
 
 function increment(key: Uint8Array, by: bigint): TransactionOperation {

@@ -76,6 +76,7 @@ export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
     troubledMs: 8000,
     betweenMs: { min: 50, max: 500 },
   },
+  transfers: { ...ORDINARY, thinkMsMax: 15, betweenMs: { min: 50, max: 400 } },
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
 };
 
@@ -105,7 +106,7 @@ export function shapeOf(random: Random, season: Season): SimClusterShape {
   const nodeCount = counts[counts.length === 1 ? 0 : random.below(counts.length)] ?? 3;
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
-    shardCount: isHunted(season) ? 1 : random.between(1, 2),
+    shardCount: isHunted(season) ? 1 : season === "transfers" ? 3 : random.between(1, 2),
     replicationFactor: season === "members" ? PLACED_REPLICAS : nodeCount,
     ...SEASONS[season].timings,
   };
@@ -143,6 +144,12 @@ function isRaftOnly(chunk: Uint8Array): boolean {
     if (!RAFT_FRAMES.has(frame.type)) isRaft = false;
   });
   return isRaft;
+}
+
+/** The bank is open in a third of the runs of every weather. */
+export function tellerCountOf(seed: number, season: Season): number {
+  if (season === "transfers") return 8;
+  return seed % 3 === 0 ? 4 : 0;
 }
 
 export function syncDelayOf(random: Random): Range {

@@ -279,7 +279,7 @@ export class SimClient implements SessionHost<Connection> {
         return coordinator.read(ordering, ref, keyRangeOf(call), false, this, tag);
       }
       if (isPairInput(input)) return coordinator.transact(ordering, ref, pairTransaction(key, input), this, tag);
-      const [type, modifiers, value] = commandOf(call, input);
+      const [type, modifiers, value] = commandOf(input);
       coordinator.write(ordering, ref, new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs), this, tag);
     });
   }

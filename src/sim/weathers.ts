@@ -13,6 +13,18 @@
  *   members    nodes join and leave the cluster, and some lose their disks for good and are replaced, while leaders change and
  *              nodes restart; groups are partitioned while their members change
  *   full       all disks are full, as writes alone fill them, while leaders change: reads must still be answered
+ *   transfers  three shards and many transactions over them (bank/), with the ordinary faults
  */
-export const WEATHERS = ["mixed", "renewals", "clocks", "leases", "rot", "hunt", "ballots", "members", "full"] as const;
+export const WEATHERS = [
+  "mixed",
+  "renewals",
+  "clocks",
+  "leases",
+  "rot",
+  "hunt",
+  "ballots",
+  "members",
+  "full",
+  "transfers",
+] as const;
 export type Weather = (typeof WEATHERS)[number];

@@ -7,7 +7,7 @@
 import { crc32 } from "../core/crc32.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
-import { type VersionCursor, VersionKind } from "../record/version.ts";
+import { FOREIGN_ORIGIN, type VersionCursor, VersionKind } from "../record/version.ts";
 import type { KeyHashes } from "./hot-reads.ts";
 import { PassingCursor } from "./passing-cursor.ts";
 import { POINTER_BYTES, ValuePointer, valueFileOfSegment } from "./value-pointer-format.ts";
@@ -58,6 +58,7 @@ export class SeparatingCursor extends PassingCursor {
       source.kind === VersionKind.value &&
       source.bucket !== SYSTEM_BUCKET &&
       source.value.length >= this.#thresholdBytes &&
+      source.origin !== FOREIGN_ORIGIN &&
       this.#locator.find(source.stampHigh, source.stampLow);
   }
 

@@ -118,7 +118,7 @@ export interface OperationRequest {
 }
 
 /**
- * Several operations on keys of one bucket. Atomic: all or none, and all keys in one shard (otherwise CROSS_SHARD). Otherwise
+ * Several operations on keys of one bucket. Atomic: all or none. Otherwise
  * each is independent. `results`: a reply for each, in order. A batch with `once` is atomic.
  */
 export interface BatchRequest {

@@ -9,7 +9,6 @@ import {
   type Bucket,
   bytes,
   ConflictError,
-  CrossShardError,
   type Database,
   InvalidArgumentError,
   NoBucketError,
@@ -315,12 +314,13 @@ function manyKeys(newBucket: NewBucket, db: Current): void {
     const refused = bucket.batch().put("{x}a", 2).put("{x}n", 9, { ifAbsent: true }).commit({ atomic: true });
     await expect(refused).rejects.toBeInstanceOf(ConflictError);
     expect(await bucket.getMany(["{x}a", "{x}n"])).toEqual([1, 2]);
-    if ((await db().status()).leaders.length > 1) {
-      const apart = bucket.batch();
-      for (const key of HUNDRED) apart.put(key, 1);
-      await expect(apart.commit({ atomic: true })).rejects.toBeInstanceOf(CrossShardError);
-      expect(await bucket.getMany(HUNDRED)).toEqual(HUNDRED.map(() => undefined));
-    }
+    const apart = () => HUNDRED.reduce((batch, key) => batch.put(key, 1), bucket.batch());
+    await expect(apart().put("{x}n", 9, { ifAbsent: true }).commit({ atomic: true })).rejects.toBeInstanceOf(
+      ConflictError,
+    );
+    expect(await bucket.getMany(HUNDRED)).toEqual(HUNDRED.map(() => undefined));
+    await apart().commit({ atomic: true });
+    expect(await bucket.getMany(HUNDRED)).toEqual(HUNDRED.map(() => 1));
   });
 }
 

@@ -22,6 +22,8 @@ class FakeReplica implements FollowingGroup {
   readonly read: string[] = [];
   readonly #open: (() => void)[] = [];
 
+  isLocked = () => false;
+
   isFenced(bucket: number): boolean {
     return bucket === this.fenced;
   }
@@ -78,8 +80,8 @@ function setUp() {
 
 test("the reads of a turn share one question, and are read once its index is applied", () => {
   const { replica, said, forwarded, reads, get, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
-  expect([reads.take(get(ordering, "a")), reads.take(get(new ConnectionOrdering(1), "b"))]).toEqual([true, true]);
+  const ordering = new ConnectionOrdering(1, 1);
+  expect([reads.take(get(ordering, "a")), reads.take(get(new ConnectionOrdering(1, 1), "b"))]).toEqual([true, true]);
   reads.pump();
   expect(forwarded.map(({ work }) => work.kind)).toEqual(["index"]);
   reads.pump();
@@ -95,7 +97,7 @@ test("the reads of a turn share one question, and are read once its index is app
 
 test("a read that comes after the question has left is not answered by it", () => {
   const { replica, reads, get, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   reads.take(get(ordering, "a"));
   reads.pump();
   reads.take(get(ordering, "b"));
@@ -109,7 +111,7 @@ test("a read that comes after the question has left is not answered by it", () =
 
 test("questions answered out of order do not let a later read come first", () => {
   const { replica, reads, get, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   for (const key of ["a", "b"]) {
     reads.take(get(ordering, key));
     reads.pump();
@@ -124,10 +126,10 @@ test("questions answered out of order do not let a later read come first", () =>
 
 test("what a connection sends behind such a read waits for it, and other connections do not", () => {
   const { replica, resumed, reads, get, write, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   const [first, behind, last] = [get(ordering, "a"), write(ordering), get(ordering, "b")];
   expect([first, behind, last].map((operation) => reads.take(operation))).toEqual([true, true, true]);
-  expect(reads.take(write(new ConnectionOrdering(1)))).toBe(false);
+  expect(reads.take(write(new ConnectionOrdering(1, 1)))).toBe(false);
   reads.pump();
   learn(0, 10);
   reads.pump();
@@ -139,7 +141,7 @@ test("what a connection sends behind such a read waits for it, and other connect
 
 test("a read behind a write of its own goes the write's way", () => {
   const { reads, get } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   ordering.underway(0, 1);
   expect(reads.take(get(ordering, "a"))).toBe(false);
   ordering.underway(0, -1);
@@ -149,14 +151,14 @@ test("a read behind a write of its own goes the write's way", () => {
 test("where nobody is followed, or the replica is damaged, the leader is asked for answers", () => {
   const { replica, reads, get, stale } = setUp();
   replica.isFollowing = false;
-  expect(reads.take(get(new ConnectionOrdering(1), "a"))).toBe(false);
+  expect(reads.take(get(new ConnectionOrdering(1, 1), "a"))).toBe(false);
   replica.isWhole = false;
   expect(stale(1e6)).toBe(false);
 });
 
 test("a question that comes to nothing is the end of its reads", () => {
   const { said, resumed, reads, get, write, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   const behind = write(ordering);
   reads.take(get(ordering, "a"));
   reads.take(behind);
@@ -167,7 +169,7 @@ test("a question that comes to nothing is the end of its reads", () => {
 
 test("a replica that lags gives its reads to the leader in order, and takes none until it has caught up", () => {
   const { replica, clock, forwarded, resumed, reads, get, write, learn } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   const [first, second, third] = [get(ordering, "a"), get(ordering, "b"), get(ordering, "c")];
   const behind = write(ordering);
   for (const operation of [first, second]) {
@@ -186,9 +188,9 @@ test("a replica that lags gives its reads to the leader in order, and takes none
   expect([resumed, reads.busy]).toEqual([[behind], false]);
   // Its late answer is nobody's.
   learn(1, 20);
-  expect(reads.take(get(new ConnectionOrdering(1), "d"))).toBe(false);
+  expect(reads.take(get(new ConnectionOrdering(1, 1), "d"))).toBe(false);
   replica.appliedIndex = 20;
-  expect(reads.take(get(new ConnectionOrdering(1), "d"))).toBe(true);
+  expect(reads.take(get(new ConnectionOrdering(1, 1), "d"))).toBe(true);
 });
 
 test("the age of what is known counts from when the question was made, not from when its answer came", () => {
@@ -208,7 +210,7 @@ test("the age of what is known counts from when the question was made, not from 
   replica.isFollowing = false;
   expect(stale(401)).toBe(true);
   expect(replica.read).toEqual(["s@12", "s@12"]);
-  expect(reads.take(get(new ConnectionOrdering(1), "a", "stale", 400))).toBe(false);
+  expect(reads.take(get(new ConnectionOrdering(1, 1), "a", "stale", 400))).toBe(false);
 });
 
 test("what was known is forgotten with the state that was given away", () => {
@@ -240,7 +242,7 @@ test("at half the age that is allowed another question leaves, so that nobody ha
 
 test("a bucket that is gone is said to be", () => {
   const { replica, said, reads, get, learn, stale } = setUp();
-  reads.take(get(new ConnectionOrdering(1), "a"));
+  reads.take(get(new ConnectionOrdering(1, 1), "a"));
   reads.pump();
   replica.fenced = 1;
   learn(0, 10);

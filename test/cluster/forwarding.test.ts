@@ -62,6 +62,8 @@ class FakeGroup {
 
   fence: "none" | "underway" | "applied" = "none";
 
+  locks = { any: false };
+
   get admission() {
     return this.accepting ? this : null;
   }
@@ -251,8 +253,8 @@ test("in any order of events: one answer, one execution, the order of arrival", 
 
 test("an operation whose client has gone before there was a leader is dropped, and said to be so", () => {
   const { outcomes, local, waiter, group, forwarder, deliver } = setUp();
-  const gone = new ConnectionOrdering(1);
-  const here = new ConnectionOrdering(1);
+  const gone = new ConnectionOrdering(1, 1);
+  const here = new ConnectionOrdering(1, 1);
   const operations = [write(waiter, gone), write(waiter, here), write(waiter, gone)];
   for (const operation of operations) forwarder.hold(operation);
   forwarder.pump(NO_NODE, false);
@@ -434,7 +436,7 @@ test("a read waits for what an earlier read of the same node has waited for, tho
 
 test("a read is carried out in the mode its connection asked for", () => {
   const { waiter, group, forwarder, deliver } = setUp();
-  const ordering = new ConnectionOrdering(1);
+  const ordering = new ConnectionOrdering(1, 1);
   for (const readMode of ["linearizable", "lease", "follower", "stale"] as const) {
     forwarder.hold({ ...read(waiter), ordering, readMode });
   }

@@ -262,6 +262,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
     tokens: new TokenTable(shards.length),
     time: new ClusterTime(clock, QUIET),
     settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
+    commonValueBytesMax: 1 << 20,
     features: ALL_FEATURES,
     random: new Random(1),
   });

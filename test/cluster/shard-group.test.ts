@@ -388,7 +388,7 @@ test("a read behind a write that both waited for the bucket's id sees that write
   expect(own?.type === "read" && own.minIndex > before).toBe(true);
 });
 
-test("keys that are in one shard only by what a bucket's seed was taken for are no transaction", () => {
+test("keys that are in one shard only by what a bucket's seed was taken for are locked in both", () => {
   const catalog = new Catalog(0);
   const shards = [0, 1].map((shard) => new LeadingGroup({ shard }));
   const router = routerOver(shards, catalog);
@@ -421,10 +421,17 @@ test("keys that are in one shard only by what a bucket's seed was taken for are 
   catalogShard.turn();
   catalogShard.confirm(catalogShard.round);
   const before = shards.map(({ requests }) => requests.length);
+  // The read by which the transaction has looked its bucket up.
+  for (const leading of shards) {
+    leading.turn();
+    const probe = leading.requests.find(({ type, read }) => type === "read" && read.bucket === seed);
+    if (probe !== undefined) leading.say({ type: "readResult", requestId: probe.requestId, result: { kind: "nil" } });
+    leading.confirm(leading.round);
+  }
   for (const leading of shards) leading.turn();
-  expect(waiter.said).toEqual(["0:CROSS_SHARD"]);
+  expect(waiter.said).toEqual([]);
   const written = shards.map(({ requests }, i) => requests.slice(before[i]).some(({ type }) => type === "append"));
-  expect(written).toEqual([0, 1].map((shard) => shard === shardBy(first, seed)));
+  expect(written).toEqual([true, true]);
 });
 
 test("that a bucket is missing is told only to those who asked before the catalog was read", () => {

@@ -2,14 +2,14 @@
 import { expect, test } from "bun:test";
 import { TokenTable } from "../../src/core/token-table.ts";
 import { Catalog } from "../../src/cluster/catalog.ts";
-import { transactionCommand } from "../../src/cluster/transaction-command.ts";
+import { areTogether, checkedKeys, isEncodable } from "../../src/cluster/transaction-command.ts";
 import { text, utf8 } from "../../src/core/bytes.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import {
   type Condition,
-  decodeTransaction,
   encodeTransaction,
   type Transaction,
+  TRANSACTION_KEYS_MAX,
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../src/record/transaction-format.ts";
@@ -30,17 +30,15 @@ function write(type: CommandType, key: string, value: string | Uint8Array): Tran
 
 /** The key of the command, or how it was refused. */
 function placed(transaction: Transaction): string {
-  const command = transactionCommand(TOKENS, BUCKET, transaction, 4096);
-  if (!("kind" in command)) return text(command.key.bytes.subarray(command.key.start, command.key.end));
-  return command.kind === "error" ? command.code : command.kind;
+  const keys = checkedKeys(transaction);
+  if ("kind" in keys) return keys.kind === "error" ? keys.code : keys.kind;
+  return isEncodable("0", transaction) && areTogether(TOKENS, SEED, keys) ? text(keys[0]) : "two phases";
 }
 
 test("keys of one shard are one command, on the first of them", () => {
   const transaction = { conditions: [absent("{t}a")], operations: [read("{t}b"), write(CommandType.put, "{t}c", "1")] };
   expect(placed(transaction)).toBe("{t}a");
-  const command = transactionCommand(TOKENS, BUCKET, transaction, 4096);
-  const value = "kind" in command ? new Uint8Array(0) : command.value.bytes;
-  expect(decodeTransaction(value).operations).toHaveLength(2);
+  expect(placed({ ...transaction, conditions: [{ ...absent("{t}a"), bucket: "1" }] })).toBe("two phases");
 });
 
 test("a key of another shard is found wherever it stands", () => {
@@ -54,9 +52,9 @@ test("a key of another shard is found wherever it stands", () => {
     inner({ conditions: [absent(OTHER)], operations: [] }),
     inner({ conditions: [], operations: [write(CommandType.rename, "{t}c", OTHER)] }),
   ]) {
-    expect(placed({ conditions: [], operations: [read("{t}a"), operation] })).toBe("CROSS_SHARD");
+    expect(placed({ conditions: [], operations: [read("{t}a"), operation] })).toBe("two phases");
   }
-  expect(placed({ conditions: [absent(OTHER)], operations: [read("{t}a")] })).toBe("CROSS_SHARD");
+  expect(placed({ conditions: [absent(OTHER)], operations: [read("{t}a")] })).toBe("two phases");
   expect(placed({ conditions: [], operations: [read("{t}a"), write(CommandType.put, "{t}a", OTHER)] })).toBe("{t}a");
 });
 
@@ -65,7 +63,7 @@ test("what is no transaction, or too much of one, is refused", () => {
   expect(placed({ conditions: [], operations: [write(CommandType.transaction, "{t}a", "?")] })).toBe(
     "INVALID_ARGUMENT",
   );
-  expect(placed({ conditions: [], operations: [write(CommandType.put, "{t}a", "x".repeat(4096))] })).toBe("TOO_LARGE");
   const many = Array.from({ length: TRANSACTION_OPERATIONS_MAX + 1 }, () => read("{t}a"));
-  expect(placed({ conditions: [], operations: many })).toBe("TOO_LARGE");
+  expect(placed({ conditions: [], operations: many })).toBe("two phases");
+  expect(placed({ conditions: [], operations: Array(TRANSACTION_KEYS_MAX + 1).fill(read("a")) })).toBe("TOO_LARGE");
 });

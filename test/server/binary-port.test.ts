@@ -211,7 +211,7 @@ test("a batch answers each operation for itself, an atomic one does all or nothi
   expect(said(await client.call({ ...batch, isAtomic: true, operations: together }))).toEqual(["done", "done", "2"]);
   expect(said(await client.call({ ...batch, isAtomic: true, operations: together }))).toBe("CONFLICT");
   const apart = Array.from({ length: 20 }, (_, i) => put(`k${i}`, "x"));
-  expect(said(await client.call({ ...batch, isAtomic: true, operations: apart }))).toBe("CROSS_SHARD");
+  expect(said(await client.call({ ...batch, isAtomic: true, operations: apart }))).toEqual(apart.map(() => "done"));
   expect(said(await client.call({ ...batch, isAtomic: true, operations: [get("a", true)] }))).toBe("INVALID_ARGUMENT");
   expect(said(await client.call({ ...batch, isAtomic: false, operations: [] }))).toEqual([]);
 });

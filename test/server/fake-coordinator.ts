@@ -34,7 +34,7 @@ import {
   MODIFIER_XX,
 } from "../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result, type ScanEntry } from "../../src/record/result.ts";
-import { encodeTransaction, type Transaction, transactionKeys } from "../../src/record/transaction-format.ts";
+import { encodeTransaction, type Transaction } from "../../src/record/transaction-format.ts";
 import { type FakeEntry, type FakeKeys, fakeTransaction } from "./fake-transaction.ts";
 
 type Entry = FakeEntry;
@@ -238,11 +238,15 @@ export class FakeCoordinator implements Coordinator {
 
   transact(_ordering: Ordering, bucket: BucketRef, transaction: Transaction, waiter: Waiter, tag: number): void {
     const { keys, id } = this.#of(bucket);
-    const shards = new Set(transactionKeys(transaction).map((key) => this.#shardOf(nameOf(key, 0, key.length))));
     let result = this.failWith;
-    if (shards.size > 1) result ??= errorResult("CROSS_SHARD", "the keys are in several shards");
     if (id === 0) result ??= errorResult("NO_BUCKET", `no bucket '${bucket.name}'`);
-    this.#answer(waiter, tag, result ?? fakeTransaction(this.#keysFor(keys), encodeTransaction(transaction)));
+    const run = (part) => fakeTransaction(this.#keysFor(keys), encodeTransaction(part));
+    if (transaction.isBulk && transaction.conditions.length === 0)
+      result ??= {
+        kind: "results",
+        results: transaction.operations.flatMap((one) => run({ conditions: [], operations: [one] }).results),
+      };
+    this.#answer(waiter, tag, result ?? run(transaction));
   }
 
   watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void {

@@ -6,7 +6,8 @@ import { command, exchange, RawClient, startPort } from "./started-port.ts";
 setDefaultTimeout(60_000);
 
 const ARGUMENTS_MAX = 1_048_576;
-const MANY = 100_000;
+/** More than one transaction takes. */
+const MANY = 140_000;
 
 function names(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `k${i}`);
@@ -65,7 +66,7 @@ test("a client that leaves in the middle of a long MSET has no more keys set", a
   coordinator.holding = true;
   const server = startPort({ argumentsMax: ARGUMENTS_MAX }, { coordinator });
   const client = await RawClient.open(server.port);
-  client.send(command("MSET", ...names(20_000)));
+  client.send(command("MSET", ...names(2 * MANY)));
   while (coordinator.heldCount === 0) await Bun.sleep(1);
   client.close();
   while (server.clientPort.connectionCount > 0) await Bun.sleep(1);
@@ -78,15 +79,15 @@ test("a client that leaves in the middle of a long MSET has no more keys set", a
 test("what changes all its keys as one, and what takes none, has a smaller limit that it names", async () => {
   const server = startPort({ argumentsMax: ARGUMENTS_MAX });
   const keys = names(2_050);
-  expect(await exchange(server.port, command("MSETNX", ...keys))).toMatch(
-    /^-ERR too many keys for 'msetnx'.* 1024\r\n$/,
-  );
+  expect(
+    await exchange(server.port, Buffer.concat([command("MULTI"), command("MSETNX", ...keys), command("EXEC")])),
+  ).toMatch(/-ERR too many keys for 'msetnx'.* 1024\r\n$/);
   expect(await exchange(server.port, command("BITOP", "AND", ...keys))).toMatch(/^-ERR too many keys for 'bitop'/);
   expect(await exchange(server.port, command("CONFIG", "GET", ...keys))).toMatch(
     /^-ERR too many arguments for 'config'/,
   );
-  const queued = Buffer.concat([command("MULTI"), command("DEL", ...keys), command("EXEC")]);
-  expect(await exchange(server.port, queued)).toMatch(/^\+OK\r\n-ERR too many keys for a transaction.*\r\n-EXECABORT /);
+  const queued = Buffer.concat([command("MULTI"), ...Array(200).fill(command("DEL", ...keys)), command("EXEC")]);
+  expect(await exchange(server.port, queued)).toMatch(/-ERR too many arguments for a transaction.*\r\n-EXECABORT /);
   server.stop();
 });
 

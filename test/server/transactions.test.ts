@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes.ts";
 import { errorResult } from "../../src/record/result.ts";
-import { TRANSACTION_OPERATIONS_MAX } from "../../src/record/transaction-format.ts";
+import { QUEUED_COMMANDS_MAX } from "../../src/server/resp/command-queue.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "./started-port.ts";
 
@@ -67,9 +67,9 @@ test("an error while queueing spoils the transaction, and the next one is as new
 });
 
 test("too many commands, or too many bytes, are refused while they are queued", async () => {
-  const many = ["MULTI", ...Array.from({ length: TRANSACTION_OPERATIONS_MAX + 1 }, () => "GET x"), "EXEC"];
+  const many = ["MULTI", ...Array.from({ length: QUEUED_COMMANDS_MAX + 1 }, () => "GET x"), "EXEC"];
   expect(await lines(...many)).toEndWith(
-    `-ERR too many commands in a transaction, the limit is ${TRANSACTION_OPERATIONS_MAX}\r\n${ABORTED}`,
+    `-ERR too many commands in a transaction, the limit is ${QUEUED_COMMANDS_MAX}\r\n${ABORTED}`,
   );
   const half = Buffer.alloc(server.clientPort.settings.valueBytesMax / 2 + 1, "x");
   const set = command("SET", "x", half);
@@ -110,11 +110,6 @@ describe("WATCH", () => {
     expect(await client.until("*-1\r\n")).toEndWith(`+OK\r\n${QUEUED}*-1\r\n`);
     client.close();
   });
-
-  test("in another bucket than the transaction is refused", async () => {
-    const said = await lines("WATCH d", "SELECT 1", "MULTI", "SET d 1", "EXEC");
-    expect(said).toEndWith("-CROSSSLOT the watched keys are in another bucket than the transaction\r\n");
-  });
 });
 
 test("an error of the transaction is the answer to EXEC, and nothing of it is heard later", async () => {
@@ -142,9 +137,8 @@ test("RENAME, RENAMENX, COPY and MSETNX, in a transaction and outside", async ()
   expect(await lines("SET i 2", "RENAMENX h i", "RENAMENX h j", "COPY j i", "COPY j i REPLACE", "GET i")).toBe(
     `+OK\r\n:0\r\n:1\r\n:0\r\n:1\r\n${bulk("1")}`,
   );
-  expect(await lines("COPY j j", "COPY j k DB 3", "COPY j k DB 99", "COPY j k DB", "COPY j k DB 0")).toBe(
+  expect(await lines("COPY j j", "COPY j k DB 99", "COPY j k DB", "COPY j k DB 0")).toBe(
     "-ERR source and destination objects are the same\r\n" +
-      "-CROSSSLOT a key is copied within its bucket; read it and set it in the other one\r\n" +
       "-ERR DB index is out of range\r\n-ERR syntax error\r\n:1\r\n",
   );
   expect(await lines("MSETNX l 1 m 2", "MSETNX m 3 o 4", "MGET l m o", "MSETNX l")).toBe(
@@ -152,13 +146,6 @@ test("RENAME, RENAMENX, COPY and MSETNX, in a transaction and outside", async ()
   );
   const said = await lines("MULTI", "MSETNX p 1 q 2", "MSETNX q 3 r 3", "RENAME p s", "RENAME p s", "COPY s t", "EXEC");
   expect(said).toBe(`+OK\r\n${QUEUED.repeat(5)}*5\r\n:1\r\n:0\r\n+OK\r\n-ERR no such key\r\n:1\r\n`);
-});
-
-test("keys of several shards are refused as a whole", async () => {
-  const many = startPort();
-  const typed = ["MULTI", ...Array.from({ length: 20 }, (_, i) => `SET k${i} 1`), "EXEC", "GET k0"];
-  expect(await exchange(many.port, `${typed.join("\r\n")}\r\n`)).toMatch(/-CROSSSLOT [^\r]+\r\n\$-1\r\n$/);
-  many.stop();
 });
 
 test("answers that come late leave in order, and nothing overtakes EXEC", async () => {

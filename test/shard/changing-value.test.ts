@@ -1,7 +1,7 @@
 /** A value in pages against plain arrays: random writes, growth and copies. */
 import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
-import { ChangingValue, PAGE_BYTES } from "../../src/shard/changing-value.ts";
+import { ChangingValue, PAGE_BYTES } from "../../src/keys/changing-value.ts";
 import { newSeed } from "../seed.ts";
 
 interface Pair {

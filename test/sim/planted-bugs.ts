@@ -470,7 +470,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a transaction is carried out whatever its conditions": {
     changes: [
       {
-        file: "src/shard/apply-transaction.ts",
+        file: "src/keys/evaluation.ts",
         text: "if (!holds(this.changes, condition)) return false;",
         replacement: "holds(this.changes, condition);",
       },
@@ -481,7 +481,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a condition on a version holds for any version": {
     changes: [
       {
-        file: "src/shard/transaction-context.ts",
+        file: "src/keys/transaction-context.ts",
         text: "return this.#found === null && stampHigh === high && stampLow === low;",
         replacement: "return stampHigh + stampLow + high + low > 0;",
       },
@@ -492,9 +492,9 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a transaction writes the first of its keys alone": {
     changes: [
       {
-        file: "src/shard/transaction-context.ts",
-        text: "of this.#changes.values()) {",
-        replacement: "of this.#changes.values().take(1)) {",
+        file: "src/shard/apply-transaction.ts",
+        text: "of versions.values())",
+        replacement: "of versions.values().take(1))",
       },
     ],
     seedCount: 20,
@@ -503,8 +503,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "an operation of a transaction does not see those before it": {
     changes: [
       {
-        file: "src/shard/transaction-context.ts",
-        text: "const change = this.#changes.get(nameOf(key));",
+        file: "src/keys/transaction-context.ts",
+        text: "const change = this.versions.get(byteString(key));",
         replacement: "const change = undefined as PendingVersion | undefined;",
       },
     ],

@@ -146,6 +146,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   persist: onKeys("persist"),
   rename: onKeys("rename"),
   renamenx: onKeys("rename"),
+  move: onKeys("rename"),
   copy: { kind: "copy" },
 
   scan: { kind: "pattern", at: 0 },

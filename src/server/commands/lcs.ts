@@ -41,7 +41,7 @@ function lcs(client: CommandClient, request: RequestArguments): void {
     if (tableBytes(a, b) > tableBytesMax) reply.error(TABLE_TOO_LARGE);
     else writeCommon(reply, a, b, options);
   });
-  gather.run((place) => client.readFor(request, place + 1, false, gather, place));
+  gather.read(request, false);
 }
 
 function optionsOf(request: RequestArguments): LcsOptions | string {

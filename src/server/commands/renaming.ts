@@ -1,4 +1,5 @@
-/** RENAME, RENAMENX, COPY, MSETNX: atomic commands on several keys of one shard. */
+/** RENAME, RENAMENX, COPY, MOVE, MSETNX: commands on several keys that are small transactions. */
+import { equalBytes } from "../../core/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
 import { type TransactionOperation, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -17,14 +18,16 @@ export const RENAMING_COMMANDS: readonly KeyCommand[] = [
     [1, 2, 1],
   ),
   writeCommand("copy", -3, "Copies a key", copy, [1, 2, 1]),
+  writeCommand("move", 3, "Moves a key to another database", move),
   writeCommand("msetnx", -3, "Sets several keys, if none of them is there", setAllAbsent, [1, -1, 2]),
 ];
 
+const SAME_OBJECT = "ERR source and destination objects are the same";
 /** Databases are buckets 0 to 15. */
 const DATABASES = 16n;
 
 function rename(client: CommandClient, request: RequestArguments, modifiers: number): void {
-  moveOrCopy(client, request, CommandType.rename, modifiers);
+  transfer(client, { type: CommandType.rename, modifiers, key: request.copy(1), value: request.copy(2) });
 }
 
 function copy(client: CommandClient, request: RequestArguments): void {
@@ -35,35 +38,49 @@ function copy(client: CommandClient, request: RequestArguments): void {
     if (option === "replace") modifiers = 0;
     else if (option === "db" && i + 1 < request.count) {
       i += 1;
-      const asked = request.integer(i);
-      if (asked === null) return client.replyError(NOT_AN_INTEGER);
-      if (asked < 0n || asked >= DATABASES) return client.replyError("ERR DB index is out of range");
-      database = String(asked);
+      const asked = databaseAt(client, request, i);
+      if (asked === null) return;
+      database = asked;
     } else return client.replyError(SYNTAX);
   }
+  const [key, value] = [request.copy(1), request.copy(2)];
   if (database !== client.bucketName)
-    return client.replyError("CROSSSLOT a key is copied within its bucket; read it and set it in the other one");
-  if (Buffer.compare(request.view(1), request.view(2)) === 0)
-    return client.replyError("ERR source and destination objects are the same");
-  moveOrCopy(client, request, CommandType.copy, modifiers);
+    transfer(client, { type: CommandType.copy, modifiers, key, value, toBucket: database });
+  else if (equalBytes(key, value)) client.replyError(SAME_OBJECT);
+  else transfer(client, { type: CommandType.copy, modifiers, key, value });
 }
 
-function moveOrCopy(client: CommandClient, request: RequestArguments, type: CommandType, modifiers: number): void {
-  const operation: TransactionOperation = {
-    kind: "write",
-    type,
-    modifiers,
-    key: request.copy(1),
-    value: request.copy(2),
-    expiryMs: 0,
-  };
-  client.transact({ conditions: [], operations: [operation] }, ReplyShape.only);
+function move(client: CommandClient, request: RequestArguments): void {
+  const toBucket = databaseAt(client, request, 2);
+  if (toBucket === null) return;
+  if (toBucket === client.bucketName) return client.replyError(SAME_OBJECT);
+  const key = request.copy(1);
+  transfer(client, { type: CommandType.rename, modifiers: MODIFIER_NX, key, value: key, toBucket });
+}
+
+/** The bucket with this number, in which the client may run the command too. Null: the error has been replied. */
+function databaseAt(client: CommandClient, request: RequestArguments, index: number): string | null {
+  const number = request.integer(index);
+  if (number === null) client.replyError(NOT_AN_INTEGER);
+  else if (number < 0n || number >= DATABASES) client.replyError("ERR DB index is out of range");
+  else if (client.otherBucket !== undefined) return client.otherBucket(String(number), request);
+  else if (String(number) === client.bucketName) return client.bucketName;
+  else client.replyError("ERR a script cannot copy or move a key to another database");
+  return null;
+}
+
+function transfer(
+  client: CommandClient,
+  fields: Omit<Extract<TransactionOperation, { kind: "write" }>, "kind" | "expiryMs">,
+): void {
+  client.transact({ conditions: [], operations: [{ kind: "write", expiryMs: 0, ...fields }] }, ReplyShape.only);
 }
 
 function setAllAbsent(client: CommandClient, request: RequestArguments): void {
   if (request.count % 2 === 0) return client.replyError(wrongArity("msetnx"));
   const pairCount = (request.count - 1) / 2;
-  if (pairCount > TRANSACTION_OPERATIONS_MAX) return client.replyError(manyKeysAtOnce("msetnx"));
+  if (pairCount > TRANSACTION_OPERATIONS_MAX && client.portions().areWhole)
+    return client.replyError(manyKeysAtOnce("msetnx"));
   const conditions = [];
   const operations: TransactionOperation[] = [];
   for (let i = 1; i < request.count; i += 2) {
@@ -72,5 +89,5 @@ function setAllAbsent(client: CommandClient, request: RequestArguments): void {
     const value = request.copy(i + 1);
     operations.push({ kind: "write", type: CommandType.put, modifiers: 0, key, value, expiryMs: 0 });
   }
-  client.transact({ conditions, operations }, ReplyShape.allOrNone);
+  client.transact({ conditions, operations, isBulk: true }, ReplyShape.allOrNone);
 }

@@ -1,5 +1,5 @@
 /**
- * MULTI, EXEC, DISCARD, WATCH, UNWATCH. Queued commands become one transaction in one shard: all or nothing, and isolated. A
+ * MULTI, EXEC, DISCARD, WATCH, UNWATCH. Queued commands become one transaction: all or nothing, and isolated. A
  * failing command has its error in its place, as in Redis.
  */
 import type { Waiter } from "../../cluster/coordinator.ts";
@@ -23,7 +23,6 @@ export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [
 ];
 
 const ABORTED = "EXECABORT Transaction discarded because of previous errors.";
-const OTHER_BUCKET = "CROSSSLOT the watched keys are in another bucket than the transaction";
 
 function multi(client: ConnectedClient): void {
   if (client.transactions.isQueueing) client.replyError("ERR MULTI calls can not be nested");
@@ -39,7 +38,6 @@ function exec(client: ConnectedClient): void {
   if (queue === null) return client.replyError("ERR EXEC without MULTI");
   client.transactions.watches = null;
   if (queue.isSpoiled) return client.replyError(ABORTED);
-  if (watches !== null && watches.bucket.name !== client.session.bucket.name) return client.replyError(OTHER_BUCKET);
   const conditions = watches === null ? [] : watches.conditions;
   if (conditions !== null) return client.transactions.run(queue, conditions);
   reply(client, NULL_ARRAY);
@@ -54,15 +52,13 @@ function discard(client: ConnectedClient): void {
 function watch(client: ConnectedClient, request: RequestArguments): void {
   if (client.transactions.isQueueing) return client.replyError("ERR WATCH inside MULTI is not allowed");
   const { bucket } = client.session;
-  client.transactions.watches ??= new WatchList(bucket);
+  client.transactions.watches ??= new WatchList();
   const { watches } = client.transactions;
-  if (watches.bucket.name !== bucket.name)
-    return client.replyError("CROSSSLOT the keys watched already are in another bucket");
   if (watches.isFullWith(request.count - 1)) return client.replyError("ERR too many keys are watched");
   const keys: Uint8Array[] = [];
   for (let i = 1; i < request.count; i++) {
     const key = request.copy(i);
-    if (watches.add(key)) keys.push(key);
+    if (watches.add(bucket.name, key)) keys.push(key);
   }
   if (keys.length === 0) return client.replyOk();
   const done = replyWhenDone(client);
@@ -71,7 +67,7 @@ function watch(client: ConnectedClient, request: RequestArguments): void {
   const waiter: Waiter = {
     resolve(place: number, result: Result): void {
       // After an error the transaction fails too, in case the client ignores this reply.
-      watches.found(keys[place]!, result);
+      watches.found(bucket.name, keys[place]!, result);
       error ??= errorOf(result);
       missing -= 1;
       if (missing === 0) done(error);

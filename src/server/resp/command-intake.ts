@@ -105,6 +105,12 @@ export class CommandIntake {
     else entry.handler(this.#client, request);
   }
 
+  /** Whether the running command is allowed in another bucket too. If not, it has been answered. */
+  isPermittedIn(bucket: string, request: RequestArguments): boolean {
+    const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
+    return this.#client.login.principal === ANYBODY || this.#isPermitted(entry, request, bucket);
+  }
+
   #execute(request: RequestArguments): void {
     this.commandCount += 1;
     const { bytes, count } = request;
@@ -194,9 +200,8 @@ export class CommandIntake {
   }
 
   /** False: it has been answered that it is not allowed. */
-  #isPermitted(entry: CommandEntry, request: RequestArguments): boolean {
+  #isPermitted(entry: CommandEntry, request: RequestArguments, bucket = this.#client.session.bucket.name): boolean {
     const { principal } = this.#client.login;
-    const bucket = this.#client.session.bucket.name;
     const verdict = judge(principal, bucket, entry, request);
     if (verdict === "allowed") return true;
     const name = fullName(entry, request);

@@ -2,16 +2,18 @@
  * The commands that a client has queued between MULTI and EXEC, with their own bytes, because the parser continues. Limited in
  * number and bytes; after one refused command the whole transaction fails. Main thread only.
  */
-import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { QueuedCommands } from "../command-client.ts";
 import type { CommandInfo } from "../command-info.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
 const COMMAND_BYTES = 256;
+/** EXEC runs all their handlers at once, which takes some tens of milliseconds. */
+export const QUEUED_COMMANDS_MAX = 32_768;
 /** A name, and a key and a value for each operation. */
-const ARGUMENTS_MAX = 1 + 2 * TRANSACTION_OPERATIONS_MAX;
-const MANY_KEYS_QUEUED = `ERR too many keys for a transaction, the limit is ${TRANSACTION_OPERATIONS_MAX}`;
+const ARGUMENTS_MAX = 3 * TRANSACTION_KEYS_MAX;
+const MANY_KEYS_QUEUED = `ERR too many arguments for a transaction, the limit is ${ARGUMENTS_MAX}`;
 
 export class CommandQueue implements QueuedCommands {
   readonly requests: RequestArguments[] = [];
@@ -21,6 +23,7 @@ export class CommandQueue implements QueuedCommands {
   byteCount = 0;
   /** Bytes of memory that all of it takes. */
   heldBytes = 0;
+  #argumentCount = 0;
   readonly #bytesMax: number;
 
   constructor(bytesMax: number) {
@@ -41,9 +44,10 @@ export class CommandQueue implements QueuedCommands {
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
     if (entry.exclusive)
       return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than keys of one shard`;
-    if (request.count > ARGUMENTS_MAX) return MANY_KEYS_QUEUED;
-    if (this.requests.length >= TRANSACTION_OPERATIONS_MAX)
-      return `ERR too many commands in a transaction, the limit is ${TRANSACTION_OPERATIONS_MAX}`;
+    this.#argumentCount += request.count;
+    if (this.#argumentCount > ARGUMENTS_MAX) return MANY_KEYS_QUEUED;
+    if (this.requests.length >= QUEUED_COMMANDS_MAX)
+      return `ERR too many commands in a transaction, the limit is ${QUEUED_COMMANDS_MAX}`;
     for (let i = 0; i < request.count; i++) this.byteCount += request.byteCount(i);
     return this.byteCount > this.#bytesMax
       ? `ERR the transaction is too large, the limit is ${this.#bytesMax} bytes`

@@ -318,9 +318,20 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       this.coordinator.transact(session.ordering, session.bucket, transaction, this, tag);
       return;
     }
-    const key = transaction.operations[0]?.key ?? EMPTY_BYTES;
+    const [first] = transaction.operations;
+    if (first?.kind === "write" && first.toBucket !== undefined) {
+      // An encoded transaction has no names of buckets.
+      gathering.add(first, { resolve: (_, result) => this.resolve(tag, { kind: "results", results: [result] }) }, 0);
+      return;
+    }
+    const key = first?.key ?? EMPTY_BYTES;
     const value = encodeTransaction(transaction);
     gathering.add({ kind: "write", type: CommandType.transaction, modifiers: 0, key, value, expiryMs: 0 }, this, tag);
+  }
+
+  otherBucket(name: string, request: RequestArguments): string | null {
+    const bucket = this.coordinator.bucket(name).selects ?? name;
+    return this.#intake.isPermittedIn(bucket, request) ? bucket : null;
   }
 
   useBucket(bucket: BucketRef): void {

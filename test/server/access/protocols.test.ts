@@ -121,7 +121,15 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
     mset: "k 7",
     msetnx: "k 7",
   },
-  ...{ rename: "k k", renamenx: "k k", copy: "k k", expire: "k 9", pexpire: "k 9999", expireat: "k 9999999999" },
+  ...{
+    rename: "k k",
+    renamenx: "k k",
+    move: "k 0",
+    copy: "k k",
+    expire: "k 9",
+    pexpire: "k 9999",
+    expireat: "k 9999999999",
+  },
   ...{ pexpireat: "k 9999999999999" },
 };
 

@@ -80,6 +80,7 @@ const ROWS: readonly Row[] = [
   ["object|refcount", "generic 2.2.3", "readonly", "keyspace read slow", "nondeterministic_output", "RO", "O(1)"],
   ["copy", "generic 6.2.0", "write denyoom", "keyspace write slow", "", "RO access; OW update", "O(N)"],
   ["rename", "generic 1.0.0", "write", "keyspace write slow", "", "RW access delete; OW update", "O(1)"],
+  ["move", "generic 1.0.0", "write fast", "keyspace write fast", "", "RW access update", "O(1)"],
   ["renamenx", "generic 1.0.0", "write fast", "keyspace write fast", "", "RW access delete; OW insert", "O(1)"],
   ["flushdb", "server 1.0.0", "write", "keyspace write slow dangerous", "request_policy:all_shards response_policy:all_succeeded", "", "O(N)"],
   ["flushall", "server 1.0.0", "write", "keyspace write slow dangerous", "request_policy:all_shards response_policy:all_succeeded", "", "O(N)"],

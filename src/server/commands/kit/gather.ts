@@ -1,5 +1,6 @@
 /**
- * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. A command on very many keys
+ * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. The keys are one transaction.
+ * A command on more than TRANSACTION_KEYS_MAX
  * submits them in portions, each after the answer to the one before. So other clients get their turns in between, and few
  * operations are under way:
  *
@@ -8,8 +9,14 @@
  *
  * The keys stay in the parser meanwhile, because command-intake.ts takes no other command of the connection. Main thread only.
  */
+import { BULK_READ_BYTES_MAX } from "../../../cluster/commit/read-results.ts";
 import type { Waiter } from "../../../cluster/coordinator.ts";
+import { Write } from "../../../cluster/write.ts";
+import { EMPTY_BYTES } from "../../../core/bytes.ts";
+import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import type { Result } from "../../../record/result.ts";
+import type { TransactionOperation } from "../../../record/transaction-format.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
 import type { CommandClient, Portions } from "../../command-client.ts";
 import { errorReply } from "../../error-reply.ts";
@@ -23,6 +30,8 @@ const PORTION_SHARED_KEYS = 256;
 const FIRST_VALUES = 64;
 /** Largest expected size of a portion's values. */
 const PORTION_BYTES = 4 * 1024 * 1024;
+
+const WRITE = new Write();
 
 abstract class Gather implements Waiter {
   protected readonly client: CommandClient;
@@ -45,10 +54,45 @@ abstract class Gather implements Waiter {
   }
 
   /** Submits all keys: `submit` is called with the position of a key, which is the tag of its result. */
-  run(submit: (place: number) => void): void {
+  #run(submit: (place: number) => void): void {
     this.#submit = submit;
     const isWhole = this.#count <= PORTION_KEYS || this.portions.areWhole;
     this.#handOn(isWhole ? this.#count : this.#portionKeys());
+  }
+
+  /** Reads the keys that are the arguments from the first on, at one moment. */
+  read(request: RequestArguments, metadataOnly: boolean): void {
+    if (this.#together((place) => ({ kind: "read", key: request.view(place + 1), metadataOnly }))) return;
+    this.#run((place) => this.client.readFor(request, place + 1, metadataOnly, this, place));
+  }
+
+  /** Executes a command of this type on each key, atomically. The key of a put is followed by its value. */
+  change(request: RequestArguments, type: typeof CommandType.put | typeof CommandType.delete): void {
+    const stride = type === CommandType.put ? 2 : 1;
+    const keyAt = (place: number): Uint8Array => request.view(1 + stride * place);
+    const valueAt = (place: number): Uint8Array => (stride === 1 ? EMPTY_BYTES : request.view(2 + stride * place));
+    if (
+      this.#together((place) => ({
+        kind: "write",
+        type,
+        modifiers: 0,
+        key: keyAt(place),
+        value: valueAt(place),
+        expiryMs: 0,
+      }))
+    )
+      return;
+    this.#run((place) =>
+      this.client.writeFor(WRITE.set(type, rangeOf(keyAt(place)), rangeOf(valueAt(place))), this, place),
+    );
+  }
+
+  #together(operationAt: (place: number) => TransactionOperation): boolean {
+    this.#begun = this.#count;
+    this.#missing = this.#count;
+    if (this.portions.together?.(this.#count, operationAt, this) === true) return true;
+    this.#begun = 0;
+    return false;
   }
 
   resolve(place: number, result: Result): void {
@@ -56,7 +100,7 @@ abstract class Gather implements Waiter {
     else this.take(place, result);
     this.#missing -= 1;
     if (this.#missing > 0) return;
-    if (this.#begun < this.#count) this.portionEnded(this.#begun);
+    if (this.#count > PORTION_KEYS && this.#error === null) this.portionEnded(this.#begun);
     if (this.#begun === this.#count || this.#error !== null) this.#reply();
     else this.portions.later(() => this.#handOnNext());
   }
@@ -74,7 +118,7 @@ abstract class Gather implements Waiter {
   protected abstract take(place: number, result: Result): void;
   protected abstract write(reply: RespWriter): void;
 
-  /** All keys before this position have results, and more will follow. */
+  /** All keys before this position have results. */
   protected portionEnded(_end: number): void {}
 
   #handOnNext(): number {
@@ -154,6 +198,8 @@ export class GatherValues extends Gather {
       this.values[place - this.first] = null;
       return;
     }
+    if (this.#readBytes > Math.max(BULK_READ_BYTES_MAX, this.client.limits.outputBytesMax))
+      return this.fail(tooMuchRead(this.client.limits.outputBytesMax));
     this.values[place - this.first] = result.value.slice();
     this.#readBytes += result.value.length;
     this.portions.noteValue(result.value.length);
@@ -184,7 +230,7 @@ export class GatherArray extends GatherValues {
   protected override portionEnded(end: number): void {
     const { outputBytesMax } = this.client.limits;
     if (this.readBytes > outputBytesMax) {
-      this.fail(`ERR the values take more than ${outputBytesMax} bytes together: ask for fewer keys at once`);
+      this.fail(tooMuchRead(outputBytesMax));
     }
     this.#written ??= this.client.newWriter();
     writeElements(this.#written, this.values);
@@ -200,6 +246,10 @@ export class GatherArray extends GatherValues {
     }
     super.write(reply);
   }
+}
+
+function tooMuchRead(bytesMax: number): string {
+  return `ERR the values take more than ${bytesMax} bytes together: ask for fewer keys at once`;
 }
 
 function writeElements(reply: RespWriter, values: readonly (Uint8Array | null)[]): void {

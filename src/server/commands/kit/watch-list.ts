@@ -2,30 +2,24 @@
  * The keys that a client watches: the conditions of its next transaction. An existing key must have the same version. An absent
  * one must have been absent since, which the leader of its shard checks (cluster/watched-keys.ts). Main thread only.
  */
-import type { BucketRef } from "../../../cluster/coordinator.ts";
+import { byteString } from "../../../core/bytes.ts";
 import type { Result } from "../../../record/result.ts";
-import { type Condition, TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
+import { type Condition, TRANSACTION_KEYS_MAX } from "../../../record/transaction-format.ts";
 
 /** Memory of a key besides its bytes, which are stored twice. */
 const KEY_BYTES = 256;
 
 export class WatchList {
-  /** The common bucket of all keys. */
-  readonly bucket: BucketRef;
-  /** By the key's bytes, one character each; null until its version is known. */
+  /** By bucket and key; null until its version is known. */
   readonly #conditions = new Map<string, Condition | null>();
   /** Bytes of memory that all of it takes. */
   heldBytes = 0;
   /** Whether a version could not be read, so that the transaction must fail. */
   #isBroken = false;
 
-  constructor(bucket: BucketRef) {
-    this.bucket = bucket;
-  }
-
   /** Whether this many more keys are too many. */
   isFullWith(moreKeys: number): boolean {
-    return this.#conditions.size + moreKeys > TRANSACTION_OPERATIONS_MAX;
+    return this.#conditions.size + moreKeys > TRANSACTION_KEYS_MAX;
   }
 
   /** Null if the version of a key is unknown, which counts as a change. */
@@ -35,8 +29,8 @@ export class WatchList {
   }
 
   /** False if it is already watched. */
-  add(key: Uint8Array): boolean {
-    const name = nameOf(key);
+  add(bucket: string, key: Uint8Array): boolean {
+    const name = nameOf(bucket, key);
     if (this.#conditions.has(name)) return false;
     this.#conditions.set(name, null);
     this.heldBytes += KEY_BYTES + 2 * key.length;
@@ -44,16 +38,22 @@ export class WatchList {
   }
 
   /** The version of an added key. */
-  found(key: Uint8Array, result: Result): void {
+  found(bucket: string, key: Uint8Array, result: Result): void {
     if (result.kind === "stamped")
-      this.#conditions.set(nameOf(key), { kind: "stamp", key, high: result.stampHigh, low: result.stampLow });
+      this.#conditions.set(nameOf(bucket, key), {
+        kind: "stamp",
+        bucket,
+        key,
+        high: result.stampHigh,
+        low: result.stampLow,
+      });
     else if (result.kind === "integer")
-      this.#conditions.set(nameOf(key), { kind: "untouched", key, mark: result.value });
-    else if (result.kind === "nil") this.#conditions.set(nameOf(key), { kind: "absent", key });
+      this.#conditions.set(nameOf(bucket, key), { kind: "untouched", bucket, key, mark: result.value });
+    else if (result.kind === "nil") this.#conditions.set(nameOf(bucket, key), { kind: "absent", bucket, key });
     else this.#isBroken = true;
   }
 }
 
-function nameOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+function nameOf(bucket: string, key: Uint8Array): string {
+  return `${bucket} ${byteString(key)}`;
 }

@@ -1,18 +1,28 @@
 /**
- * The pending versions of a transaction, over the shard's state before it. `write` writes one version of each changed key, all
- * with the command's stamp, or nothing.
+ * The pending versions of a transaction, over the state of one bucket before it: one version of each changed key.
  *
  * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable has room
- * for it. Shard thread.
+ * for it. Any thread.
  */
+import { byteString } from "../core/bytes.ts";
 import { CommandReader } from "../record/command-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
-import type { CommandContext } from "./command-context.ts";
 import type { FoundValue, KeyContext } from "./key-context.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
-const KEY_OVERHEAD_BYTES = 256;
+export const KEY_OVERHEAD_BYTES = 256;
+
+/** The keys of one bucket before a transaction: in a shard, or loaded from several (workspace.ts). */
+export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "presentValue"> {
+  /** The version that `isPresentAt` has found. */
+  readonly store: FoundValue & {
+    readonly stampHigh: number;
+    readonly stampLow: number;
+    changingValue(): ChangingValue;
+  };
+  isPresentAt(key: Uint8Array): boolean;
+}
 
 interface PendingVersion {
   readonly key: Uint8Array;
@@ -27,14 +37,15 @@ interface PendingVersion {
 export class TransactionContext implements KeyContext, FoundValue {
   /** The operation that is carried out. */
   readonly command = new CommandReader();
-  readonly #outer: CommandContext;
+  readonly #outer: KeyState;
   /** By the key's bytes, each a character. */
-  readonly #changes = new Map<string, PendingVersion>();
+  readonly versions = new Map<string, PendingVersion>();
   /** The pending version that was found last; null: the store's is meant. */
   #found: PendingVersion | null = null;
-  #byteCount = 0;
+  /** Bytes counted towards the limit. */
+  byteCount = 0;
 
-  constructor(outer: CommandContext) {
+  constructor(outer: KeyState) {
     this.#outer = outer;
   }
 
@@ -69,7 +80,7 @@ export class TransactionContext implements KeyContext, FoundValue {
 
   /** Whether the changes are more than a transaction may write. */
   get isTooLarge(): boolean {
-    return this.#byteCount > this.valueBytesMax;
+    return this.byteCount > this.valueBytesMax;
   }
 
   isPresent(): boolean {
@@ -78,7 +89,7 @@ export class TransactionContext implements KeyContext, FoundValue {
 
   /** The same for any key. */
   isPresentAt(key: Uint8Array): boolean {
-    const change = this.#changes.get(nameOf(key));
+    const change = this.versions.get(byteString(key));
     this.#found = change ?? null;
     if (change === undefined) return this.#outer.isPresentAt(key);
     return change.value !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
@@ -131,23 +142,6 @@ export class TransactionContext implements KeyContext, FoundValue {
     return true;
   }
 
-  /** Writes all changes. False if there is no room for them and the additional versions; then nothing was written. */
-  write(moreBytes: number, moreVersions: number): boolean {
-    const versionCount = this.#changes.size;
-    const byteCount = this.#byteCount - versionCount * KEY_OVERHEAD_BYTES;
-    if (!this.#outer.hasRoom(byteCount + moreBytes, versionCount + moreVersions)) return false;
-    if (versionCount > 1) this.#outer.store.insertTogether(() => this.#writeAll());
-    else this.#writeAll();
-    return true;
-  }
-
-  #writeAll(): void {
-    const { bucket } = this.#outer.command;
-    for (const { key, value, expiryMs } of this.#changes.values()) {
-      this.#outer.set(bucket, key, value, expiryMs);
-    }
-  }
-
   /** The value of the version that was found last. The shard's own bytes stay where they are until the transaction is written. */
   #foundValue(): ChangingValue {
     // The shard's value must not change if the transaction fails.
@@ -155,13 +149,9 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   #change(key: Uint8Array, value: ChangingValue | null, expiryMs: number): void {
-    const name = nameOf(key);
+    const name = byteString(key);
     const byteCount = key.length + (value?.byteCount ?? 0) + KEY_OVERHEAD_BYTES;
-    this.#byteCount += byteCount - (this.#changes.get(name)?.byteCount ?? 0);
-    this.#changes.set(name, { key, value, expiryMs, byteCount });
+    this.byteCount += byteCount - (this.versions.get(name)?.byteCount ?? 0);
+    this.versions.set(name, { key, value, expiryMs, byteCount });
   }
-}
-
-function nameOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }

@@ -1,4 +1,4 @@
-/** INCRBYFLOAT: adds to a number stored as text, as Redis does (core/extended-float.ts). Shard thread. */
+/** INCRBYFLOAT: adds to a number stored as text, as Redis does (core/extended-float.ts). Any thread. */
 import { utf8 } from "../core/bytes.ts";
 import {
   addExtendedFloats,

@@ -1,6 +1,6 @@
 /**
  * Commands on one value that read it before they write: SET with conditions, APPEND, DEL, GETDEL. A function returns the result,
- * or null if the arena has no room and nothing was written. As in Redis 7. Shard thread.
+ * or null if the arena has no room and nothing was written. As in Redis 7. Any thread.
  */
 import { MODIFIER_GET, MODIFIER_KEEPTTL, MODIFIER_NX, MODIFIER_XX } from "../record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../record/result.ts";

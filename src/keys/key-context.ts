@@ -1,6 +1,6 @@
 /**
  * The state that a command on one key reads and writes: that of the shard (command-context.ts), or that of a transaction in
- * progress (transaction-context.ts). Writes return false if there is no room; then nothing was written. Shard thread.
+ * progress (transaction-context.ts). Writes return false if there is no room; then nothing was written. Any thread.
  */
 import type { CommandReader } from "../record/command-format.ts";
 

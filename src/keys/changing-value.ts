@@ -2,15 +2,14 @@
  * A value that several commands change before it is written once. The cost of a change depends on the bytes it writes, not on
  * the length of the value: a long value is kept in pages, and a page is copied when it is first written to. A copy of the
  * whole value shares all pages. So a transaction of many small changes, copies and renames of a long value costs little more
- * than writing that value. Shard thread.
+ * than writing that value. Any thread.
  */
-import type { ValuePages } from "../bridge/new-version.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 
 export const PAGE_BYTES = 8 * 1024;
 const ZEROS = new Uint8Array(PAGE_BYTES);
 
-export class ChangingValue implements ValuePages {
+export class ChangingValue {
   #byteCount: number;
   /** All but the last are PAGE_BYTES long, and the last one is long enough. */
   readonly #pages: Uint8Array[];

@@ -1,6 +1,6 @@
 /**
  * BITFIELD: reads and changes integers inside the value, one after another, as one version. A value that is too short grows to
- * the end of the last written integer, even if that overflows and fails, as in Redis 7. Shard thread.
+ * the end of the last written integer, even if that overflows and fails, as in Redis 7. Any thread.
  */
 import { decodeBitFields, FieldOperation, reachOf } from "../record/bit-field-format.ts";
 import { runBitFields } from "../record/bit-fields.ts";

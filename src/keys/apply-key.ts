@@ -1,4 +1,4 @@
-/** Applies commands on one key, to the shard's state or to that of a transaction in progress. Shard thread. */
+/** Applies commands on one key, to the shard's state or to that of a transaction in progress. Any thread. */
 import { unreachable } from "../core/assert.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
@@ -44,6 +44,12 @@ export function applyKeyCommand(context: KeyContext): Result | null {
       return applyGetExpire(context);
     case CommandType.commit:
     case CommandType.rollback:
+    case CommandType.lockPart:
+    case CommandType.stagePart:
+    case CommandType.decideCommit:
+    case CommandType.finishPart:
+    case CommandType.resolveCommit:
+    case CommandType.forgetCommit:
     case CommandType.fence:
     case CommandType.createBucket:
     case CommandType.dropBucket:

@@ -1,6 +1,6 @@
 /**
  * SETRANGE and SETBIT: overwrite a part of the value. A value that is too short is extended with zeros. The expiry stays. The new
- * version contains the whole value. As in Redis 7. Shard thread.
+ * version contains the whole value. As in Redis 7. Any thread.
  */
 import { bitOffset, bitValue, RANGE_HEADER_BYTES, rangeOffset } from "../record/part-format.ts";
 import { errorResult, integerResult, type Result } from "../record/result.ts";

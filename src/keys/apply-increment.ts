@@ -1,6 +1,6 @@
 /**
  * INCR, DECR, INCRBY, DECRBY: a decimal number stored as text. Only the canonical form of an i64 is a number, as in Redis
- * (util.c, string2ll): no sign except "-", no spaces, no leading zeros, no "-0". Shard thread.
+ * (util.c, string2ll): no sign except "-", no spaces, no leading zeros, no "-0". Any thread.
  */
 import { errorResult, integerResult, type Result } from "../record/result.ts";
 import type { KeyContext } from "./key-context.ts";

@@ -1,6 +1,6 @@
 /**
  * EXPIRE and related commands, PERSIST, GETEX. The command contains the absolute time; the present is its stamp. A time that has
- * passed deletes the key. NX, XX, GT and LT work as in Redis 7: no expiry counts as infinitely late. Shard thread.
+ * passed deletes the key. NX, XX, GT and LT work as in Redis 7: no expiry counts as infinitely late. Any thread.
  */
 import {
   FLAG_EXPIRY,

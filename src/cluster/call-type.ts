@@ -1,0 +1,8 @@
+/** The types of leader calls (leader-calls.ts). They are on the wire: never reuse one. Each belongs to a feature. Any thread. */
+export const CallType = {
+  /** Feature.twoPhaseCommit; see commit/lock-calls.ts. */
+  hold: 1,
+  release: 2,
+  listLocks: 3,
+} as const;
+export type CallType = (typeof CallType)[keyof typeof CallType];

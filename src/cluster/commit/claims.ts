@@ -1,0 +1,118 @@
+/**
+ * The keys and ranges that a lock or an operation needs, and a table that finds conflicts between such claims. Two claims on a key
+ * conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless wait. Main thread only.
+ */
+import { compareBytes } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { murmur3 } from "../../core/murmur3.ts";
+import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/commit-format.ts";
+import { encodedKeys, transactionIn } from "../../record/transaction-format.ts";
+import { CallType } from "../call-type.ts";
+import { bucketOf, keyOf, type Work } from "../operation.ts";
+
+type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
+
+export interface Claim {
+  readonly keys: readonly KeyClaim[];
+  readonly hashes: readonly number[];
+  /** Null for an operation that takes no lock. */
+  readonly lock: Lock | null;
+}
+
+export function lockClaim(lock: Lock): Claim {
+  return claimOn(lock.keys, lock);
+}
+
+/** Null for work that names no key of a user. The claim points into the bytes of the work. */
+export function claimOf(work: Work): Claim | null {
+  if (work.kind === "call") return work.type === CallType.hold ? lockClaim(decodeLock(work.body)) : null;
+  const bucket = bucketOf(work);
+  const isExclusive = work.kind === "write";
+  if (isExclusive && work.type === CommandType.lockPart) return lockClaim(decodeLock(bytesIn(work.value)));
+  const key = keyOf(work);
+  if (key === null || bucket === SYSTEM_BUCKET) return null;
+  const keys = isExclusive && work.type === CommandType.transaction ? validKeys(bytesIn(work.value)) : [bytesIn(key)];
+  return claimOn(
+    keys.map((one) => ({ bucket, key: one, isExclusive })),
+    null,
+  );
+}
+
+export function readClaim(bucket: number, key: ByteRange): Claim {
+  return claimOn([{ bucket, key: bytesIn(key), isExclusive: false }], null);
+}
+
+export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
+  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+}
+
+function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
+  return { keys, hashes: keys.map(({ bucket, key }) => murmur3(key, 0, key.length, bucket) | 0), lock };
+}
+
+/** An invalid transaction changes nothing. */
+function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
+  return transactionIn(transaction) instanceof EnvelopeError ? [] : encodedKeys(transaction);
+}
+
+export class ClaimTable<Owner extends { readonly claim: Claim }> {
+  readonly owners = new Set<Owner>();
+  /** By the hash of a key. */
+  readonly #shared = new Map<number, Owner[]>();
+  readonly #exclusive = new Map<number, Owner[]>();
+  readonly #withRanges = new Set<Owner>();
+
+  add(owner: Owner): void {
+    const { keys, hashes, lock } = owner.claim;
+    this.owners.add(owner);
+    if (lock !== null && lock.ranges.length > 0) this.#withRanges.add(owner);
+    for (let i = 0; i < keys.length; i++) {
+      const table = keys[i]!.isExclusive ? this.#exclusive : this.#shared;
+      const others = table.get(hashes[i]!);
+      if (others === undefined) table.set(hashes[i]!, [owner]);
+      else others.push(owner);
+    }
+  }
+
+  remove(owner: Owner): void {
+    const { keys, hashes } = owner.claim;
+    this.owners.delete(owner);
+    this.#withRanges.delete(owner);
+    for (let i = 0; i < keys.length; i++) {
+      const table = keys[i]!.isExclusive ? this.#exclusive : this.#shared;
+      const all = table.get(hashes[i]!)!;
+      if (all.length === 1) table.delete(hashes[i]!);
+      else all.splice(all.indexOf(owner), 1);
+    }
+  }
+
+  /** Some owner that conflicts with the claim and for which `counts` is true. */
+  conflict(claim: Claim, counts: (owner: Owner) => boolean): Owner | undefined {
+    if (this.owners.size === 0) return undefined;
+    const { keys, hashes, lock } = claim;
+    for (let i = 0; i < keys.length; i++) {
+      const found =
+        this.#exclusive.get(hashes[i]!)?.find(counts) ??
+        (keys[i]!.isExclusive ? this.#shared.get(hashes[i]!)?.find(counts) : undefined);
+      if (found !== undefined) return found;
+    }
+    for (const owner of this.#withRanges) if (counts(owner) && writesInto(claim, owner.claim)) return owner;
+    if (lock === null || lock.ranges.length === 0) return undefined;
+    return this.owners.values().find((owner) => counts(owner) && writesInto(owner.claim, claim));
+  }
+}
+
+function writesInto(writer: Claim, reader: Claim): boolean {
+  const ranges = reader.lock?.ranges ?? [];
+  return writer.keys.some((claim) => claim.isExclusive && ranges.some((range) => isInside(claim, range)));
+}
+
+function isInside({ bucket, key }: KeyClaim, range: LockedRange): boolean {
+  return (
+    bucket === range.bucket &&
+    compareBytes(key, range.low) >= 0 &&
+    (range.high === null || compareBytes(key, range.high) < 0)
+  );
+}

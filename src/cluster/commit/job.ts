@@ -1,0 +1,153 @@
+/** What a two-phase commit is to do: the keys that it needs, and the function that computes its writes. Main thread only. */
+import { slabCopy } from "../../core/slab-bytes.ts";
+import { CONFLICT } from "../../keys/evaluation.ts";
+import type { Workspace } from "../../keys/workspace.ts";
+import { answersValue, CommandType, rangeOf } from "../../record/command-format.ts";
+import { type LockedKey, Wanted } from "../../record/commit-format.ts";
+import type { Result } from "../../record/result.ts";
+import {
+  type Condition,
+  type RangeCondition,
+  type Transaction,
+  transactionKeys,
+  type TransactionOperation,
+} from "../../record/transaction-format.ts";
+import { WriteGrowth } from "../write-growth.ts";
+import type { WriteOptions } from "../write.ts";
+
+/** One use of a key. The bucket is a name. */
+export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
+
+export interface CommitJob {
+  /** The first key determines the home shard. A key may occur several times. */
+  uses(): Iterable<KeyUse>;
+  /** Roughly. */
+  readonly keyCount: number;
+  readonly ranges: readonly (RangeCondition & { readonly bucket: string })[];
+  /** It only reads, and holds in the leaders' memory are enough. */
+  readonly isUnlogged: boolean;
+  readonly options: WriteOptions | undefined;
+  /** Yields after each operation, so that a long one can be interrupted. After an error nothing is written. */
+  evaluate(workspace: Workspace): Iterator<void, Result>;
+}
+
+/** The bytes of its keys must not change until it is answered. */
+export interface LockedWork {
+  readonly keys: readonly { readonly bucket: string; readonly key: Uint8Array; readonly isExclusive: boolean }[];
+  /** All keys are loaded, and it may write the exclusive ones. After an error nothing is written. It may be called again. */
+  run(workspace: Workspace): Result;
+}
+
+const GROWTH = new WriteGrowth();
+
+export function isUnlogged(
+  { conditions, operations, ranges = [] }: Transaction,
+  options: WriteOptions | undefined,
+): boolean {
+  if (ranges.length > 0 || options?.isVersioned === true) return false;
+  return operations.every(({ kind }) => kind === "read") && conditions.every(({ kind }) => kind !== "untouched");
+}
+
+/** The same transaction with its own bytes. */
+export function ownedTransaction({ conditions, operations, ranges, isBulk }: Transaction): Transaction {
+  return {
+    conditions: conditions.map(owned),
+    operations: operations.map(owned),
+    ranges: ranges?.map((range) => ({ ...range, low: slabCopy(range.low), high: range.high && slabCopy(range.high) })),
+    isBulk,
+  };
+}
+
+function owned<Item extends Condition | TransactionOperation>(item: Item): Item {
+  const key = slabCopy(item.key);
+  return "value" in item ? { ...item, key, value: slabCopy(item.value) } : { ...item, key };
+}
+
+export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
+  return {
+    uses: () => usesOf(bucket, transaction),
+    keyCount: transaction.conditions.length + transaction.operations.length,
+    ranges: transaction.ranges?.map((range) => ({ ...range, bucket: range.bucket ?? bucket })) ?? [],
+    isUnlogged: isUnlogged(transaction, options),
+    options,
+    evaluate: (workspace) => evaluate(workspace, bucket, transaction),
+  };
+}
+
+export function lockedJob(work: LockedWork): CommitJob {
+  return {
+    uses: () =>
+      work.keys.map(({ bucket, key, isExclusive }) => ({
+        ...sharedUse(bucket, key, Wanted.value),
+        isExclusive,
+        addedBytes: isExclusive ? key.length + 1 : 0,
+      })),
+    keyCount: work.keys.length,
+    ranges: [],
+    isUnlogged: !work.keys.some(({ isExclusive }) => isExclusive),
+    options: undefined,
+    *evaluate(workspace) {
+      yield;
+      const result = work.run(workspace);
+      return workspace.excess ?? result;
+    },
+  };
+}
+
+function* evaluate(
+  workspace: Workspace,
+  bucket: string,
+  { conditions, operations, isBulk }: Transaction,
+): Generator<void, Result> {
+  if (!conditions.every((condition) => workspace.holds(bucket, condition))) return CONFLICT;
+  const results: Result[] = [];
+  for (const operation of operations) {
+    results.push(workspace.execute(bucket, operation));
+    const excess = isBulk === true ? null : workspace.excess;
+    if (excess !== null) return excess;
+    yield;
+  }
+  return { kind: "results", results };
+}
+
+function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Generator<KeyUse> {
+  for (const condition of conditions) {
+    const use = sharedUse(
+      condition.bucket ?? ownBucket,
+      condition.key,
+      condition.kind === "value" ? Wanted.value : Wanted.metadata,
+    );
+    yield condition.kind === "untouched" ? { ...use, mark: condition.mark } : use;
+  }
+  for (const operation of operations) {
+    const bucket = operation.bucket ?? ownBucket;
+    if (operation.kind === "read") {
+      yield sharedUse(bucket, operation.key, operation.metadataOnly ? Wanted.metadata : Wanted.value);
+      continue;
+    }
+    const { type, modifiers, key, value, expiryMs, toBucket = bucket } = operation;
+    const { byteCount } = GROWTH.of({ type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs });
+    const keys = transactionKeys({ conditions: [], operations: [operation] });
+    const addedBytes = Math.ceil(byteCount / keys.length);
+    for (let i = 0; i < keys.length; i++)
+      yield {
+        bucket: i === 0 ? bucket : toBucket,
+        key: keys[i]!,
+        isExclusive: true,
+        wanted: wantedBy(type, modifiers),
+        addedBytes,
+        mark: null,
+      };
+  }
+}
+
+function sharedUse(bucket: string, key: Uint8Array, wanted: number): KeyUse {
+  return { bucket, key, isExclusive: false, wanted, addedBytes: 0, mark: null };
+}
+
+function wantedBy(type: CommandType, modifiers: number): number {
+  if (type === CommandType.put) return Wanted.nothing;
+  const ignoresValue =
+    type === CommandType.delete || (type === CommandType.conditionalPut && !answersValue(type, modifiers));
+  return ignoresValue ? Wanted.metadata : Wanted.value;
+}

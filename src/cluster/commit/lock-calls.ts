@@ -1,0 +1,106 @@
+/**
+ * The leader calls about locks. A *hold* is a shared lock in the leader's memory, for a transaction that only reads. It is lost
+ * with the leadership, and its release tells whether it has lasted.
+ *
+ *   hold        body: a lock (record/commit-format.ts). Result: a LockAnswer. Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and
+ *               the coordinator reads them one by one. Otherwise a sole part ends by itself
+ *   release     body: the lock without keys. Result: an integer if the hold has lasted, else nil or an error
+ *   listLocks   Result: bytes (lock-report-format.ts)
+ *
+ * Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { ZERO_STAMP } from "../../core/stamp.ts";
+import { commitKey, decodeLock, type Lock, lockAnswerResult, Manner, Wanted } from "../../record/commit-format.ts";
+import { NIL, type Result } from "../../record/result.ts";
+import { CallType } from "../call-type.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import { FENCED } from "../fence-set.ts";
+import type { GroupState } from "../group-state.ts";
+import type { ArrivedCall, LeaderCalls } from "../leader-calls.ts";
+import type { Claim } from "./claims.ts";
+import { decodeLockReports, encodeLockReports, type LockReport } from "./lock-report-format.ts";
+import type { HeldLock } from "./lock-table.ts";
+import { ReadResults, TOO_MUCH_READ } from "./read-results.ts";
+import { isFenced } from "./step-admission.ts";
+
+const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+/** Of each shard, so many locks and so many parked operations are reported, with so many keys each. */
+const REPORTS_MAX = 200;
+const REPORTED_KEYS_MAX = 16;
+const REPORTED_KEY_BYTES_MAX = 1024;
+
+export function serveLockCalls(calls: LeaderCalls): void {
+  calls.serve(CallType.hold, hold);
+  calls.serve(CallType.release, release);
+  calls.serve(CallType.listLocks, listLocks);
+}
+
+/** Asks the leaders of all shards. */
+export function collectLocks(dispatcher: Dispatcher, done: (reports: readonly LockReport[] | Result) => void): void {
+  const answers = new ReadResults(dispatcher.shardCount, 0, (results) =>
+    done(
+      results.find(({ kind }) => kind === "error") ??
+        results.flatMap((one) => (one.kind === "bytes" ? decodeLockReports(one.bytes) : [])),
+    ),
+  );
+  for (let shard = 0; shard < dispatcher.shardCount; shard++)
+    dispatcher.call(shard, CallType.listLocks, EMPTY_BYTES, (result) => answers.resolve(shard, result));
+}
+
+function hold({ group, body, answer }: ArrivedCall): void {
+  const { locks, openIndex: minIndex, self: asker } = group;
+  const admission = group.admission!;
+  const lock = decodeLock(body);
+  if (isFenced(group, lock)) return answer(FENCED);
+  locks.current().add(commitKey(lock.stream, lock.part), lock, "hold");
+  locks.any = true;
+  const reads = new ReadResults(lock.keys.length, ANSWER_BYTES_MAX, (found) => {
+    const isLost = lock.manner === Manner.sole && !found.includes(TOO_MUCH_READ) && !endHold(group, lock);
+    answer(isLost ? NIL : lockAnswerResult({ stamp: ZERO_STAMP, epoch: 0, found }));
+  });
+  // Otherwise the release confirms the leader.
+  const proof = lock.manner === Manner.sole ? "round" : "index";
+  for (const [position, { bucket, key, wanted }] of lock.keys.entries()) {
+    const read = { type: "stamped", bucket, key, metadataOnly: wanted !== Wanted.value, isWatched: false } as const;
+    const refusal = admission.read({ kind: "read", read }, { minIndex, asker, proof }, reads, position);
+    if (refusal !== null) reads.resolve(position, refusal);
+  }
+}
+
+function release({ group, body, answer }: ArrivedCall): void {
+  if (endHold(group, decodeLock(body))) group.admission!.confirm(answer);
+  else answer(NIL);
+}
+
+/** False if it had ended already. */
+function endHold({ locks }: GroupState, { stream, part, sequence }: Lock): boolean {
+  const held = locks.current().find(commitKey(stream, part), sequence);
+  if (held?.state !== "hold") return false;
+  locks.current().release(held);
+  locks.changed();
+  return true;
+}
+
+function listLocks({ group: { shard, locks }, answer }: ArrivedCall): void {
+  const report = ({ lock, keys }: Claim, isHeld: boolean, holder?: HeldLock): LockReport => ({
+    shard,
+    owner: nameOf(lock),
+    isHeld,
+    waitsFor: nameOf(holder?.lock ?? null),
+    keyCount: keys.length,
+    keys: keys.slice(0, REPORTED_KEYS_MAX).map((one) => ({ ...one, key: one.key.subarray(0, REPORTED_KEY_BYTES_MAX) })),
+  });
+  const held = [...locks.current().held.owners]
+    .filter(({ isEnding }) => !isEnding)
+    .slice(0, REPORTS_MAX)
+    .map(({ claim }) => report(claim, true));
+  const parked = [...locks.parked]
+    .slice(0, REPORTS_MAX)
+    .map(({ blocked, claim, awaited }) => report(claim, false, awaited[0] ?? locks.holderAgainst(blocked.work, claim)));
+  answer({ kind: "bytes", bytes: encodeLockReports([...held, ...parked]) });
+}
+
+function nameOf(lock: Lock | null): string {
+  return lock === null ? "" : `${lock.stream.toString(36)}.${lock.sequence}`;
+}

@@ -1,0 +1,92 @@
+/**
+ * The locks and decisions of one shard, as main knows them. Every replica mirrors the applied records, so a new leader has them
+ * before it accepts anything. The leader adds what it has proposed, and the holds of read-only transactions, which are never
+ * logged. Main thread only.
+ */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { byteString } from "../../core/bytes.ts";
+import { slabCopy } from "../../core/slab-bytes.ts";
+import { commitKey, decodeLock, isLock, type Lock, sequenceOf } from "../../record/commit-format.ts";
+import { type Claim, ClaimTable, lockClaim } from "./claims.ts";
+
+/** What recovery.ts notes about a record. */
+export interface Aging {
+  /** The first tick at which a leader saw it; null: none yet. */
+  seenMs: number | null;
+  isRecovering: boolean;
+}
+
+export interface HeldLock extends Aging {
+  readonly claim: Claim;
+  readonly lock: Lock;
+  state: "hold" | "proposed" | "applied";
+  /** Its last command is proposed. Later commands follow that in the log, but reads still have to wait. */
+  isEnding: boolean;
+}
+
+export interface KeptDecision extends Aging {
+  readonly record: Uint8Array;
+}
+
+export class LockTable {
+  readonly held = new ClaimTable<HeldLock>();
+  /** By the key of the record, like `#locks`. */
+  readonly decisions = new Map<string, KeptDecision>();
+  readonly #locks = new Map<string, HeldLock>();
+
+  find(key: Uint8Array, sequence: number): HeldLock | null {
+    const held = this.#locks.get(byteString(key));
+    return held?.lock.sequence === sequence ? held : null;
+  }
+
+  /** The lock must own its bytes. */
+  add(key: Uint8Array, lock: Lock, state: HeldLock["state"]): HeldLock {
+    const name = byteString(key);
+    const held = { claim: lockClaim(lock), lock, state, isEnding: false, seenMs: null, isRecovering: false };
+    this.#remove(name);
+    this.#locks.set(name, held);
+    this.held.add(held);
+    return held;
+  }
+
+  release({ lock }: HeldLock): void {
+    this.#remove(byteString(commitKey(lock.stream, lock.part)));
+  }
+
+  /** Takes an applied change of a record. `isOld`: it was found at a start, so its coordinator is probably gone. */
+  learn({ key, value }: SystemChange, isOld: boolean): void {
+    const name = byteString(key);
+    const known = this.#locks.get(name);
+    const seenMs = isOld ? Number.NEGATIVE_INFINITY : null;
+    this.decisions.delete(name);
+    if (value !== null && isLock(value)) {
+      if (known?.lock.sequence === sequenceOf(value) && known.state === "proposed") known.state = "applied";
+      else if (known?.lock.sequence !== sequenceOf(value))
+        this.add(key, decodeLock(slabCopy(value)), "applied").seenMs = seenMs;
+      return;
+    }
+    // The stream's next lock may be taken before the removal of its last decision is applied.
+    if (known?.state === "applied") this.#remove(name);
+    if (value !== null) this.decisions.set(name, { record: slabCopy(value), seenMs, isRecovering: false });
+  }
+
+  /** Keeps only what is applied. */
+  forgetProposed(): void {
+    for (const [name, held] of this.#locks) {
+      held.isEnding = false;
+      if (held.state !== "applied") this.#remove(name);
+    }
+  }
+
+  clear(): void {
+    for (const name of this.#locks.keys()) this.#remove(name);
+    this.decisions.clear();
+  }
+
+  #remove(name: string): void {
+    const held = this.#locks.get(name);
+    if (held === undefined) return;
+    this.#locks.delete(name);
+    this.held.remove(held);
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Cuts the keys of a transaction into parts. A part lies in one shard, and is small enough for one command and for any memtable.
+ * Most transactions have one part in each of their shards. Main thread only.
+ */
+import { byteString } from "../../core/bytes.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/commit-format.ts";
+import type { BucketRef } from "../coordinator.ts";
+import type { RoutingParts } from "../dispatcher.ts";
+import type { CommitJob, KeyUse } from "./job.ts";
+
+const PART_KEYS_MAX = 1024;
+const PART_BYTES_MAX = 1024 * 1024;
+const U32_MAX = 0xffff_ffff;
+
+type Mutable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+
+export interface PlannedKey extends Mutable<LockedKey> {
+  readonly ref: BucketRef;
+  readonly shard: number;
+  /** The number of its part, and its position there. */
+  part: number;
+  position: number;
+}
+
+export interface Part {
+  readonly number: number;
+  readonly shard: number;
+  readonly keys: PlannedKey[];
+  /** All ranges of the transaction, in the first part of each shard. */
+  readonly ranges: readonly LockedRange[];
+  /** How it waits, if it may. */
+  manner: number;
+  /** Expected, as a transaction counts them. */
+  byteCount: number;
+}
+
+export class Plan {
+  /** The first is in the home shard. */
+  readonly parts: Part[] = [];
+  readonly buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
+  /** The id of a bucket was unknown. */
+  lacksBucket = false;
+  readonly #keys: PlannedKey[] = [];
+  readonly #node: Pick<RoutingParts, "catalog" | "tokens" | "lanes">;
+
+  constructor(node: Pick<RoutingParts, "catalog" | "tokens" | "lanes">) {
+    this.#node = node;
+  }
+
+  add({ bucket, key, isExclusive, wanted, addedBytes, mark }: KeyUse): void {
+    const { ref, keys } = this.#bucket(bucket);
+    const name = byteString(key);
+    let planned = keys.get(name);
+    if (planned === undefined) {
+      const shard = this.#node.tokens.shardOf(ref.seed, key, 0, key.length);
+      planned = { bucket: ref.id, key, isExclusive, wanted, addedBytes: 0, mark, ref, shard, part: 0, position: 0 };
+      keys.set(name, planned);
+      this.#keys.push(planned);
+    }
+    planned.isExclusive ||= isExclusive;
+    planned.wanted = Math.max(planned.wanted, wanted);
+    planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
+    planned.mark ??= mark;
+  }
+
+  /** Makes the parts, after all keys are added. */
+  cut(conditions: CommitJob["ranges"], valueBytesMax: number): void {
+    const ranges = conditions.map((range) => ({ ...range, bucket: this.#bucket(range.bucket).ref.id }));
+    const bytesMax = Math.min(PART_BYTES_MAX, valueBytesMax);
+    const open = new Map<number, Part>();
+    for (const planned of this.#keys) {
+      const byteCount = Math.max(planned.key.length, planned.addedBytes) + KEY_OVERHEAD_BYTES;
+      let part = open.get(planned.shard) ?? this.#begin(planned.shard, ranges, Manner.patient);
+      if (part.keys.length === PART_KEYS_MAX || (part.keys.length > 0 && part.byteCount + byteCount > bytesMax)) {
+        if (part.manner === Manner.patient) part.manner = Manner.first;
+        part = this.#begin(planned.shard, [], Manner.following);
+      }
+      open.set(planned.shard, part);
+      planned.part = part.number;
+      planned.position = part.keys.push(planned) - 1;
+      part.byteCount += byteCount;
+    }
+    // Keys are placed by their hashes, so a range lies in every shard.
+    for (let shard = 0; ranges.length > 0 && shard < this.#node.lanes.length; shard++)
+      if (!open.has(shard)) this.#begin(shard, ranges, Manner.patient);
+    if (this.parts.length === 1) this.parts[0]!.manner = Manner.sole;
+  }
+
+  find(bucket: string, key: Uint8Array): PlannedKey | undefined {
+    return this.buckets.get(bucket)?.keys.get(byteString(key));
+  }
+
+  #begin(shard: number, ranges: readonly LockedRange[], manner: number): Part {
+    const part = { number: this.parts.length, shard, keys: [], ranges, manner, byteCount: 0 };
+    this.parts.push(part);
+    return part;
+  }
+
+  #bucket(name: string): { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> } {
+    const found = this.buckets.get(name) ?? { ref: this.#node.catalog.ref(name), keys: new Map() };
+    this.buckets.set(name, found);
+    this.lacksBucket ||= found.ref.id === 0;
+    return found;
+  }
+}
+
+/** What a memtable needs for the record of a part, or for its versions. Every memtable has room for one key besides. */
+export function partBytes({ keys, ranges }: Part, writes: readonly PartWrite[]): number {
+  let byteCount = -(keys[0]?.key.length ?? 0);
+  for (const { key } of keys) byteCount += key.length + KEY_OVERHEAD_BYTES;
+  for (const { low, high } of ranges) byteCount += low.length + (high?.length ?? 0) + KEY_OVERHEAD_BYTES;
+  for (const { value } of writes) byteCount += value?.length ?? 0;
+  return byteCount;
+}

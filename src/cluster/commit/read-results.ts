@@ -1,0 +1,45 @@
+/** Collects the results of several reads, whose tags are their positions, and copies their values. Main thread only. */
+import { slabCopy } from "../../core/slab-bytes.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import type { Waiter } from "../coordinator.ts";
+
+/** Limit of the values that one command reads at one moment. */
+export const BULK_READ_BYTES_MAX = 256 * 1024 * 1024;
+export const TOO_MUCH_READ = errorResult(
+  "TOO_LARGE",
+  `the values take more than ${BULK_READ_BYTES_MAX} bytes together: ask for fewer keys at once`,
+);
+
+export class ReadResults implements Waiter {
+  readonly #results: Result[];
+  readonly #done: (results: readonly Result[]) => void;
+  #missingCount: number;
+  #bytesLeft: number;
+
+  /** A value that comes after `bytesMax` is replaced by TOO_MUCH_READ. */
+  constructor(count: number, bytesMax: number, done: (results: readonly Result[]) => void) {
+    this.#results = new Array<Result>(count);
+    this.#missingCount = count;
+    this.#bytesLeft = bytesMax;
+    this.#done = done;
+  }
+
+  resolve(position: number, result: Result): void {
+    const hasValue = result.kind === "version" || result.kind === "stamped";
+    this.#results[position] = hasValue && this.#bytesLeft < 0 ? TOO_MUCH_READ : ownedResult(result);
+    if (hasValue) this.#bytesLeft -= result.value.length;
+    this.#missingCount -= 1;
+    if (this.#missingCount === 0) this.#done(this.#results);
+  }
+}
+
+/** A result of operations on keys that stays valid after the call that has delivered it. */
+export function ownedResult(result: Result): Result {
+  if (result.kind === "results") return { kind: "results", results: result.results.map(ownedResult) };
+  if (result.kind === "written")
+    return result.result.kind === "results" ? { ...result, result: ownedResult(result.result) } : result;
+  if (result.kind === "bytes") return { kind: "bytes", bytes: slabCopy(result.bytes) };
+  if (result.kind === "stamped") return { ...result, value: slabCopy(result.value) };
+  if (result.kind !== "version") return result;
+  return { kind: "version", valueBytes: result.valueBytes, expiryMs: result.expiryMs, value: slabCopy(result.value) };
+}

@@ -1,0 +1,61 @@
+/**
+ * Ends the transactions of silent coordinators. A leader looks at its records at every tick, and takes up those that have outlived
+ * their lease. A lease that is too short aborts a transaction needlessly; safety never depends on a clock.
+ *
+ *   hold       is dropped
+ *   lock       is aborted, after the home shard has ruled out a commit
+ *   decision   is sent to all parts again, and then removed
+ *
+ * Main thread only.
+ */
+import { CommandType } from "../../record/command-format.ts";
+import { decodeDecision, encodeReference } from "../../record/commit-format.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import type { GroupState } from "../group-state.ts";
+import type { Aging, HeldLock, KeptDecision } from "./lock-table.ts";
+import { abortOf, deliver, finishesOf, resolve, runSteps, stepCommand, type Steps } from "./steps.ts";
+
+/** A decision is repeated after this time: a finish never does harm. */
+const DECISION_MS = 500;
+/** The pause after a recovery that did not succeed. */
+const RETRY_MS = 250;
+
+export function recoverCommits({ shard, locks }: GroupState, dispatcher: Dispatcher, nowMs: number): void {
+  const table = locks.current();
+  for (const held of table.held.owners) {
+    if (!takeIfDue(held, held.lock.leaseMs, nowMs)) continue;
+    if (held.state === "hold") {
+      table.release(held);
+      locks.changed();
+    } else runSteps(dispatcher, recoverLock(shard, held));
+  }
+  for (const kept of table.decisions.values()) {
+    if (takeIfDue(kept, DECISION_MS, nowMs)) runSteps(dispatcher, completeDecision(shard, kept));
+  }
+}
+
+function takeIfDue(record: Aging, leaseMs: number, nowMs: number): boolean {
+  record.seenMs ??= nowMs;
+  if (record.isRecovering || nowMs - record.seenMs < leaseMs) return false;
+  record.isRecovering = true;
+  record.seenMs = nowMs - leaseMs + RETRY_MS;
+  return true;
+}
+
+/** After a commit the home shard's leader sends the writes. */
+function* recoverLock(shard: number, held: HeldLock): Steps<void> {
+  const { lock } = held;
+  const verdict = yield* resolve(lock.home, lock);
+  if (lock.part !== 0 && (verdict === "aborted" || verdict === "unrecorded")) yield [abortOf(shard, lock, lock.part)];
+  held.isRecovering = false;
+}
+
+function* completeDecision(shard: number, kept: KeptDecision): Steps<void> {
+  const decision = decodeDecision(kept.record);
+  const isFinished = yield* deliver(finishesOf(decision, decision.stamp));
+  if (isFinished)
+    yield [
+      { shard, work: stepCommand(CommandType.forgetCommit, decision.stream, 0, encodeReference(decision.sequence)) },
+    ];
+  kept.isRecovering = false;
+}

@@ -1,0 +1,90 @@
+/**
+ * The leader's part in the steps of a two-phase commit, directly before it proposes them. Fences, quotas and watches are checked
+ * when a lock is taken, because later steps must not fail. Main thread only.
+ */
+import { slabCopy } from "../../core/slab-bytes.ts";
+import type { HybridClock } from "../../core/stamp.ts";
+import { type Command, CommandType } from "../../record/command-format.ts";
+import {
+  decodeDecision,
+  decodeFinish,
+  decodeLock,
+  type Finish,
+  type Lock,
+  type PartWrite,
+  sequenceOf,
+} from "../../record/commit-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { BucketUsage } from "../bucket-usage.ts";
+import { FENCED } from "../fence-set.ts";
+import type { GroupState } from "../group-state.ts";
+import { WATCHED_CHANGED, type WatchedKeys } from "../watched-keys.ts";
+import { bytesIn } from "./claims.ts";
+import type { HeldLock } from "./lock-table.ts";
+
+export class StepAdmission {
+  readonly #group: GroupState;
+  readonly #clock: HybridClock;
+  readonly #usage: BucketUsage;
+  readonly #watched: WatchedKeys;
+
+  constructor(group: GroupState, clock: HybridClock, usage: BucketUsage, watched: WatchedKeys) {
+    this.#group = group;
+    this.#clock = clock;
+    this.#usage = usage;
+    this.#watched = watched;
+  }
+
+  /** Returns the refusal. After null the caller proposes the step. */
+  admit(step: Command): Result | null {
+    const { locks } = this.#group;
+    const key = bytesIn(step.key);
+    const value = bytesIn(step.value);
+    if (step.type === CommandType.lockPart) return this.#lock(key, decodeLock(slabCopy(value)));
+    const held = locks.current().find(key, sequenceOf(value));
+    if (held === null) return null;
+    if (step.type === CommandType.stagePart) this.#endWatches(held, decodeLock(value).staged);
+    else if (step.type === CommandType.finishPart) this.#end(held, decodeFinish(value));
+    else if (step.type === CommandType.decideCommit) {
+      const { stamp, parts } = decodeDecision(value);
+      this.#end(held, { stamp, writes: parts[0]?.writes ?? [] });
+    }
+    return null;
+  }
+
+  #lock(recordKey: Uint8Array, lock: Lock): Result | null {
+    const { locks, term } = this.#group;
+    if (isFenced(this.#group, lock)) return FENCED;
+    for (const { bucket, key, mark, addedBytes } of lock.keys) {
+      if (mark !== null && !this.#watched.hasMark(term, bucket, key, mark)) return WATCHED_CHANGED;
+      const full =
+        addedBytes === 0
+          ? null
+          : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount: 0 });
+      if (full !== null) return full;
+    }
+    locks.current().add(recordKey, lock, "proposed");
+    locks.any = true;
+    return null;
+  }
+
+  #end(held: HeldLock, { stamp, writes }: Omit<Finish, "sequence">): void {
+    // A decision must be newer than its locks, and the next write of a key newer than the decision.
+    if (stamp !== null) this.#clock.observe(stamp.high, stamp.low);
+    this.#endWatches(held, writes);
+    held.isEnding = true;
+    this.#group.locks.changed();
+  }
+
+  #endWatches({ lock }: HeldLock, writes: readonly PartWrite[]): void {
+    if (!this.#watched.any) return;
+    for (const { position } of writes) {
+      const locked = lock.keys[position];
+      if (locked !== undefined) this.#watched.forget(locked.bucket, locked.key, 0, locked.key.length);
+    }
+  }
+}
+
+export function isFenced({ fences }: GroupState, { keys, ranges }: Lock): boolean {
+  return keys.some(({ bucket }) => fences.has(bucket)) || ranges.some(({ bucket }) => fences.has(bucket));
+}

@@ -1,0 +1,90 @@
+/**
+ * Lets a protocol of several rounds be written as a generator: it yields the requests of a round and gets their results. Promises
+ * would not do, because the simulator and synchronous embedded reads run turns without the event loop. Main thread only.
+ */
+import type { Stamp } from "../../core/stamp.ts";
+import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import { type AttemptId, commitKey, type Decision, encodeFinish, encodeReference } from "../../record/commit-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { BucketRef } from "../coordinator.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import type { ConnectionOrdering, Work } from "../operation.ts";
+import { Write } from "../write.ts";
+import { ReadResults } from "./read-results.ts";
+
+export interface ShardWork {
+  readonly shard: number;
+  readonly work: Work;
+  /** The connection whose earlier operations it follows. */
+  readonly ordering?: ConnectionOrdering;
+  /** With it, the dispatcher finds the bucket's present id. */
+  readonly bucket?: BucketRef;
+}
+
+/** Requests that are sent at once, or a function that calls back when the protocol may continue. */
+type Round = readonly ShardWork[] | ((resume: () => void) => void);
+
+export type Steps<Outcome> = Generator<Round, Outcome, readonly Result[]>;
+
+/** An unanswered finish is repeated so often. After that recovery.ts takes over. */
+const FINISH_TRIES = 3;
+
+export function runSteps(
+  dispatcher: Pick<Dispatcher, "submit">,
+  steps: Steps<void>,
+  results: readonly Result[] = [],
+): void {
+  const next = steps.next(results);
+  if (next.done === true) return;
+  const round = next.value;
+  if (typeof round === "function") return round(() => runSteps(dispatcher, steps));
+  if (round.length === 0) return runSteps(dispatcher, steps);
+  const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, (all) => runSteps(dispatcher, steps, all));
+  for (let tag = 0; tag < round.length; tag++) {
+    const { shard, work, ordering = null, bucket = null } = round[tag]!;
+    dispatcher.submit(work, shard, { bucket, ordering, waiter, tag });
+  }
+}
+
+export function stepCommand(type: CommandType, stream: number, part: number, value: Uint8Array, once?: Once): Write {
+  const isVersioned = once !== undefined || type === CommandType.decideCommit || type === CommandType.resolveCommit;
+  return new Write().set(type, rangeOf(commitKey(stream, part)), rangeOf(value)).with({ once, isVersioned });
+}
+
+/** Asks the home shard for the stamp of the commit. `unrecorded`: it will never be decided, or all its parts are finished. */
+export function* resolve(
+  home: number,
+  { stream, sequence }: AttemptId,
+): Steps<Stamp | "aborted" | "unrecorded" | "unanswered"> {
+  const [answer] = yield [
+    { shard: home, work: stepCommand(CommandType.resolveCommit, stream, 0, encodeReference(sequence)) },
+  ];
+  if (answer?.kind !== "written") return "unanswered";
+  if (answer.result.kind === "ok") return { high: answer.stampHigh, low: answer.stampLow };
+  return answer.result.kind === "nil" ? "unrecorded" : "aborted";
+}
+
+export function abortOf(shard: number, { stream, sequence }: AttemptId, part: number): ShardWork {
+  return {
+    shard,
+    work: stepCommand(CommandType.finishPart, stream, part, encodeFinish({ sequence, stamp: null, writes: [] })),
+  };
+}
+
+/** For all parts but the first, which the decision has written. */
+export function finishesOf({ stream, sequence, parts }: Decision, stamp: Stamp): readonly ShardWork[] {
+  return parts.slice(1).map(({ shard, writes }, i) => ({
+    shard,
+    work: stepCommand(CommandType.finishPart, stream, i + 1, encodeFinish({ sequence, stamp, writes })),
+  }));
+}
+
+/** Sends requests that may be repeated. True if all have succeeded. */
+export function* deliver(requests: readonly ShardWork[]): Steps<boolean> {
+  let left = requests;
+  for (let tries = 0; tries < FINISH_TRIES && left.length > 0; tries++) {
+    const results = yield left;
+    left = left.filter((_, i) => results[i]!.kind === "error");
+  }
+  return left.length === 0;
+}

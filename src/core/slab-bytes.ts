@@ -1,0 +1,25 @@
+/**
+ * Short-lived byte arrays, cut from shared slabs. A small array gets its own ArrayBuffer at its first DataView or subarray, which
+ * costs far more than a view of an existing one. A slab lives as long as any array that was cut from it. Any thread.
+ */
+const SLAB_BYTES = 16 * 1024;
+
+let slab = new ArrayBuffer(0);
+let usedBytes = 0;
+
+/** Zeros. */
+export function slabBytes(byteCount: number): Uint8Array {
+  if (byteCount > SLAB_BYTES / 4) return new Uint8Array(byteCount);
+  if (usedBytes + byteCount > slab.byteLength) {
+    slab = new ArrayBuffer(SLAB_BYTES);
+    usedBytes = 0;
+  }
+  usedBytes += byteCount;
+  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
+}
+
+export function slabCopy(bytes: Uint8Array): Uint8Array {
+  const copy = slabBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

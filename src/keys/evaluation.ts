@@ -1,0 +1,174 @@
+/**
+ * Computes the results and the new versions of a transaction on one bucket.
+ * Conditions are checked first; if one fails, nothing is done. Then each operation sees the effects of earlier ones.
+ * A failing operation (INCR of text) has an error as its result and changes nothing; the others are executed.
+ *
+ * The result depends only on what is visible at its stamp. A removed key and one that never existed are the same, because a
+ * compaction may have dropped the tombstone on one replica and not on another. Any thread.
+ */
+import { unreachable } from "../core/assert.ts";
+import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import { combinedBits, decodeCombinedBits } from "../record/bit-combination-format.ts";
+import { CommandType, KEY_BYTES_LIMIT, MODIFIER_NX } from "../record/command-format.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../record/result.ts";
+import {
+  type Condition,
+  type EncodedOperation,
+  type EncodedTransaction,
+  transactionIn,
+} from "../record/transaction-format.ts";
+import { applyKeyCommand } from "./apply-key.ts";
+import { type KeyState, TransactionContext } from "./transaction-context.ts";
+
+/** Limit of all results together, as a multiple of the longest value. */
+export const RESULT_VALUES_MAX = 4;
+
+export const CONFLICT = errorResult("CONFLICT", "a condition of the transaction does not hold; nothing was done");
+export const TOO_LARGE = errorResult(
+  "TOO_LARGE",
+  "the transaction writes more than the longest value, or reads more than four of them; nothing was done",
+);
+const TOO_DEEP = errorResult("INVALID_ARGUMENT", "a transaction within a transaction has none in it");
+const NO_SUCH_KEY = errorResult("NO_KEY", "no such key");
+const LONG_KEY = errorResult("INVALID_ARGUMENT", "the new key is too long");
+
+export class Evaluation {
+  readonly changes: TransactionContext;
+  /** Bytes of values in results so far. */
+  #resultBytes = 0;
+  readonly #resultBytesMax: number;
+
+  constructor(context: KeyState) {
+    this.changes = new TransactionContext(context);
+    this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
+  }
+
+  get isTooLarge(): boolean {
+    return this.changes.isTooLarge || this.#resultBytes > this.#resultBytesMax;
+  }
+
+  outer({ conditions, operations }: EncodedTransaction): Result {
+    if (!this.hold(conditions)) return CONFLICT;
+    const results: Result[] = [];
+    for (const operation of operations) {
+      results.push(this.execute(operation, false));
+      if (this.isTooLarge) return TOO_LARGE;
+    }
+    return { kind: "results", results };
+  }
+
+  /** Its bytes count for the outer transaction, which fails as a whole. */
+  #inner(bytes: Uint8Array): Result {
+    const transaction = transactionIn(bytes);
+    if (transaction instanceof EnvelopeError) return errorResult(transaction.code, transaction.message);
+    if (!this.hold(transaction.conditions)) return CONFLICT;
+    const results: Result[] = [];
+    for (const operation of transaction.operations) {
+      results.push(this.execute(operation, true));
+      if (this.isTooLarge) break;
+    }
+    return { kind: "results", results };
+  }
+
+  hold(conditions: readonly Condition[]): boolean {
+    for (const condition of conditions) if (!holds(this.changes, condition)) return false;
+    return true;
+  }
+
+  execute(operation: EncodedOperation, isInner: boolean): Result {
+    const { changes } = this;
+    if (operation.kind === "read") return this.#counted(read(changes, operation.key, operation.metadataOnly));
+    const { command } = changes;
+    command.over(operation.command).read(0, operation.command.length);
+    switch (command.type) {
+      case CommandType.transaction:
+        return isInner ? TOO_DEEP : this.#inner(command.value());
+      case CommandType.rename:
+        return rename(changes);
+      case CommandType.copy:
+        return copy(changes);
+      case CommandType.combineBits:
+        return combineBits(changes);
+      default:
+        // There is always room for changes that are not written yet.
+        return this.#counted(applyKeyCommand(changes) ?? TOO_LARGE);
+    }
+  }
+
+  #counted(result: Result): Result {
+    if (result.kind === "version") this.#resultBytes += result.value.length;
+    else if (result.kind === "bytes") this.#resultBytes += result.bytes.length;
+    return result;
+  }
+}
+
+function holds(changes: TransactionContext, condition: Condition): boolean {
+  const isPresent = changes.isPresentAt(condition.key);
+  switch (condition.kind) {
+    case "absent":
+    case "untouched":
+      return !isPresent;
+    case "present":
+      return isPresent;
+    case "stamp":
+      return isPresent && changes.hasStamp(condition.high, condition.low);
+    case "value": {
+      if (!isPresent) return false;
+      const { valueStart, valueEnd } = changes.store;
+      if (valueEnd - valueStart !== condition.value.length) return false;
+      return compareBytes(changes.store.valueBytes.subarray(valueStart, valueEnd), condition.value) === 0;
+    }
+    default:
+      return unreachable(condition);
+  }
+}
+
+function read(changes: TransactionContext, key: Uint8Array, metadataOnly: boolean): Result {
+  if (!changes.isPresentAt(key)) return NIL;
+  const { valueStart, valueEnd, expiryMs } = changes.store;
+  const value = metadataOnly ? EMPTY_BYTES : changes.presentValue();
+  return { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
+}
+
+/** As RENAME, and with MODIFIER_NX as RENAMENX. */
+function rename(changes: TransactionContext): Result {
+  const { command } = changes;
+  const to = command.value();
+  const isGuarded = (command.modifiers & MODIFIER_NX) !== 0;
+  if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
+  if (!changes.isPresent()) return NO_SUCH_KEY;
+  if (isGuarded && changes.isPresentAt(to)) return integerResult(0);
+  if (compareBytes(command.key(), to) !== 0) {
+    copyTo(changes, to);
+    changes.remove();
+  }
+  return isGuarded ? integerResult(1) : OK;
+}
+
+/** As COPY with REPLACE, and with MODIFIER_NX without. */
+function copy(changes: TransactionContext): Result {
+  const to = changes.command.value();
+  const isGuarded = (changes.command.modifiers & MODIFIER_NX) !== 0;
+  if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
+  if (!changes.isPresent() || (isGuarded && changes.isPresentAt(to))) return integerResult(0);
+  copyTo(changes, to);
+  return integerResult(1);
+}
+
+/** As BITOP. */
+function combineBits(changes: TransactionContext): Result {
+  const { combination, keys } = decodeCombinedBits(changes.command.value());
+  const values = keys.map((key) => (changes.isPresentAt(key) ? changes.presentValue() : EMPTY_BYTES));
+  const result = combinedBits(combination, values);
+  if (result.length > changes.valueBytesMax) return TOO_LARGE;
+  if (result.length > 0) changes.put(result, 0, result.length, 0);
+  else if (changes.isPresent()) changes.remove();
+  return integerResult(result.length);
+}
+
+/** The command's key exists. */
+function copyTo(changes: TransactionContext, to: Uint8Array): void {
+  changes.isPresent();
+  changes.copyTo(to);
+}

@@ -1,0 +1,157 @@
+/**
+ * Runs operations on keys of any buckets away from their shards: over versions that were loaded before, with the same code as a
+ * shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed key. Any thread.
+ */
+import { assert } from "../core/assert.ts";
+import { byteString, EMPTY_BYTES, viewOf } from "../core/bytes.ts";
+import { slabBytes } from "../core/slab-bytes.ts";
+import { CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
+import { integerResult, type Result, type StampedResult } from "../record/result.ts";
+import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
+import { isVisible, VersionKind } from "../record/version.ts";
+import { ChangingValue } from "./changing-value.ts";
+import { Evaluation, TOO_LARGE } from "./evaluation.ts";
+import type { KeyState } from "./transaction-context.ts";
+
+export interface PlainWrite {
+  readonly bucket: string;
+  readonly key: Uint8Array;
+  /** Null: the key is removed. */
+  readonly value: Uint8Array | null;
+  readonly expiryMs: number;
+}
+
+type Writing = Extract<TransactionOperation, { kind: "write" }>;
+
+export class Workspace {
+  readonly nowMs: number;
+  readonly #valueBytesMax: number;
+  readonly #buckets = new Map<string, { readonly loaded: LoadedKeys; readonly evaluation: Evaluation }>();
+
+  /** Keys expire by `nowMs`. */
+  constructor(nowMs: number, valueBytesMax: number) {
+    this.nowMs = nowMs;
+    this.#valueBytesMax = valueBytesMax;
+  }
+
+  /** Provides the state of a key; null: it is absent. The bytes must not change afterwards. */
+  load(bucket: string, key: Uint8Array, version: StampedResult | null): void {
+    this.#of(bucket).loaded.versions.set(byteString(key), version);
+  }
+
+  /** Whether the key is loaded or written. Every operation but a plain put needs that of all its keys. */
+  has(bucket: string, key: Uint8Array): boolean {
+    const { loaded, evaluation } = this.#of(bucket);
+    const name = byteString(key);
+    return loaded.versions.has(name) || evaluation.changes.versions.has(name);
+  }
+
+  holds(bucket: string, condition: Condition): boolean {
+    return this.#of(condition.bucket ?? bucket).evaluation.hold([condition]);
+  }
+
+  /** The bytes of the operation may be reused afterwards. */
+  execute(ownBucket: string, operation: TransactionOperation): Result {
+    const bucket = operation.bucket ?? ownBucket;
+    const { evaluation } = this.#of(bucket);
+    if (operation.kind === "read") return evaluation.execute(operation, false);
+    if (operation.toBucket !== undefined) return this.#transfer(bucket, operation.toBucket, operation);
+    return evaluation.execute({ kind: "write", command: encoded(operation) }, false);
+  }
+
+  /** TOO_LARGE if the operations have written or read more than a transaction may, else null. */
+  get excess(): Result | null {
+    let byteCount = 0;
+    for (const { evaluation } of this.#buckets.values()) {
+      byteCount += evaluation.changes.byteCount;
+      if (evaluation.isTooLarge || byteCount > this.#valueBytesMax) return TOO_LARGE;
+    }
+    return null;
+  }
+
+  *writes(): Generator<PlainWrite> {
+    for (const [bucket, { evaluation }] of this.#buckets) {
+      for (const { key, value, expiryMs } of evaluation.changes.versions.values())
+        yield { bucket, key, value: value?.toBytes() ?? null, expiryMs };
+    }
+  }
+
+  /** A rename or copy into another bucket. */
+  #transfer(from: string, to: string, { type, modifiers, key, value: newKey }: Writing): Result {
+    const found = this.execute(from, { kind: "read", key, metadataOnly: false });
+    if (found.kind !== "version") return integerResult(0);
+    const { value, expiryMs } = found;
+    const put = { kind: "write", type: CommandType.conditionalPut, modifiers, key: newKey, value, expiryMs } as const;
+    if (this.execute(to, put).kind !== "ok") return integerResult(0);
+    if (type === CommandType.rename)
+      this.execute(from, {
+        kind: "write",
+        type: CommandType.delete,
+        modifiers: 0,
+        key,
+        value: EMPTY_BYTES,
+        expiryMs: 0,
+      });
+    return integerResult(1);
+  }
+
+  #of(bucket: string): { readonly loaded: LoadedKeys; readonly evaluation: Evaluation } {
+    let found = this.#buckets.get(bucket);
+    if (found === undefined) {
+      const loaded = new LoadedKeys(this.nowMs, this.#valueBytesMax);
+      found = { loaded, evaluation: new Evaluation(loaded) };
+      this.#buckets.set(bucket, found);
+    }
+    return found;
+  }
+}
+
+function encoded({ type, modifiers, key, value, expiryMs }: Writing): Uint8Array {
+  const command = { type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs };
+  const bytes = slabBytes(encodedBytes(command));
+  encodeCommand(bytes, viewOf(bytes), 0, command);
+  return bytes;
+}
+
+/** The loaded versions of one bucket. Its fields describe the version that was found last. */
+class LoadedKeys implements KeyState {
+  readonly versions = new Map<string, StampedResult | null>();
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  readonly store: KeyState["store"] = this;
+  valueBytes: Uint8Array = EMPTY_BYTES;
+  readonly valueStart = 0;
+  valueEnd = 0;
+  expiryMs = 0;
+  stampHigh = 0;
+  stampLow = 0;
+
+  constructor(nowMs: number, valueBytesMax: number) {
+    this.nowMs = nowMs;
+    this.valueBytesMax = valueBytesMax;
+  }
+
+  isPresentAt(key: Uint8Array): boolean {
+    const version = this.versions.get(byteString(key));
+    assert(version !== undefined, "a key is loaded before it is read");
+    if (version === null) return false;
+    this.valueBytes = version.value;
+    this.valueEnd = version.valueBytes;
+    this.expiryMs = version.expiryMs;
+    this.stampHigh = version.stampHigh;
+    this.stampLow = version.stampLow;
+    return isVisible(VersionKind.value, version.expiryMs, this.nowMs);
+  }
+
+  presentValue(): Uint8Array {
+    return this.valueBytes;
+  }
+
+  byteAt(offset: number): number {
+    return this.valueBytes[offset]!;
+  }
+
+  changingValue(): ChangingValue {
+    return ChangingValue.of(this.valueBytes, 0, this.valueEnd);
+  }
+}

@@ -1,0 +1,207 @@
+/** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
+import type { LockedWork } from "../../cluster/commit/job.ts";
+import type { Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
+import { Write, type WriteOptions } from "../../cluster/write.ts";
+import { text, utf8 } from "../../core/bytes.ts";
+import { retryOf } from "../../core/errors.ts";
+import type { Random } from "../../core/random.ts";
+import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import type { Books } from "./books.ts";
+
+const ACCOUNT_COUNT = 8;
+/** Nothing else uses these buckets. Accounts alternate between them. */
+const BUCKETS = ["14", "15"] as const;
+/** Together more than one command may write, so that they are staged. */
+const REPORT_COUNT = 4;
+const REPORT_BYTES = 5000;
+const ROUND_MS = 150;
+const ONCE_TRIES = 4;
+const SESSION_MS = 600_000;
+
+type Request = (coordinator: Coordinator, ordering: Ordering, waiter: Waiter) => void;
+export type Errand<Outcome = void> = Generator<Request, Outcome, Result>;
+
+export interface Desk {
+  readonly books: Books;
+  readonly random: Random;
+  nowMs(): number;
+  /** The last command of its session; null: it has none. */
+  once: Once | null;
+}
+
+export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
+  transfer,
+  transfer,
+  transferOnce,
+  transferIfUnchanged,
+  transferLocked,
+  postAlone,
+  readAccount,
+  readAccount,
+  audit,
+  takeRound,
+  takeRound,
+  report,
+];
+
+function* transfer(desk: Desk): Errand {
+  const { id, operations } = newTransfer(desk);
+  noteOutcome(desk, id, yield transact({ conditions: [], operations }));
+}
+
+/** Repeats a transfer whose outcome is unknown. */
+function* transferOnce(desk: Desk): Errand {
+  if (desk.once === null) {
+    const opened = yield (coordinator, _, waiter) => coordinator.openSession("", SESSION_MS, waiter, 0);
+    if (opened.kind !== "integer") return;
+    desk.once = { session: Number(opened.value), sequence: 0 };
+  }
+  desk.once = { session: desk.once.session, sequence: desk.once.sequence + 1 };
+  const { id, operations } = newTransfer(desk);
+  for (let tries = 0; tries < ONCE_TRIES; tries++) {
+    const result = yield transact({ conditions: [], operations }, { once: desk.once, isVersioned: false });
+    if (result.kind !== "error") return desk.books.acknowledged(id);
+  }
+}
+
+function* transferIfUnchanged(desk: Desk): Errand {
+  const { id, operations: appends } = newTransfer(desk);
+  const conditions: Condition[] = [];
+  const operations: TransactionOperation[] = [];
+  for (const { bucket, key, value } of appends) {
+    const found = yield (coordinator, ordering, waiter) =>
+      coordinator.readStamped(ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, 0);
+    if (found.kind === "error") return;
+    conditions.push(
+      found.kind === "stamped"
+        ? { kind: "stamp", bucket, key, high: found.stampHigh, low: found.stampLow }
+        : { kind: "absent", bucket, key },
+    );
+    operations.push(write(CommandType.put, { bucket, key }, textOf(found) + text(value)));
+  }
+  noteOutcome(desk, id, yield transact({ conditions, operations }));
+}
+
+function* transferLocked(desk: Desk): Errand {
+  const { id, operations } = newTransfer(desk);
+  const work: LockedWork = {
+    keys: operations.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
+    run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
+  };
+  noteOutcome(desk, id, yield (coordinator, ordering, waiter) => coordinator.transactLocked(ordering, work, waiter, 0));
+}
+
+/** A write outside of any transaction. */
+function* postAlone(desk: Desk): Errand {
+  const account = desk.random.below(ACCOUNT_COUNT);
+  const id = desk.books.begin([account]);
+  const { bucket, key } = placeOf(account);
+  const posting = new Write().set(CommandType.append, rangeOf(key), rangeOf(utf8(`${id}:0;`)));
+  noteOutcome(
+    desk,
+    id,
+    yield (coordinator, ordering, waiter) =>
+      coordinator.write(ordering, coordinator.bucket(bucket), posting, waiter, 0),
+  );
+}
+
+function* readAccount({ books, random }: Desk): Errand {
+  const account = random.below(ACCOUNT_COUNT);
+  const { bucket, key } = placeOf(account);
+  const askedAt = books.now();
+  const found = yield (coordinator, ordering, waiter) => {
+    coordinator.setReadMode(ordering, random.chance(0.5) ? "follower" : "linearizable", 0);
+    coordinator.read(ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, 0);
+    coordinator.executeReads();
+  };
+  if (found.kind !== "error") books.checkAccount(account, textOf(found), askedAt);
+}
+
+/** Reads all accounts in one transaction. False if that has failed. */
+export function* audit({ books }: Desk): Errand<boolean> {
+  const askedAt = books.now();
+  const journals = yield* readAll(Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account)));
+  if (journals !== null) books.checkTotal(journals, askedAt, "a transaction");
+  return journals !== null;
+}
+
+/** Writes one of two keys if neither exists, by conditions on the keys or on their range. */
+function* takeRound({ books, random, nowMs }: Desk): Errand {
+  const round = Math.floor(nowMs() / ROUND_MS);
+  const keys = [utf8(`round/${round}/a`), utf8(`round/${round}/b`)];
+  const operations = [write(CommandType.put, { bucket: BUCKETS[0], key: keys[random.below(2)]! }, String(books.now()))];
+  const ranges = [{ low: utf8(`round/${round}/`), high: utf8(`round/${round}/z`), count: 0 }];
+  const conditions = keys.map((key) => ({ kind: "absent", key }) as const);
+  const result = yield transact(
+    random.chance(0.5) ? { conditions, operations } : { conditions: [], ranges, operations },
+  );
+  if (result.kind === "results") books.tookRound(round);
+}
+
+/** Writes several long values that are equal, like MSET, or reads them, like MGET. */
+function* report({ books, random }: Desk): Errand {
+  const places = Array.from({ length: REPORT_COUNT }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`report/${i}`) }));
+  if (random.chance(0.3)) {
+    const value = String(books.now()).padEnd(REPORT_BYTES, ".");
+    yield transact({
+      conditions: [],
+      operations: places.map((place) => write(CommandType.put, place, value)),
+      isBulk: true,
+    });
+  } else if (new Set(yield* readAll(places)).size > 1)
+    books.violations.push("values that were written together differ");
+}
+
+function* readAll(places: readonly Place[]): Errand<readonly string[] | null> {
+  const operations = places.map((place) => ({ kind: "read", ...place, metadataOnly: false }) as const);
+  const found = yield transact({ conditions: [], operations, isBulk: true });
+  return found.kind === "results" && found.results.every(({ kind }) => kind !== "error")
+    ? found.results.map(textOf)
+    : null;
+}
+
+interface Place {
+  readonly bucket: string;
+  readonly key: Uint8Array;
+}
+
+type Writing = Extract<TransactionOperation, { kind: "write" }> & Place;
+
+function placeOf(account: number): Place {
+  return { bucket: BUCKETS[account % BUCKETS.length]!, key: utf8(`account/${account}`) };
+}
+
+function newTransfer({ books, random }: Desk): { readonly id: number; readonly operations: readonly Writing[] } {
+  const from = random.below(ACCOUNT_COUNT);
+  const to = (from + random.between(1, ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
+  const id = books.begin([from, to]);
+  const amount = random.between(1, 99);
+  return {
+    id,
+    operations: [
+      write(CommandType.append, placeOf(from), `${id}:${-amount};`),
+      write(CommandType.append, placeOf(to), `${id}:${amount};`),
+    ],
+  };
+}
+
+function noteOutcome({ books }: Desk, id: number, result: Result): void {
+  if (result.kind !== "error") books.acknowledged(id);
+  // A damaged leader refuses a command that the other replicas execute.
+  else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);
+}
+
+function write(type: CommandType, place: Place, value: string): Writing {
+  return { kind: "write", type, modifiers: 0, ...place, value: utf8(value), expiryMs: 0 };
+}
+
+function transact(transaction: Transaction, options?: WriteOptions): Request {
+  return (coordinator, ordering, waiter) =>
+    coordinator.transact(ordering, coordinator.bucket(BUCKETS[0]), transaction, waiter, 0, options);
+}
+
+function textOf(result: Result): string {
+  return result.kind === "version" || result.kind === "stamped" ? text(result.value) : "";
+}
