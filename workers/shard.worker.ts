@@ -1,17 +1,19 @@
 /** A thread that hosts shards: builds their environment and runs them until they have stopped. */
-import { workerData } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import type { WorkerData } from "../src/bridge/worker-data.ts";
 import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { diskUnder } from "../src/env/held-disk.ts";
 import { THREAD_GARBAGE } from "../src/env/thread-garbage.ts";
+import { moduleLogs } from "../src/env/module-log.ts";
 import { Compactors } from "../src/shard/compactors.ts";
 import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 
 const data = workerData as WorkerData<ShardOptions>;
-const log = pinoLog(data.logLevel, { ...data.logFields });
+const output = pinoLog(data.logLevel, { ...data.logFields });
+const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
 const compactors = new Compactors(data.compactors);
 const blockCache = new BlockCache(data.blockCacheBytes);
 runWorker(

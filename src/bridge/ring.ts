@@ -46,6 +46,13 @@ export function createRing(ringBytes: number): SharedArrayBuffer {
   return new SharedArrayBuffer(HEADER_BYTES + dataBytes);
 }
 
+/** The size of a ring, and the bytes in it that are not consumed yet. For the thread at either end. */
+export function ringFill(ring: SharedArrayBuffer): { readonly capacityBytes: number; readonly usedBytes: number } {
+  const words = new Int32Array(ring, 0, HEADER_BYTES >>> 2);
+  const usedBytes = (Atomics.load(words, PUBLISHED) - Atomics.load(words, CONSUMED)) >>> 0;
+  return { capacityBytes: ring.byteLength - HEADER_BYTES, usedBytes };
+}
+
 export class RingProducer {
   /** Messages are encoded here, between `open` and `close`. */
   readonly writer: ByteWriter;

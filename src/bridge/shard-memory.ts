@@ -1,9 +1,11 @@
 /** The memory shared by main and a shard. Main allocates it before the shard opens; it lives as long as both. */
 import { assert } from "../core/assert.ts";
 import { STATE_BYTES } from "./shared-state.ts";
+import { METERS_BYTES } from "./shard-meters.ts";
 
 export interface ShardMemory {
   readonly state: SharedArrayBuffer;
+  readonly meters: SharedArrayBuffer;
   /** One memtable each; memtable-set.ts explains their rotation. */
   readonly arenas: readonly SharedArrayBuffer[];
 }
@@ -15,6 +17,7 @@ export function createShardMemory(memtableBytes: number, arenaCount: number): Sh
   assert(arenaCount >= ARENA_COUNT_MIN, "a shard has three arenas or more");
   return {
     state: new SharedArrayBuffer(STATE_BYTES),
+    meters: new SharedArrayBuffer(METERS_BYTES),
     arenas: Array.from({ length: arenaCount }, () => new SharedArrayBuffer(memtableBytes)),
   };
 }

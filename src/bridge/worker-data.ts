@@ -5,6 +5,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
 import type { RingPair } from "./ring-port.ts";
+import type { LogLevel } from "../core/log-levels.ts";
 import type { ShardMemory } from "./shard-memory.ts";
 
 export interface WorkerShard<Options> {
@@ -34,7 +35,8 @@ export interface WorkerData<Options> {
   readonly queueBytesMax: number;
   /** Cache of unpacked blocks for all shards of the worker. */
   readonly blockCacheBytes: number;
-  readonly logLevel: "debug" | "info" | "warn" | "error" | "silent";
+  /** A fixed level, or the memory of the node's `LogLevels`. */
+  readonly logLevel: LogLevel | SharedArrayBuffer;
   /** Added to every line that the worker logs. */
   readonly logFields: Readonly<Record<string, string | number>>;
   readonly shards: readonly WorkerShard<Options>[];

@@ -126,7 +126,7 @@ async function namedRefusal(
   return isMember ? refusal : new EnvelopeError("NO_MEMBER", refusal.message);
 }
 
-async function withClient<T>(targets: readonly Target[], run: (client: RespClient) => Promise<T>): Promise<T> {
+export async function withClient<T>(targets: readonly Target[], run: (client: RespClient) => Promise<T>): Promise<T> {
   const client = await RespClient.connect({
     targets,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
@@ -142,7 +142,7 @@ async function withClient<T>(targets: readonly Target[], run: (client: RespClien
   }
 }
 
-async function answer(client: RespClient, command: readonly string[]): Promise<Reply> {
+export async function answer(client: RespClient, command: readonly string[]): Promise<Reply> {
   const reply = await client.command(...command);
   if (reply.kind !== "error") return reply;
   throw new EnvelopeError(CODES[reply.code] ?? (isErrorCode(reply.code) ? reply.code : "UNAVAILABLE"), reply.message);

@@ -33,6 +33,7 @@ export interface NodeCommand {
 export async function runNode(command: NodeCommand): Promise<number> {
   const settings = settingsOf(command);
   const log = pinoLog(settings.logLevel, { node: settings.id });
+  log.levels.set(settings.logLevel, settings.logModules);
   const hasTls = settings.tlsCertificate !== undefined;
   const ignored = [...(command.exitWithParent ? ["SIGINT" as const] : []), ...(hasTls ? ["SIGHUP" as const] : [])];
   const signals = stopSignals(ignored, (code) => process.exit(code));

@@ -9,6 +9,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { Argument, Command, CommanderError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
 import type { BenchOptions } from "./bench.ts";
+import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
 import { addClusterChanges } from "./cluster-commands.ts";
 import { addImport } from "./import/command.ts";
@@ -40,7 +41,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .version(manifest.version, "-V, --version")
     .exitOverride()
     .enablePositionalOptions();
-  for (const add of [addNode, addCluster, addPrompt, addBench]) add(program);
+  for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addCerts, addAudit, addTune]) add(program, finish);
   try {

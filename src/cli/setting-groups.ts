@@ -14,7 +14,16 @@ const GROUPS: Readonly<Record<string, readonly SettingName[]>> = {
     ...(["connectionsMax", "requestsInflightMax", "requestsPerSecond", "rateDelayMs", "clientMemoryBytes"] as const),
     ...(["outputBytesMax", "outputIdleMs", "frameIdleMs", "bucketsCreateByUse", "debugCommands"] as const),
   ],
-  "Durability, logs and audit": ["durability", "logLevel", "auditFileBytes", "auditFilesKept"],
+  "Durability, logs and audit": [
+    "durability",
+    "logLevel",
+    "logModules",
+    "slowLogMicros",
+    "slowLogEntries",
+    "otlpEndpoint",
+    "auditFileBytes",
+    "auditFilesKept",
+  ],
   "Processor and memory": ["cores", "workers", "compactors", "memoryBytes", "memtableBytes", "blockCacheBytes"],
 };
 const REST = "Tuning";

@@ -247,11 +247,12 @@ export class TypedBucket<T> implements Bucket<T> {
 
   /** A scan does not return versions, so this scans the keys and reads each value with its version. */
   async *#scanVersioned(options: ScanOptions): AsyncGenerator<VersionedEntry<T>, void, undefined> {
-    const { timeoutMs, signal } = options;
+    const { timeoutMs, signal, traceparent } = options;
     const calling: ReadOptions = {
       read: "linearizable",
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       ...(signal === undefined ? {} : { signal }),
+      traceparent,
     };
     for await (const page of this.pages({ ...options, keysOnly: true })) {
       for (let start = 0; start < page.length; start += KEYS_OF_REQUEST_MAX) {

@@ -75,13 +75,13 @@ export class Caller {
   }
 
   /** INVALID_ARGUMENT for a time that no timer can wait for. */
-  patience({ timeoutMs, signal }: CallOptions): Patience {
+  patience({ timeoutMs, signal, traceparent }: CallOptions): Patience {
     if (timeoutMs !== undefined) refuseEndless("timeoutMs", timeoutMs);
     // Also accept an AbortSignal of another realm or of a library.
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null);
+    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
   }
 
   /** Returns a reply of one of these types. Any other result is thrown: an error of the node or of the connection. */
@@ -232,6 +232,7 @@ async function exchange(
   let id = 0;
   const outcome = await patience.until<Outcome>((finish) => {
     id = channel.send(request, {
+      traceparent: patience.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent }),
     });

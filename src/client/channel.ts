@@ -6,6 +6,8 @@ import type { BinaryLimits, BinaryReply, BinaryRequest, Topology } from "../wire
 
 /** Receives the result of one request. Nothing is called before `send` has returned. */
 export interface ReplySink {
+  /** The trace to which the request belongs. */
+  readonly traceparent?: string | undefined;
   /** The reply, or each page of a scan. */
   replied(reply: BinaryReply): void;
   /** The channel was closed before the (last) reply. `wasSent` false: the node has never received the request. */

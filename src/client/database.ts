@@ -33,6 +33,8 @@ export interface CallOptions {
   readonly timeoutMs?: number;
   /** Ends the call early: CANCELLED, with the signal's reason as `cause`. */
   readonly signal?: AbortSignal;
+  /** A W3C `traceparent`: the node records its work for this call in that trace. */
+  readonly traceparent?: string | undefined;
 }
 
 export interface ReadOptions extends CallOptions {

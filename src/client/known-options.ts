@@ -19,7 +19,7 @@ import type { ConnectOptions, TlsOptions } from "./settings.ts";
 
 type Names<Options> = { readonly [Name in keyof Required<Options>]: true };
 
-const CALL: Names<CallOptions> = { timeoutMs: true, signal: true };
+const CALL: Names<CallOptions> = { timeoutMs: true, signal: true, traceparent: true };
 const CONDITION: Names<Condition<unknown>> = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
 const EXPIRY: Names<Expiry> = { ttlMs: true, expiresAt: true, keepTtl: true };
 const READ: Names<ReadOptions> = { ...CALL, read: true };

@@ -13,13 +13,16 @@ export class Patience {
   over: Impatience | null = null;
   readonly signal: AbortSignal | null;
   readonly timeoutMs: number;
+  /** Sent with every attempt of the call. */
+  readonly traceparent: string | undefined;
   readonly #endsAt: number;
   readonly #timer: ReturnType<typeof setTimeout>;
   readonly #unlisten: () => void;
   /** Runs once, at the timeout or abort. */
   onEnd: (() => void) | null = null;
 
-  constructor(timeoutMs: number, signal: AbortSignal | null) {
+  constructor(timeoutMs: number, signal: AbortSignal | null, traceparent?: string) {
+    this.traceparent = traceparent;
     this.signal = signal;
     this.timeoutMs = timeoutMs;
     this.#endsAt = performance.now() + timeoutMs;

@@ -92,7 +92,7 @@ class Walk {
       nodes.channelThat(hasRoom) ??
       (await this.#caller.channel(null, avoided, patience));
     if (!hasRoom(channel)) throw tooManyScans();
-    this.#stream = new PageStream(channel, this.#request);
+    this.#stream = new PageStream(channel, this.#request, patience.traceparent);
     return this.#stream;
   }
 
@@ -137,10 +137,11 @@ class PageStream {
 
   #isOver = false;
 
-  constructor(channel: Channel, request: ScanRequest) {
+  constructor(channel: Channel, request: ScanRequest, traceparent: string | undefined) {
     this.channel = channel;
     openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
     this.#id = channel.send(request, {
+      traceparent,
       replied: (reply) => this.#take({ kind: "reply", reply }),
       lost: (reason, wasSent) => this.#take({ kind: "lost", reason, wasSent }),
     });

@@ -25,6 +25,7 @@ import type { BinaryLimits, BinaryReply, BinaryRequest, Credentials } from "../w
 import { decodeReply } from "../wire/binary-reply-format.ts";
 import { encodeRequest } from "../wire/binary-request-format.ts";
 import { COMPRESSIONS, compressedBody, expand } from "../wire/body-compression.ts";
+import { TRACE_TEXT_LENGTH_MAX } from "../core/trace-context.ts";
 import { PackReader } from "../wire/message-pack.ts";
 import type { Channel, ChannelEvents, ReplySink } from "./channel.ts";
 import { checksum } from "./checksum.ts";
@@ -140,6 +141,11 @@ export class SocketChannel implements Channel {
 
   #sendNow(id: number, request: BinaryRequest, sink: ReplySink): void {
     if (this.#sent.size === 0) this.#heardAt = performance.now();
+    const { traceparent } = sink;
+    if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
+      // An older node answers with an error under this unused id, which is ignored.
+      this.#encode(this.#freeId(), { type: "trace", target: id, traceparent, tracestate: "" });
+    }
     const frameBytes = this.#encode(id, request);
     const { frameBytesMax } = this.limits;
     if (frameBytes > frameBytesMax) {

@@ -78,6 +78,11 @@ export class Catalog {
     return this.#ref(name);
   }
 
+  /** Whether a bucket of this name is known to exist. */
+  has(name: string): boolean {
+    return this.#live.has(name);
+  }
+
   list(): readonly BucketInfo[] {
     return [...this.#live.values()].map(({ name, id }) => ({ name, id })).sort((a, b) => (a.name < b.name ? -1 : 1));
   }

@@ -25,6 +25,8 @@ import type { Identity } from "./identity.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { Lane } from "./lane.ts";
 import { LeaderCalls } from "./leader-calls.ts";
+import { NodeQuestions } from "./node-questions.ts";
+import { SettingsCatalog } from "./settings-catalog.ts";
 import { LogLimits } from "./log-limits.ts";
 import type { MemberAdmin } from "./member-admin.ts";
 import { Members } from "./members.ts";
@@ -64,6 +66,8 @@ export class ClusterNode implements NodeParts {
   readonly access: AccessAdmin;
   readonly members: Members;
   readonly membership: Membership;
+  readonly questions: NodeQuestions;
+  readonly settingsCatalog = new SettingsCatalog(() => this.coordinator.dispatcher);
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;
@@ -100,6 +104,7 @@ export class ClusterNode implements NodeParts {
     });
     const session = this.random.u32();
     this.transport = this.#newTransport(session);
+    this.questions = new NodeQuestions(this, session);
     const { transport, members, features, time, random } = this;
     this.heartbeats = new Heartbeats(nodeId, transport, (shard, message) => this.lanes[shard]?.group.step(message));
     this.servers = new ForwardServers(transport, this.turns.wakeForPeers);
@@ -258,7 +263,7 @@ export class ClusterNode implements NodeParts {
   }
 
   #newGroup(shard: number, openShard: OpenShard): ShardGroup {
-    const { log } = this.environment;
+    const log = this.environment.raftLog ?? this.environment.log;
     const options = {
       shard,
       id: this.identity.nodeId,
@@ -283,6 +288,7 @@ export class ClusterNode implements NodeParts {
         if (from !== 0) return;
         for (const change of changes) this.catalog.learn(change);
         this.members.learn(changes, isWhole);
+        this.settingsCatalog.learn(changes);
         this.#accessCatalog.learn(changes, isWhole);
       },
       leadershipChanged: () => {

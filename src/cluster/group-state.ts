@@ -9,6 +9,9 @@ import type { Role } from "../raft/ready.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import { LockGate } from "./commit/lock-gate.ts";
 import { type DiskCondition, DiskLatency } from "./disk-latency.ts";
+import { NO_LATENCIES } from "../core/histogram.ts";
+import type { Latencies } from "../core/node-figures.ts";
+import { ElectionCounts } from "./election-counts.ts";
 import { FenceSet } from "./fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
@@ -23,6 +26,7 @@ export abstract class GroupState {
   abstract readonly port: ShardPort;
   readonly fences = new FenceSet();
   readonly locks = new LockGate(this);
+  readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
   /** False: so many other voters have full disks that no majority takes more. Kept by node-health.ts. */
   hasQuorumRoom = true;
@@ -78,6 +82,19 @@ export abstract class GroupState {
 
   get commitIndex(): number {
     return this.core?.raft.commitIndex ?? 0;
+  }
+
+  get commitTimes(): Latencies {
+    return this.core?.proposer.commitTimes ?? NO_LATENCIES;
+  }
+
+  /** On the leader: the committed entries that each other replica has not confirmed. */
+  get lags(): readonly { readonly id: NodeId; readonly entries: number }[] {
+    const { voters, learners } = this.configuration;
+    return [...voters, ...learners].flatMap((id) => {
+      const progress = id === this.self ? null : (this.core?.raft.progressOf(id) ?? null);
+      return progress === null ? [] : [{ id, entries: Math.max(0, this.commitIndex - progress.matchIndex) }];
+    });
   }
 
   get quarantinedCount(): number {

@@ -9,6 +9,7 @@ import type { Heartbeats } from "./heartbeats.ts";
 import type { Identity } from "./identity.ts";
 import type { LeaderCalls } from "./leader-calls.ts";
 import type { Membership } from "./membership.ts";
+import type { NodeQuestions } from "./node-questions.ts";
 import type { LogLimits } from "./log-limits.ts";
 import type { Members } from "./members.ts";
 import type { NodeHealth } from "./node-health.ts";
@@ -29,6 +30,7 @@ export interface NodeParts extends RoutingParts {
   readonly servers: ForwardServers;
   readonly members: Members;
   readonly membership: Membership;
+  readonly questions: NodeQuestions;
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;

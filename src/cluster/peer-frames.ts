@@ -5,6 +5,7 @@ import type { NodeId } from "../core/ids.ts";
 import { type Frame, FrameType } from "../wire/peer-frame-format.ts";
 import { decodeFarewell } from "./farewell-format.ts";
 import type { Lane } from "./lane.ts";
+import { beginAnswers, endAnswers } from "./answer-times.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { decodeRaftMessage } from "./raft-message-format.ts";
 import { REPAIR_ASK, REPAIR_GIVEN } from "./repair-frame-format.ts";
@@ -15,6 +16,8 @@ type ShardFrameType = Exclude<
   FrameType,
   | typeof FrameType.report
   | typeof FrameType.members
+  | typeof FrameType.question
+  | typeof FrameType.answer
   | typeof FrameType.heartbeats
   | typeof FrameType.heartbeatReplies
   | typeof FrameType.hello
@@ -44,6 +47,10 @@ export class PeerFrames {
         return this.#onReport(from, frame.body);
       case FrameType.members:
         return membership.heard(frame.body);
+      case FrameType.question:
+        return this.#to.questions.asked(from, frame.body);
+      case FrameType.answer:
+        return this.#to.questions.answered(from, frame.body);
       case FrameType.heartbeats:
       case FrameType.heartbeatReplies:
         return heartbeats.received(from, frame.type, frame.body);
@@ -69,7 +76,9 @@ export class PeerFrames {
       case FrameType.forward:
         return this.#to.servers.received(from, session, lane, body);
       case FrameType.forwardReply:
+        beginAnswers("leader", this.#to.time.monotonicMs());
         lane.forwarder.onReply(from, body);
+        endAnswers();
         return this.#to.turns.wake();
       case FrameType.snapshotAsk:
         return group.snapshots?.asked(from, SNAPSHOT_ASK.read(this.#snapshotReader.over(body)));

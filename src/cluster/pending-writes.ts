@@ -10,13 +10,14 @@
 import type { LogIndex, Term } from "../core/ids.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import type { Waiter } from "./coordinator.ts";
+import { Histogram } from "../core/histogram.ts";
+import { ANSWERING, type EntryTimes, endAnswers, NOT_YET } from "./answer-times.ts";
 import { VersionWaiter } from "./version-waiter.ts";
 
 /** The waiters of one entry. */
-export interface PendingEntry {
+export interface PendingEntry extends EntryTimes {
   index: number;
   term: number;
-  proposedMs: number;
   /** The answer for writers that are answered at the commit. */
   answer: Result;
   readonly commitWaiters: Waiter[];
@@ -32,7 +33,11 @@ export function newPendingEntry(): PendingEntry {
   return {
     index: 0,
     term: 0,
+    source: "entry",
     proposedMs: 0,
+    syncedMs: NOT_YET,
+    committedMs: NOT_YET,
+    answeredMs: NOT_YET,
     answer: OK,
     commitWaiters: [],
     commitTags: [],
@@ -53,6 +58,8 @@ export const UNKNOWN: Result = errorResult(
 );
 
 export class PendingWrites {
+  /** From the proposal of an entry to its commit. */
+  readonly commitTimes = new Histogram();
   /** Number of commands in all decided entries. */
   decidedCount = 0;
   /** Proposal time of the last of these entries. */
@@ -80,8 +87,17 @@ export class PendingWrites {
     this.#uncommitted.push(entry);
   }
 
+  /** The entries up to this one are on this node's disk. */
+  synced(index: LogIndex, nowMs: number): void {
+    for (let i = this.#uncommitted.length - 1; i >= this.#head; i--) {
+      const entry = this.#uncommitted[i]!;
+      if (entry.syncedMs !== NOT_YET) break;
+      if (entry.index <= index) entry.syncedMs = nowMs;
+    }
+  }
+
   /** Everything up to `commitIndex` is decided; `termAt` identifies these entries, as far as the log goes back. */
-  committed(commitIndex: LogIndex, termAt: (index: LogIndex) => Term | undefined): void {
+  committed(commitIndex: LogIndex, termAt: (index: LogIndex) => Term | undefined, nowMs: number): void {
     const commitTerm = termAt(commitIndex) ?? 0;
     while (this.#head < this.#uncommitted.length) {
       const entry = this.#uncommitted[this.#head]!;
@@ -91,7 +107,7 @@ export class PendingWrites {
       this.decidedCount += entry.commitWaiters.length + entry.applyWaiters.length;
       this.decidedMs = entry.proposedMs;
       const term = entry.index >= commitIndex ? commitTerm : termAt(entry.index as LogIndex);
-      if (term === entry.term) this.#answerCommitted(entry);
+      if (term === entry.term) this.#answerCommitted(entry, nowMs);
       else answerAll(entry, term === undefined ? UNKNOWN : SUPERSEDED);
     }
     if (this.#head > 1024 || this.#head === this.#uncommitted.length) {
@@ -101,7 +117,7 @@ export class PendingWrites {
   }
 
   /** The result of one command of a committed entry; `written` if a session's command had been executed before. */
-  applied(index: LogIndex, ordinal: number, result: Result): void {
+  applied(index: LogIndex, ordinal: number, result: Result, nowMs: number): void {
     const entry = this.#unapplied.get(index);
     if (entry === undefined) return;
     const position = entry.appliedCount;
@@ -110,7 +126,9 @@ export class PendingWrites {
     if (entry.appliedCount === entry.applyOrdinals.length) this.#unapplied.delete(index);
     const waiter = entry.applyWaiters[position]!;
     const isPlain = result.kind !== "written" || waiter instanceof VersionWaiter;
+    this.#beginAnswers(entry, nowMs);
     waiter.resolve(entry.applyTags[position]!, isPlain ? result : result.result);
+    endAnswers();
   }
 
   /** Answers "unknown" to writes proposed at or before `proposedMs`. */
@@ -130,11 +148,20 @@ export class PendingWrites {
     }
   }
 
-  #answerCommitted(entry: PendingEntry): void {
+  #beginAnswers(entry: PendingEntry, nowMs: number): void {
+    entry.answeredMs = nowMs;
+    ANSWERING.times = entry;
+  }
+
+  #answerCommitted(entry: PendingEntry, nowMs: number): void {
     if (entry.applyOrdinals.length > 0) this.#unapplied.set(entry.index, entry);
     const waiters = entry.commitWaiters;
     const tags = entry.commitTags;
+    entry.committedMs = nowMs;
+    this.commitTimes.add(entry.committedMs - entry.proposedMs, 1);
+    this.#beginAnswers(entry, nowMs);
     for (let i = 0; i < waiters.length; i++) waiters[i]!.resolve(tags[i]!, entry.answer);
+    endAnswers();
     waiters.length = 0;
     tags.length = 0;
   }

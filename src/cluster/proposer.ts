@@ -10,6 +10,7 @@ import { SYNC } from "../record/durability.ts";
 import { errorResult, okAt, type Result } from "../record/result.ts";
 import type { LogIndex } from "../core/ids.ts";
 import type { Waiter } from "./coordinator.ts";
+import type { Latencies } from "../core/node-figures.ts";
 import type { Gathering } from "./gathering.ts";
 import { answerAll, newPendingEntry, type PendingEntry, PendingWrites, UNKNOWN } from "./pending-writes.ts";
 import { ProposalBatch } from "./proposal-batch.ts";
@@ -133,20 +134,29 @@ export class Proposer {
     answerAll(this.#beginEntry(), NOT_PROPOSED);
   }
 
+  get commitTimes(): Latencies {
+    return this.#writes.commitTimes.read();
+  }
+
+  /** The entries up to this one are on this node's disk. */
+  synced(index: LogIndex, nowMs: number): void {
+    this.#writes.synced(index, nowMs);
+  }
+
   /** Answers what has been decided by now. */
-  answerCommitted(): void {
+  answerCommitted(nowMs: number): void {
     const writes = this.#writes;
     if (writes.uncommittedCount === 0) return;
     const before = writes.decidedCount;
-    writes.committed(this.#raft.commitIndex, (index) => this.#raft.termAt(index));
+    writes.committed(this.#raft.commitIndex, (index) => this.#raft.termAt(index), nowMs);
     const answered = writes.decidedCount - before;
     if (answered > 0 && !this.#raft.isAlone)
       this.#gathering.committed(answered, this.#batch.commandCount, writes.decidedMs);
   }
 
   /** A result of a committed entry. */
-  applied(index: LogIndex, ordinal: number, result: Result): void {
-    this.#writes.applied(index, ordinal, result);
+  applied(index: LogIndex, ordinal: number, result: Result, nowMs: number): void {
+    this.#writes.applied(index, ordinal, result, nowMs);
   }
 
   /**

@@ -10,6 +10,8 @@ import { createRingPair, MainRingPort } from "../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest } from "../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import type { CompactorEnd, WorkerData, WorkerShard } from "../bridge/worker-data.ts";
+import { ringFill } from "../bridge/ring.ts";
+import type { NodeEvent, RingFigures } from "../core/node-figures.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
@@ -24,6 +26,8 @@ export interface ShardWorkerOptions {
   readonly blockCacheBytes: number;
   readonly logLevel: WorkerData<unknown>["logLevel"];
   readonly logFields: WorkerData<unknown>["logFields"];
+  /** Gets the lines of level info and above that the worker logs. */
+  readonly onEvent?: (event: Omit<NodeEvent, "id">) => void;
   readonly compactors: readonly CompactorEnd[];
   readonly hold?: WorkerData<unknown>["hold"];
 }
@@ -72,6 +76,7 @@ export class ShardWorker {
       hold,
     };
     const worker = new Worker(entry, { workerData, transferList: compactors.map((end) => end.port) });
+    worker.on("message", (event) => this.#options.onEvent?.(event));
     worker.on("error", (error: unknown) => this.#ended(`a shard worker died: ${describe(error)}`));
     worker.on("exit", (code) => this.#ended(code === 0 ? null : `a shard worker ended with code ${code}`));
     // The thread does not keep the process alive; open ports and calls do.
@@ -81,6 +86,11 @@ export class ShardWorker {
       if (this.drain() > 0) this.#onReplies();
       this.#port.flush();
     });
+  }
+
+  get ringFigures(): RingFigures {
+    const { capacityBytes, usedBytes: requestBytes } = ringFill(this.#rings.requests);
+    return { capacityBytes, requestBytes, replyBytes: ringFill(this.#rings.replies).usedBytes };
   }
 
   /** Passes on the replies that have arrived; returns their number. */

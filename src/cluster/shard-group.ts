@@ -16,6 +16,7 @@ import type { Waiter } from "./coordinator.ts";
 import { openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
+import { beginAnswers, endAnswers } from "./answer-times.ts";
 import { GroupSnapshots } from "./group-snapshots.ts";
 import { GroupState } from "./group-state.ts";
 import { GroupRepair } from "./group-repair.ts";
@@ -166,7 +167,7 @@ export class ShardGroup extends GroupState {
   drive(): void {
     if (this.core === null || this.hasFailed) return;
     const { raft, proposer, reader, disk } = this.core;
-    proposer.answerCommitted();
+    if (proposer.pendingCount > 0) proposer.answerCommitted(this.#context.clock.monotonicMs());
     if (proposer.isDue) this.propose();
     // A Ready begins the round of the reads executed by now. Later ones must not join it, not even those that are caused by the
     // answers below: their round has to begin after them.
@@ -183,9 +184,12 @@ export class ShardGroup extends GroupState {
       disk.send(ready, wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.snapshots?.carryOut(ready);
+      beginAnswers("round", nowMs);
       for (const state of ready.readStates) reader.confirmed(state.context);
       for (const context of ready.readFailures) reader.failed(context);
+      endAnswers();
     }
+    this.electionCounts.watch(raft, this.shard, this.#context.log);
     this.members?.driven();
     this.#watchLeadership();
   }
@@ -222,6 +226,7 @@ export class ShardGroup extends GroupState {
         break;
       case "persisted":
         core?.raft.persisted(reply.lastIndex, reply.lastTerm);
+        core?.proposer.synced(reply.lastIndex, this.#context.clock.monotonicMs());
         this.latency.ended(core?.raft.isAllPersisted ?? true);
         break;
       case "hardStateSaved":
@@ -352,8 +357,9 @@ export class ShardGroup extends GroupState {
     this.#learn(reply.system, false);
     if (reply.results.length === 0) return;
     // A single voter's shard applies by itself, so results may come before the commit has been looked at here.
-    core.proposer.answerCommitted();
-    for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result);
+    const nowMs = this.#context.clock.monotonicMs();
+    core.proposer.answerCommitted(nowMs);
+    for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result, nowMs);
   }
 
   #learn(all: readonly SystemChange[], isWhole: boolean): void {

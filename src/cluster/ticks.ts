@@ -5,6 +5,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import { GroupAims } from "./group-aims.ts";
 import type { Neighbours } from "./group-members.ts";
+import { beginAnswers, endAnswers } from "./answer-times.ts";
 import { BALANCE_MS } from "./leader-balance.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { ShardGroup } from "./shard-group.ts";
@@ -39,11 +40,14 @@ export class Ticks {
     time.follow();
     // All groups beat at the same ticks, so that their heartbeats share frames.
     const isBeat = this.#ticks % times.heartbeatTicks === 0;
+    // An operation that runs out of time has waited for a leader or a majority.
+    beginAnswers("round", nowMs);
     for (const lane of lanes) {
       if (founding.isOver) this.#tickGroup(lane.group, isBeat);
       if (lane.group.accepting) recoverCommits(lane.group, this.#dispatcher, nowMs);
       if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
     }
+    endAnswers();
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
     if (this.#isDue(GOSSIP_MS)) health.round();

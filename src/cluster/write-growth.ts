@@ -102,6 +102,7 @@ export class WriteGrowth {
       case CommandType.alterBucket:
       case CommandType.setLimits:
       case CommandType.setBucket:
+      case CommandType.changeSettings:
       case CommandType.setReplication:
         return;
       default:

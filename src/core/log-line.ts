@@ -11,7 +11,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   60: "FATAL",
 };
 /** Fields that are shown in another form, or that readers do not need. */
-const HIDDEN: ReadonlySet<string> = new Set(["level", "time", "pid", "hostname", "node", "msg"]);
+const HIDDEN: ReadonlySet<string> = new Set(["level", "time", "pid", "hostname", "node", "module", "msg"]);
 
 export interface LogEntry {
   readonly level: number;

@@ -141,6 +141,13 @@ export interface ServeOptions {
   /** TLS 1.3 for HTTP; "required": with a certificate of `tlsAuthority` (default: "off"). */
   readonly tlsHttp?: "off" | "on" | "required";
 
+  /** Operations of clients that take this long enter the slow-operation log; 0: all, -1: none (default: 10,000). */
+  readonly slowLogMicros?: number;
+  /** Slow operations that are kept (default: 128). */
+  readonly slowLogEntries?: number;
+  /** URL of an OpenTelemetry collector for the spans of traced requests (default: none). */
+  readonly otlpEndpoint?: string;
+
   /** Client connections (default: 10,000). */
   readonly connectionsMax?: number;
   /** Unanswered requests of one connection (default: 1,024). */

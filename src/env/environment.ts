@@ -19,6 +19,8 @@ export interface Environment {
   readonly network: Network;
   readonly clock: Clock;
   readonly log: Logger;
+  /** For the groups of shards, if they have a level of their own. */
+  readonly raftLog?: Logger;
   /** Absent in simulations, which leave collections to the runtime. */
   readonly garbage?: YoungGarbage;
   /** Seed of all randomness: from the system in a real node, from the run's seed in a simulation. */

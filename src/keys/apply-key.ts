@@ -67,6 +67,7 @@ export function applyKeyCommand(context: KeyContext): Result | null {
     case CommandType.foundAccess:
     case CommandType.setLimits:
     case CommandType.setBucket:
+    case CommandType.changeSettings:
     case CommandType.setReplication:
     case CommandType.transaction:
     case CommandType.rename:

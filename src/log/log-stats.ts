@@ -1,4 +1,14 @@
 /** Statistics of a log. */
+import type { Histogram } from "../core/histogram.ts";
+import type { Clock } from "../env/clock.ts";
+
+/** Where a log counts how long its writes and syncs take. */
+export interface LogTimes {
+  readonly clock: Clock;
+  readonly writes: Histogram;
+  readonly syncs: Histogram;
+}
+
 export interface LogStats {
   readonly segmentCount: number;
   /** Length of all segment files. */

@@ -23,7 +23,7 @@ import { SEGMENT_HEADER_BYTES, segmentChecksum } from "../record/segment-format.
 import { GroupBuffer } from "./group-buffer.ts";
 import type { LogEntries, TermRun } from "./log-entries.ts";
 import type { LogOptions } from "./log-options.ts";
-import type { LogStats } from "./log-stats.ts";
+import type { LogStats, LogTimes } from "./log-stats.ts";
 import { LogUpkeep } from "./log-upkeep.ts";
 import { type RecoveredLog, type RecoveryReport, recoverLog } from "./recovery.ts";
 import { Segment } from "./segment.ts";
@@ -39,6 +39,8 @@ export interface EntryPlace {
 }
 
 export class Log {
+  /** Null: nothing is timed. */
+  times: LogTimes | null = null;
   /** Report of the recovery at `open`. */
   readonly recovery: RecoveryReport;
   readonly #directory: string;
@@ -246,8 +248,10 @@ export class Log {
       lastTerm: term(this.#lastTerm),
       synced,
       isSync,
+      writtenMs: 0,
       done: false,
     };
+    const begunMs = this.#nowMs();
     try {
       this.#file.write(bytes, start);
     } catch (failure) {
@@ -256,6 +260,8 @@ export class Log {
       this.#fail(failure);
       return;
     }
+    ticket.writtenMs = this.#nowMs();
+    this.times?.writes.add(ticket.writtenMs - begunMs, 1);
     this.#tornOffset = 0;
     this.#upkeep.noteWrite(true);
     this.#syncs.add(ticket);
@@ -461,9 +467,15 @@ export class Log {
     this.#buffer.reset();
   }
 
+  #nowMs(): number {
+    return this.times?.clock.monotonicMs() ?? 0;
+  }
+
   #syncFile(): void {
+    const begunMs = this.#nowMs();
     try {
       this.#file.sync();
+      this.times?.syncs.add(this.#nowMs() - begunMs, 1);
     } catch (failure) {
       this.#fail(failure);
       throw failure;
@@ -511,6 +523,7 @@ export class Log {
 
   #syncEnded(ticket: SyncTicket, failure: EnvelopeError | null): void {
     if (this.#closed || this.#failure !== null) return;
+    if (ticket.isSync) this.times?.syncs.add(this.#nowMs() - ticket.writtenMs, 1);
     if (failure === null) this.#syncs.complete(ticket);
     else this.#fail(failure);
   }

@@ -19,6 +19,8 @@ export interface SyncTicket {
   readonly synced: SyncedCallback;
   /** True: report when the group is durable. False: it is written, and that is all its report means. */
   readonly isSync: boolean;
+  /** When its sync began, if the log is timed. */
+  writtenMs: number;
   done: boolean;
 }
 

@@ -17,6 +17,8 @@ import { z } from "zod";
 import { isAddress } from "../core/address.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { parseByteSize } from "../core/byte-size.ts";
+import { LOG_MODULES, parseModuleLevels } from "../core/log-levels.ts";
+import type { SettingScope } from "../core/node-figures.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { HTTP_SHAPE } from "./config-http.ts";
 import { TLS_SHAPE, tlsFault } from "./config-tls.ts";
@@ -62,6 +64,11 @@ const peers = z.preprocess(
   peersFromText,
   z.array(z.object({ name, address }, PEERS_FORM), PEERS_FORM).max(99, { error: "must name at most 99 nodes" }),
 );
+
+/** Marks the settings that can change while the node runs (live-settings.ts). The mark is the last call of a schema. */
+const LIVE = z.registry<{ readonly scope: SettingScope }>();
+const ON_NODE = { scope: "node" } as const;
+const IN_CLUSTER = { scope: "cluster" } as const;
 
 const SHAPE = {
   id: name.default("n1").describe("name of this node, unique in the cluster"),
@@ -222,18 +229,46 @@ const SHAPE = {
     .describe("a command typed as a line"),
   outputBytesMax: bytes(64 * KIB, 4 * GIB)
     .default(64 * MIB)
-    .describe("unread replies of one connection"),
-  requestsInflightMax: count(1, 65_536).default(1024).describe("unanswered requests of one connection"),
-  connectionsMax: count(1, 1_000_000).default(10_000).describe("client connections"),
-  frameIdleMs: count(100, 3_600_000).default(30_000).describe("how long an incomplete request may make no progress"),
+    .describe("unread replies of one connection")
+    .register(LIVE, ON_NODE),
+  requestsInflightMax: count(1, 65_536)
+    .default(1024)
+    .describe("unanswered requests of one connection")
+    .register(LIVE, ON_NODE),
+  connectionsMax: count(1, 1_000_000).default(10_000).describe("client connections").register(LIVE, ON_NODE),
+  frameIdleMs: count(100, 3_600_000)
+    .default(30_000)
+    .describe("how long an incomplete request may make no progress")
+    .register(LIVE, ON_NODE),
   durability: durability
     .default("sync")
     .describe("of acknowledged writes on a node without others, in buckets without their own durability"),
-  bucketsCreateByUse: flag.default(true).describe("USE of an unknown bucket creates it"),
+  bucketsCreateByUse: flag.default(true).describe("USE of an unknown bucket creates it").register(LIVE, IN_CLUSTER),
   logLevel: z
     .enum(["debug", "info", "warn", "error", "silent"], { error: "must be debug, info, warn, error or silent" })
     .default("info")
-    .describe("least severity that is logged"),
+    .describe("least severity that is logged")
+    .register(LIVE, ON_NODE),
+  logModules: z
+    .string("must be text")
+    .refine((text) => parseModuleLevels(text) !== null, {
+      error: `must be a list like raft=debug,storage=warn, of the modules ${LOG_MODULES.join(", ")}`,
+    })
+    .default("")
+    .describe("modules with another level than logLevel: raft=debug,storage=warn")
+    .register(LIVE, ON_NODE),
+  slowLogMicros: count(-1, 3_600_000_000)
+    .default(10_000)
+    .describe("operations that take this long enter the slow-operation log; 0: all, -1: none")
+    .register(LIVE, IN_CLUSTER),
+  slowLogEntries: count(0, 10_000)
+    .default(128)
+    .describe("slow operations that each node keeps")
+    .register(LIVE, IN_CLUSTER),
+  otlpEndpoint: z
+    .url({ protocol: /^https?$/, error: "must be an http or https URL" })
+    .optional()
+    .describe("OpenTelemetry collector that gets the spans of traced requests by OTLP/HTTP (default: none)"),
 
   // For commands of Redis that exist for tests.
   debugCommands: flag.default(false).describe("enables the command DEBUG"),
@@ -253,7 +288,7 @@ const SHAPE = {
   insecureOpen: flag
     .default(false)
     .describe("serve all clients that can reach the ports, even from other machines, while there are no users"),
-  loginTimeoutMs: count(100, 3_600_000).default(10_000).describe("login timeout"),
+  loginTimeoutMs: count(100, 3_600_000).default(10_000).describe("login timeout").register(LIVE, ON_NODE),
   loginChecks: count(1, 64)
     .default(2)
     .describe("passwords checked at the same time; each takes a core and 19 MiB for a moment"),
@@ -266,16 +301,20 @@ const SHAPE = {
   // Limits of clients.
   outputIdleMs: count(0, 3_600_000)
     .default(60_000)
-    .describe("how long unread replies may make no progress; 0: no limit"),
+    .describe("how long unread replies may make no progress; 0: no limit")
+    .register(LIVE, ON_NODE),
   clientMemoryBytes: bytes(MIB, 1024 * GIB)
     .default(512 * MIB)
-    .describe("requests and unread replies of all connections in total; above it those that hold most are closed"),
+    .describe("requests and unread replies of all connections in total; above it those that hold most are closed")
+    .register(LIVE, ON_NODE),
   requestsPerSecond: count(0, 10_000_000)
     .default(0)
-    .describe("commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit"),
+    .describe("commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit")
+    .register(LIVE, IN_CLUSTER),
   rateDelayMs: count(0, 60_000)
     .default(1_000)
-    .describe("limit of the mean wait of commands above the rate; more are refused"),
+    .describe("limit of the mean wait of commands above the rate; more are refused")
+    .register(LIVE, IN_CLUSTER),
 } as const;
 
 const SCHEMA = z.object(SHAPE);
@@ -352,6 +391,11 @@ function choicesOf(schema: z.core.$ZodType): readonly string[] | null {
 
 export function isSetting(key: string): key is SettingName {
   return Object.hasOwn(SHAPE, key);
+}
+
+/** Where a change at run time applies; null if only a restart changes the setting, or it does not exist. */
+export function scopeOf(key: string): SettingScope | null {
+  return isSetting(key) ? (LIVE.get(SHAPE[key])?.scope ?? null) : null;
 }
 
 /** Parses one setting from its text. Returns the value, or the problem. */

@@ -14,6 +14,7 @@ import { NO_NODE } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
 import type { Clock } from "../env/clock.ts";
 import type { DirectoryLock } from "../env/disk.ts";
+import { NodeLogs } from "./node-logs.ts";
 import type { Environment } from "../env/environment.ts";
 import { HeldDisk } from "../env/held-disk.ts";
 import type { Network } from "../env/network.ts";
@@ -88,8 +89,12 @@ export function underLock({ hold }: DirectoryLock, environment: Environment): En
 }
 
 /** Resolves when all shards have recovered. Otherwise releases the directory and throws the reason. */
-export async function openCore(claim: Claim, environment: Environment): Promise<NodeCore> {
-  const core = await newCore(claim, environment);
+export async function openCore(
+  claim: Claim,
+  environment: Environment,
+  logs = new NodeLogs(environment.log, claim.settings),
+): Promise<NodeCore> {
+  const core = await newCore(claim, environment, logs);
   try {
     await core.until(() => core.node.opened);
     return core;
@@ -100,9 +105,9 @@ export async function openCore(claim: Claim, environment: Environment): Promise<
 }
 
 /** Starts to open the shards. Releases the directory if that fails on this thread. */
-async function newCore(claim: Claim, environment: Environment): Promise<NodeCore> {
+async function newCore(claim: Claim, environment: Environment, logs: NodeLogs): Promise<NodeCore> {
   try {
-    return new NodeCore(claim, environment, await threadCode(claim.settings));
+    return new NodeCore(claim, environment, logs, await threadCode(claim.settings));
   } catch (cause) {
     claim.lock.release();
     throw cause;
@@ -113,6 +118,8 @@ export class NodeCore {
   readonly settings: NodeSettings;
   readonly environment: Environment;
   readonly node: ClusterNode;
+  readonly shards: RunningShards;
+  readonly logs: NodeLogs;
   /** Null if no gate is needed: the kernel guards the directory, and a defect ends the process. */
   readonly gate: NodeGate | null;
   /** Null for a server, and if the shards run in workers. */
@@ -120,13 +127,12 @@ export class NodeCore {
   readonly #claim: Claim;
   /** Also runs behind a closed gate. */
   readonly #clock: Clock;
-  readonly #shards: RunningShards;
   readonly #failureListeners: ((failure: EnvelopeError) => void)[] = [];
   #failure: EnvelopeError | null = null;
   /** True if a worker was lost: its shards will not report that they have stopped. */
   #hasLostWorker = false;
 
-  constructor(claim: Claim, environment: Environment, code: ThreadCode) {
+  constructor(claim: Claim, environment: Environment, logs: NodeLogs, code: ThreadCode) {
     const { settings, identity, lock } = claim;
     const { hold } = lock;
     this.settings = settings;
@@ -137,7 +143,8 @@ export class NodeCore {
     this.gate = gate;
     if (hold !== undefined) hold.onLost = () => this.fail("DIRECTORY_IN_USE", hold.lossMessage);
     const clock = gate?.clock(environment.clock) ?? environment.clock;
-    this.environment = { ...underLock(lock, environment), clock };
+    this.environment = { ...underLock(lock, environment), clock, log: logs.of("node") };
+    this.logs = logs;
     const died = (reason: string): void => {
       this.#hasLostWorker = true;
       this.fail("IO", reason);
@@ -145,14 +152,16 @@ export class NodeCore {
     const turn = (): void => this.node.turnNow();
     const events = { died, repliesCame: gate === null ? turn : () => gate.run(turn, undefined) };
     const hasPeers = identity.members.members.length > 1;
-    const housing = { environment: this.environment, settings, identity, hasPeers, code, hold: hold?.share };
-    const shards = settings.workers === 0 ? shardsOnThisThread(housing) : shardsInWorkers(housing, events);
-    this.#shards = shards;
+    const ofStorage = { ...this.environment, log: logs.of("storage") };
+    const housing = { environment: ofStorage, settings, identity, hasPeers, code, hold: hold?.share };
+    const shards = settings.workers === 0 ? shardsOnThisThread(housing) : shardsInWorkers(housing, events, logs);
+    this.shards = shards;
     const network = this.gated(environment.network);
     const open: OpenShard =
       gate === null ? shards.open : (shard, onReply) => shards.open(shard, (reply) => gate.run(onReply, reply));
+    const ofCluster = { ...this.environment, network, log: logs.of("cluster"), raftLog: logs.of("raft") };
     try {
-      this.node = new ClusterNode({ ...this.environment, network }, clusterSettings(settings), identity, open);
+      this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, open);
     } catch (cause) {
       shards.stop();
       throw cause;
@@ -211,7 +220,7 @@ export class NodeCore {
    */
   async stop(last: () => Promise<void> = async () => undefined): Promise<void> {
     const hasStopped = this.gate?.isBroken === true ? this.#hasNoThreads : await this.#stopNode();
-    this.#shards.stop();
+    this.shards.stop();
     await last();
     if (hasStopped) this.#claim.lock.release();
     else {

@@ -5,12 +5,13 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { splitAddress } from "../env/real-connection.ts";
-import { isSetting, parseSetting, type NodeSettings } from "./config.ts";
+import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
 import { descriptorsMax } from "../env/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
 import { NodeAccess } from "./node-access.ts";
+import { NodeMonitor } from "./node-monitor.ts";
 import type { NodeCore } from "./node-core.ts";
 import type { NodeNetworks } from "./node-tls.ts";
 import { binaryServices } from "../server/binary/binary-services.ts";
@@ -68,16 +69,17 @@ export async function openPorts(
   const { node, environment } = core;
   const { clock, log } = environment;
   const bound = Object.values(wanted).filter((address) => address !== null);
-  const door = await NodeAccess.open(node, settings, bound, environment, unfit);
+  const monitor = new NodeMonitor(core, settings, connectionsMax);
+  const door = await NodeAccess.open(node, settings, bound, { ...environment, log: core.logs.of("access") }, unfit);
   networks.onRefused((port, from, why) => door.access.connectionRefused(port, from, why));
   node.onPeerRefused((from, why) => door.access.connectionRefused("peer", from, why));
-  const { control, onShutdown } = nodeControl(core, settings, connectionsMax);
+  const { control, onShutdown } = nodeControl(core, monitor);
   const clientSettings = { ...settings, connectionsMax, version: packageJson.version };
   const clients = new ClientPort(
     node.coordinator,
     core.gated(networks.client),
     clock,
-    log,
+    core.logs.of("clients"),
     door.access,
     clientSettings,
     control,
@@ -88,6 +90,9 @@ export async function openPorts(
     clients.close();
     http?.close();
     networks.stop();
+  };
+  const end = async (): Promise<void> => {
+    await Promise.all([monitor.stop(), door.stop()]).finally(() => http?.end());
   };
   try {
     door.start();
@@ -103,8 +108,9 @@ export async function openPorts(
     }
     const addresses = { client, http: http?.address ?? null, peer: wanted.peer };
     const status = (): NodeStatus => statusOf(core.node, settings, addresses, networks.certificate());
+    monitor.start(clients, () => ({ addresses, certificate: networks.certificate() }));
     log.info("serving", { ...addresses, shards: settings.shards });
-    return { addresses, status, onShutdown, close, end: () => door.stop().finally(() => http?.end()) };
+    return { addresses, status, onShutdown, close, end };
   } catch (cause) {
     await close();
     await door.stop();
@@ -169,42 +175,23 @@ export function connectionsWithin(
 /** The control commands of clients. `onShutdown` registers the function that can stop the node. */
 function nodeControl(
   core: NodeCore,
-  settings: NodeSettings,
-  connectionsMax: number,
+  monitor: NodeMonitor,
 ): { control: NodeControl; onShutdown: (run: () => void) => void } {
   let stop: (() => void) | null = null;
-  const texts = Object.entries(settings)
-    .filter(([name]) => isSetting(name))
-    .map(([name, value]): [string, string] => [name, settingText(value)]);
   const control: NodeControl = {
     shutdown: () => {
       stop?.();
       return stop !== null;
     },
-    settings: new Map(texts),
-    parseSetting: (name, text) => {
-      const parsed = parseSetting(name, text);
-      const isTooMany = name === "connectionsMax" && "value" in parsed && Number(parsed.value) > connectionsMax;
-      // There may be no file descriptors for more connections than at the start.
-      return isTooMany ? { problem: `must be at most ${connectionsMax} while the node runs` } : parsed;
-    },
+    settings: monitor.settings,
+    reports: monitor,
+    hasBucket: (name) => core.node.catalog.has(name),
     databaseId: () => core.databaseId,
-    setLogLevel: (level) => core.environment.log.setLevel?.(level),
   };
   const onShutdown = (run: () => void): void => {
     stop = run;
   };
   return { control, onShutdown };
-}
-
-/** A value as settings files and flags accept it; empty if it is not set. */
-function settingText(value: unknown): string {
-  if (value === undefined || value === null) return "";
-  return Array.isArray(value) ? value.map(peerText).join(",") : String(value);
-}
-
-function peerText({ name, address }: NodeSettings["peers"][number]): string {
-  return `${name}=${address}`;
 }
 
 /** Replaces port 0 by the port that was bound. */

@@ -13,6 +13,9 @@ import { ShardWorker } from "../cluster/ring-link.ts";
 import type { OpenShard, ShardPort } from "../cluster/shard-port.ts";
 import { compactorThreads } from "./compactor-threads.ts";
 import type { NodeSettings } from "./config.ts";
+import { ShardMeters } from "../bridge/shard-meters.ts";
+import type { RingFigures } from "../core/node-figures.ts";
+import type { NodeLogs } from "./node-logs.ts";
 import { assert, at } from "../core/assert.ts";
 import { shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
@@ -38,6 +41,10 @@ export interface RunningShards {
   readonly open: OpenShard;
   /** The opened shards by number, if they run on this thread. */
   readonly local?: readonly Shard[];
+  /** Of the opened shards, by number. */
+  readonly meters: readonly ShardMeters[];
+  /** For each thread that hosts shards; null for this thread. */
+  rings(): readonly (RingFigures | null)[];
   /** Starts to work with the opened shards. */
   start(): void;
   /** Ends the shards' compactors and threads after they have stopped. */
@@ -73,11 +80,13 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
   const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)) };
   threads.start();
   const local: Shard[] = [];
+  const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     const opened = Shard.open(shardEnvironment, shardOptions(housing, shard), memory, onReply);
     const state = new SharedState(memory.state);
     local[shard] = opened;
+    meters[shard] = new ShardMeters(memory.meters);
     const link = new DirectLink(opened);
     return {
       link,
@@ -86,11 +95,11 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
       steps: link,
     };
   };
-  return { open, local, start: () => undefined, stop: threads.stop };
+  return { open, local, meters, rings: () => [null], start: () => undefined, stop: threads.stop };
 }
 
 /** Assigns shards to workers in turn. A worker opens its shards when it starts. */
-export function shardsInWorkers(housing: Housing, events: WorkerEvents): RunningShards {
+export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: NodeLogs): RunningShards {
   const { environment, settings, code, hold } = housing;
   assert(code.shard !== null, "shards in workers have code to run");
   const workerCount = Math.min(settings.workers, settings.shards);
@@ -100,16 +109,19 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents): Running
     ringBytes: settings.ringBytes,
     queueBytesMax: queueBytesMax(settings, Math.ceil(settings.shards / workerCount)),
     blockCacheBytes: settings.blockCacheBytes,
-    logLevel: settings.logLevel,
+    logLevel: logs.levels.memory,
+    onEvent: logs.note,
     logFields: { node: settings.id },
     hold,
   };
   const workers = threads.ends.map(
     (compactors) => new ShardWorker({ ...options, compactors }, events.died, events.repliesCame),
   );
+  const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     const state = new SharedState(memory.state);
+    meters[shard] = new ShardMeters(memory.meters);
     const link = at(workers, shard % workerCount).add(
       { shard: shardId(shard), memory, options: shardOptions(housing, shard) },
       onReply,
@@ -123,6 +135,8 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents): Running
   };
   return {
     open,
+    meters,
+    rings: () => workers.map(({ ringFigures }) => ringFigures),
     start: () => {
       threads.start();
       for (const worker of workers) worker.start();

@@ -7,6 +7,7 @@ import type { NodeSettings } from "./config.ts";
 import { descriptorsMax } from "../env/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
+import { NodeLogs } from "./node-logs.ts";
 import { connectionsWithin, openPorts, withPort } from "./node-ports.ts";
 import { openNetworks } from "./node-tls.ts";
 import type { NodeStatus } from "../server/http/http-node.ts";
@@ -30,15 +31,17 @@ export interface RunningNode {
  * NEWER_FORMAT, MISSING_FILE, CORRUPTION, IO, DISKFULL, CONFIG for an address in use, the reason why it cannot join, or NO_MEMBER
  * if it was removed during its absence.
  */
-export async function startNode(given: NodeSettings, environment: Environment): Promise<RunningNode> {
-  const networks = openNetworks(given, environment, descriptorsMax());
+export async function startNode(given: NodeSettings, outside: Environment): Promise<RunningNode> {
+  const logs = new NodeLogs(outside.log, given);
+  const environment = { ...outside, log: logs.of("node") };
+  const networks = openNetworks(given, { ...outside, log: logs.of("access") }, descriptorsMax());
   const peerEnvironment = { ...environment, network: networks.peer };
   const claim = await claimDirectory(given, peerEnvironment);
   const { settings, identity } = claim;
   const memberCount = identity.members.members.length;
   if (settings.join !== undefined && identity.founders.length > 0) warnOfJoin(settings.join, identity, environment);
   const connectionsMax = connectionsWithin(settings, memberCount, networks.handshakesMax, environment.log);
-  const core = await openCore(claim, peerEnvironment);
+  const core = await openCore(claim, peerEnvironment, logs);
   const peer = withPort(settings.peer, core.node.start());
   const { client, http } = settings;
   const ports = await openPorts(core, settings, networks, { client, http, peer }, connectionsMax, (reason) =>

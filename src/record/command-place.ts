@@ -51,6 +51,7 @@ const PLACES: Record<keyof typeof CommandType, Place> = {
   foundAccess: "system",
   setLimits: "system",
   setBucket: "system",
+  changeSettings: "system",
   setReplication: "system",
 };
 

@@ -16,6 +16,7 @@ import { BinaryConnection, type BinaryPort } from "./binary/binary-connection.ts
 import { binaryServices } from "./binary/binary-services.ts";
 import type { BinaryServices } from "./binary/binary-session.ts";
 import { WriterPool } from "./binary/frame-output.ts";
+import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
 import { ClientMemory } from "./client-memory.ts";
 import type { CommandTable } from "./command-table.ts";
@@ -47,7 +48,7 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly access: Access;
   readonly respLimits: RespLimits;
   outputPauseBytes: number;
-  logLevel: string;
+  readonly operations: Operations;
   readonly commands: CommandTable = commandTable();
   readonly cursors = new ScanCursors();
   readonly pool = new BufferPool();
@@ -108,7 +109,7 @@ export class ClientPort implements BinaryPort, RespPort {
     });
     this.settings = settings;
     this.control = control;
-    this.logLevel = control.settings.get("logLevel") ?? "info";
+    this.operations = new Operations(clock, (bucket) => control.hasBucket(bucket));
     this.refusals = new RefusalLog(clock, log, "client");
     this.refusals.onRefused = (from, why) => access.connectionRefused("client", from, why);
     this.respLimits = respLimits(settings);
@@ -255,6 +256,7 @@ export class ClientPort implements BinaryPort, RespPort {
     this.traffic.acceptedCount += 1;
     const client = new RespConnection(this.traffic.acceptedCount, this, connection);
     this.#connections.set(client.id, client);
+    this.log.debug("client connected", { client: client.id, address: client.remoteAddress });
     if (this.#sweep === null) this.#sweepLater();
     return client;
   }

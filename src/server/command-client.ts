@@ -17,6 +17,7 @@ import type { RequestArguments } from "../wire/request-arguments.ts";
 import type { RespWriter } from "../wire/resp-writer.ts";
 import type { Access } from "./access/access.ts";
 import type { ConnectionLogin } from "./access/connection-login.ts";
+import type { Operations } from "./monitor/operations.ts";
 import type { CommandList } from "./command-info.ts";
 import type { WatchList } from "./commands/kit/watch-list.ts";
 import type { ConnectionShare } from "./connection-share.ts";
@@ -185,10 +186,9 @@ export interface CommandPort {
   readonly commandCount: number;
   /** Settings of Redis that change nothing here, as clients have set them. */
   readonly tuning: Map<string, string>;
-  logLevel: string;
+  readonly operations: Operations;
   /** RANDOMKEYs so far. */
   samplesAsked: number;
   connections(): readonly ListedClient[];
-  changeSettings(changes: Partial<ClientPortSettings>): void;
   resetCounters(): void;
 }

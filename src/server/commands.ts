@@ -20,6 +20,7 @@ import { PART_COMMANDS } from "./commands/parts.ts";
 import { LOGIN_COMMANDS } from "./commands/login.ts";
 import { READ_COMMANDS } from "./commands/read.ts";
 import { RENAMING_COMMANDS } from "./commands/renaming.ts";
+import { REPORT_COMMANDS } from "./commands/reports.ts";
 import { MEMBER_COMMANDS } from "./commands/members.ts";
 import { OBJECT_COMMANDS } from "./commands/objects.ts";
 import { SCAN_COMMANDS } from "./commands/scan.ts";
@@ -63,6 +64,7 @@ const ALL: readonly CommandEntry[] = [
   ...SERVER_COMMANDS,
   ...DEBUG_COMMANDS,
   ...INFO_COMMANDS,
+  ...REPORT_COMMANDS,
   ...MEMBER_COMMANDS,
   ...USER_COMMANDS,
   ...TOKEN_COMMANDS,

@@ -4,6 +4,7 @@ import type { Clock } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Access } from "./access/access.ts";
 import type { ClientMemory } from "./client-memory.ts";
+import type { Operations } from "./monitor/operations.ts";
 import type { ClientPortSettings } from "./settings.ts";
 import type { Traffic } from "./traffic.ts";
 import type { TurnShares } from "./turn-shares.ts";
@@ -24,6 +25,7 @@ export interface ConnectionPort {
   readonly settings: ClientPortSettings;
   readonly memory: ClientMemory;
   readonly shares: TurnShares;
+  readonly operations: Operations;
   readonly traffic: Traffic;
   /** Unsent bytes of replies at which the requests of a connection wait. */
   readonly outputPauseBytes: number;

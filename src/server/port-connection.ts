@@ -44,6 +44,8 @@ export abstract class PortConnection
   readonly remoteAddress: string;
   readonly openedMs: number;
   lastInputMs: number;
+  /** When its requests were last taken after a stall. */
+  resumedMs = 0;
   readonly login: ConnectionLogin;
   readonly share: ConnectionShare;
   /** Of a request that is half sent. */
@@ -178,6 +180,7 @@ export abstract class PortConnection
     if (!this.#isStalled || !this.isOpen) return;
     if (this.#isBlocked()) return this.#waitForWhatBlocks();
     this.#isStalled = false;
+    this.resumedMs = this.port.clock.monotonicMs();
     this.#pump();
     if (this.#isStalled || !this.isOpen) return;
     this.#gate.open();

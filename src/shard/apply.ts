@@ -24,6 +24,7 @@ import {
 } from "../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../record/logged-configuration.ts";
 import { errorResult, type Result } from "../record/result.ts";
+import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import { encodedKeys } from "../record/transaction-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
@@ -251,6 +252,8 @@ function applyCommand(context: CommandContext): Result | null {
       return applyRetireMember(context);
     case CommandType.forgetMember:
       return applyForgetMember(context);
+    case CommandType.changeSettings:
+      return applyChangeSettings(context);
     case CommandType.setReplication:
       return applySetReplication(context);
     case CommandType.changeAccess:

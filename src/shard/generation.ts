@@ -13,6 +13,8 @@ import { dataDirectory } from "../storage/shard-directories.ts";
 import type { FileClearing } from "./file-clearing.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { Segment } from "../log/segment.ts";
+import type { ShardMeters } from "../bridge/shard-meters.ts";
+import { PublishedFigures } from "./published-figures.ts";
 import { setAsideNames } from "../log/set-aside.ts";
 import { Maintenance } from "./maintenance.ts";
 import { damageCount, type Recovered } from "./recovery.ts";
@@ -28,6 +30,7 @@ export interface GenerationHost {
   readonly options: ShardOptions;
   readonly reads: ReadRequests;
   readonly clearing: FileClearing;
+  readonly meters: ShardMeters;
   reply(reply: ShardReply): void;
   /** Like those of GroupCommitEvents. */
   written(lastIndex: LogIndex, lastTerm: Term, hasEntries: boolean): void;
@@ -39,6 +42,7 @@ export class Generation {
   readonly maintenance: Maintenance;
   readonly commit: GroupCommit;
   readonly machine: StateMachine;
+  readonly figures: PublishedFigures;
   readonly #scrubber: Scrubber;
   readonly #host: GenerationHost;
   #releaseIndex = 0 as LogIndex;
@@ -50,6 +54,7 @@ export class Generation {
     const { env, options, reads, reply, written, failed } = host;
     this.parts = parts;
     this.#host = host;
+    this.figures = new PublishedFigures(parts, host.meters, env, options.shard);
     this.maintenance = new Maintenance(store, state, context.fences, env, options, {
       position: () => this.securePosition(),
       wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,

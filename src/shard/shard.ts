@@ -21,6 +21,7 @@ import { FileClearing } from "./file-clearing.ts";
 import { Generation, type GenerationHost } from "./generation.ts";
 import { HardStateSaves } from "./hard-state-saves.ts";
 import type { PreparedGeneration } from "./installer.ts";
+import { ShardMeters } from "../bridge/shard-meters.ts";
 import { MemberExchange } from "./member-exchange.ts";
 import { ReadRequests } from "./read-requests.ts";
 import { bootOf, continueWith, recover, type Recovered } from "./recovery.ts";
@@ -85,6 +86,7 @@ export class Shard {
       env,
       options,
       clearing,
+      meters: new ShardMeters(memory.meters),
       reply,
       reads: new ReadRequests(parts, env.clock, reply),
       written: (lastIndex, lastTerm, hasEntries) => this.#written(lastIndex, lastTerm, hasEntries),
@@ -171,6 +173,7 @@ export class Shard {
     const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading;
     this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
+    this.#data.figures.update();
   }
 
   // ---- requests --------------------------------------------------------------------------------------------------

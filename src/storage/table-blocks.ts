@@ -6,7 +6,15 @@ import type { DirectFiles } from "./direct-files.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import type { BlockChecks } from "./tree-options.ts";
 
+/** Look-ups that asked a bloom filter, and those that it spared a block. */
+export interface FilterCounts {
+  checks: number;
+  rejections: number;
+}
+
 export interface TableReading {
+  /** Shared by the tables of a tree. */
+  readonly filterCounts?: FilterCounts;
   readonly checks: BlockChecks;
   /** For blocks that had to be read or unpacked; null disables caching. */
   readonly cache: BlockCache | null;

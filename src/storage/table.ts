@@ -26,7 +26,7 @@ import type { TableRecord } from "./manifest-format.ts";
 import { MappedBlocks } from "./mapped-blocks.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import { storedTable } from "./stored-block.ts";
-import type { TableBlocks, TableReading } from "./table-blocks.ts";
+import type { FilterCounts, TableBlocks, TableReading } from "./table-blocks.ts";
 import {
   decodeTableFooter,
   decodeTableHeader,
@@ -120,6 +120,7 @@ export class Table {
   readonly #anchorHeads: Float64Array;
   /** Every HEADS_STRIDE-th head: small enough to stay in the caches. */
   readonly #sparseHeads: Float64Array;
+  readonly #filterCounts: FilterCounts;
   #references = 0;
   #garbage: Garbage | null = null;
 
@@ -129,7 +130,9 @@ export class Table {
     footer: TableFooter,
     header: TableHeader,
     blocks: TableBlocks,
+    filterCounts: FilterCounts = { checks: 0, rejections: 0 },
   ) {
+    this.#filterCounts = filterCounts;
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
     this.isReadInPlace = !blocks.isDirect && footer.version === 1;
@@ -196,7 +199,7 @@ export class Table {
     const { direct } = reading;
     const blocks =
       direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    return new Table(path, record, footer, header, blocks);
+    return new Table(path, record, footer, header, blocks, reading.filterCounts);
   }
 
   /** Only the key range is known. The table is quarantined from the start, and nothing in it can be read. */
@@ -249,7 +252,11 @@ export class Table {
   /** False if the filter excludes this hash of a user key. True means maybe. */
   mayHold(hash: number): boolean {
     const { region, filterLines, filterProbes } = this.#header;
-    return filterLines === 0 || bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash);
+    if (filterLines === 0) return true;
+    this.#filterCounts.checks += 1;
+    if (bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash)) return true;
+    this.#filterCounts.rejections += 1;
+    return false;
   }
 
   /** False if the table has no key of the bucket with this prefix. True means maybe. */

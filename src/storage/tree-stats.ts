@@ -21,8 +21,11 @@ interface LayoutStats {
   readonly oldestRunBytes: number;
   /** Versions, including tombstones. */
   readonly tableEntries: number;
+  /** Filters and indexes, which are in memory. */
+  readonly tableIndexBytes: number;
   /** Level 0 first. */
   readonly tablesPerLevel: readonly number[];
+  readonly bytesPerLevel: readonly number[];
 }
 
 export function layoutStats({ tables, levels, runs }: Layout): LayoutStats {
@@ -34,6 +37,8 @@ export function layoutStats({ tables, levels, runs }: Layout): LayoutStats {
     runCount: runs.length,
     oldestRunBytes: bytesOf(runs.at(-1) ?? []),
     tableEntries,
+    tableIndexBytes: tables.reduce((sum, { record }) => sum + record.headerBytes, 0),
+    bytesPerLevel: levels.map((runsOf) => bytesOf(runsOf.flat())),
     tablesPerLevel: levels.map((runsOf) => runsOf.flat().length),
   };
 }

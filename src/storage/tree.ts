@@ -40,7 +40,7 @@ import { concernedBy, RangeReplacement } from "./range-replacement.ts";
 import type { JobHome, JobPorts, RewriteJob } from "./rewrite-job.ts";
 import type { ValueLocator } from "./separating-cursor.ts";
 import type { Table } from "./table.ts";
-import type { TableReading } from "./table-blocks.ts";
+import type { FilterCounts, TableReading } from "./table-blocks.ts";
 import { tableName } from "./table-format.ts";
 import { TreeCursor } from "./tree-cursor.ts";
 import type { TreeIdentity, TreeOptions } from "./tree-options.ts";
@@ -61,6 +61,7 @@ export interface UnstartedTree {
 }
 
 export class Tree {
+  readonly filterCounts: Readonly<FilterCounts>;
   readonly #home: JobHome;
   readonly #manifest: Manifest;
   readonly #values: TreeValues;
@@ -90,11 +91,12 @@ export class Tree {
     manifest: Manifest,
     files: ValueFiles,
     tables: Map<FileNumber, Table>,
-    reading: TableReading,
+    reading: Required<TableReading>,
     garbage: Garbage,
   ) {
     this.#home = home;
     this.#reading = reading;
+    this.filterCounts = reading.filterCounts;
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
@@ -118,7 +120,8 @@ export class Tree {
     isLenient = false,
   ): UnstartedTree {
     const direct = options.tableIo === "direct" ? new DirectFiles(disk) : null;
-    const reading = { checks: options.blockChecks, cache, direct, access: "scattered" } as const;
+    const filterCounts = { checks: 0, rejections: 0 };
+    const reading = { checks: options.blockChecks, cache, direct, filterCounts, access: "scattered" } as const;
     assert(identity.clusterId.length === 16, "a cluster id has 16 bytes");
     if (!disk.exists(directory)) disk.makeDirectory(directory);
     const manifest = Manifest.open(disk, directory, identity);

@@ -60,6 +60,7 @@ export const RequestType = {
   topology: 15,
   status: 16,
   configureBucket: 25,
+  trace: 39,
 } as const;
 
 export const ReplyType = {

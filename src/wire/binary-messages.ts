@@ -3,7 +3,7 @@
  * `binary-request-format.ts` and `binary-reply-format.ts` their bodies, and docs/protocol.md describes them for authors of
  * clients. No part of Bun is used here, because clients on other runtimes share these files.
  *
- * Every request except `credit` and `cancel` gets exactly one reply with its id. A scan gets pages up to one marked as the last,
+ * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to one marked as the last,
  * or an error. Replies arrive in any order. Requests of one connection take effect in the order of sending, per shard.
  */
 import type { ErrorCode, Retry } from "../core/errors.ts";
@@ -167,6 +167,8 @@ export type BinaryRequest =
   | { readonly type: "credit"; readonly target: number; readonly credits: number }
   /** Cancels the request with this id, which is answered CANCELLED unless its reply has been sent. No reply of its own. */
   | { readonly type: "cancel"; readonly target: number }
+  /** The W3C trace context of the next request, which has the id `target`. No reply. */
+  | { readonly type: "trace"; readonly target: number; readonly traceparent: string; readonly tracestate: string }
   /** `done`. `durability` is `sync`, `interval:<ms>` or `os`; empty: the node's default. */
   | { readonly type: "createBucket"; readonly deadlineMs: number; readonly bucket: string; readonly durability: string }
   /** `done`. Sets how long a bucket keeps history and changes; null: as before. With a `durability` it creates the bucket. */

@@ -12,6 +12,7 @@
  *                   pageEntries, credits]
  *   credit          [target request id, credits]
  *   cancel          [target request id]
+ *   trace           [target request id, traceparent str, tracestate str]
  *   createBucket    [deadlineMs, bucket str, durability str]
  *   configureBucket [deadlineMs, bucket str, durability str or nil, historyMs or nil, changesMs or nil]
  *   dropBucket      [deadlineMs, bucket str]
@@ -54,6 +55,7 @@ const U32_MAX = 0xffff_ffff;
 /** For names, passwords and similar texts. Their users check them further. */
 const NAME_BYTES_MAX = 1024;
 const TOKEN_BYTES_MAX = 16 * 1024;
+const TRACE_BYTES_MAX = 16 * 1024;
 
 const MODES: readonly BinaryReadMode[] = ["linearizable", "lease", "follower", "stale"];
 
@@ -84,6 +86,12 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
       return;
     case "cancel":
       packIntegers(into, request.target);
+      return;
+    case "trace":
+      packArray(into, 3);
+      packInteger(into, request.target);
+      packText(into, request.traceparent);
+      packText(into, request.tracestate);
       return;
     case "openSession":
       packIntegers(into, request.deadlineMs, request.ttlMs);
@@ -131,6 +139,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [RequestType.scan, 10],
   [RequestType.credit, 2],
   [RequestType.cancel, 1],
+  [RequestType.trace, 3],
   [RequestType.createBucket, 3],
   [RequestType.configureBucket, 5],
   [RequestType.dropBucket, 2],
@@ -149,6 +158,13 @@ function decodeFields(type: number, from: PackReader, operationsMax: number): Bi
       return decodeHello(from);
     case RequestType.credit:
       return { type: "credit", target: from.count(U32_MAX), credits: from.count(U32_MAX) };
+    case RequestType.trace:
+      return {
+        type: "trace",
+        target: from.count(U32_MAX),
+        traceparent: from.text(TRACE_BYTES_MAX),
+        tracestate: from.text(TRACE_BYTES_MAX),
+      };
     case RequestType.cancel:
       return { type: "cancel", target: from.count(U32_MAX) };
     default:

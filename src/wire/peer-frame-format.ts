@@ -57,6 +57,9 @@ export const FrameType = {
   /** Asks whether the sender is still a member of the shard's group. Only the leader answers, and only if it is not. */
   membershipAsk: 19,
   farewell: 20,
+  /** About the receiver itself, for reports on the whole cluster. */
+  question: 24,
+  answer: 25,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 

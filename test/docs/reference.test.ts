@@ -9,7 +9,7 @@ import { errorOf } from "../../src/client/errors.ts";
 import { runProgram } from "../../src/cli/program.ts";
 import { type ErrorCode, isErrorCode, retryOf } from "../../src/core/errors.ts";
 import { open } from "../../src/embedded.ts";
-import { isSetting, parseSetting, resolveSettings, settingDocs } from "../../src/node/config.ts";
+import { isSetting, parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { errorReply } from "../../src/server/error-reply.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
@@ -76,7 +76,11 @@ test("settings marked live change while a node runs, and no others", async () =>
   for (const [cell = "", , , mark = ""] of settings) {
     const name = codeIn(cell)[0] ?? "";
     const said = await ask(`CONFIG SET ${name} \x01`);
-    expect({ name, isLive: !/immutable|Unknown option/.test(said) }).toEqual({ name, isLive: mark === "live" });
+    expect({ name, isLive: !/immutable|Unknown option/.test(said) }).toEqual({
+      name,
+      isLive: ["live", "shared"].includes(mark),
+    });
+    expect({ name, isShared: scopeOf(name) === "cluster" }).toEqual({ name, isShared: mark === "shared" });
   }
 });
 

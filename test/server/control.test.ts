@@ -1,7 +1,7 @@
 /** What clients may change while a node runs, and what they may do to it. */
 import { describe, expect, test } from "bun:test";
-import { parseSetting } from "../../src/node/config.ts";
-import type { NodeControl } from "../../src/server/node-control.ts";
+import { liveSettings } from "../monitor/settings-home.ts";
+import { NO_CONTROL, type NodeControl } from "../../src/server/node-control.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "./started-port.ts";
 
 interface Controlled extends StartedPort {
@@ -11,19 +11,18 @@ interface Controlled extends StartedPort {
 /** A port whose node can be stopped and changed; what was asked of it is noted. */
 function controlled(): Controlled {
   const done: string[] = [];
+  const { settings } = liveSettings({ connectionsMax: 1000, logLevel: "warn" });
   const control: NodeControl = {
+    ...NO_CONTROL,
     shutdown: () => done.push("shutdown") > 0,
-    settings: new Map([
-      ["connectionsMax", "1000"],
-      ["frameIdleMs", "30000"],
-      ["logLevel", "warn"],
-      ["heartbeatMs", "150"],
-    ]),
-    parseSetting,
-    databaseId: () => "d1",
-    setLogLevel: (level) => done.push(`log ${level}`),
+    settings,
   };
-  return { ...startPort({}, { control }), done };
+  const started = startPort({}, { control });
+  settings.follow((now) => {
+    started.clientPort.changeSettings(now);
+    if (now.logLevel !== "warn") done.push(`log ${now.logLevel}`);
+  });
+  return { ...started, done };
 }
 
 async function say(server: StartedPort, ...args: string[]): Promise<string> {

@@ -11,6 +11,11 @@ const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const PLAIN_RULE =
   /^(?:on|off|reset|resetpass|allkeys|resetkeys|allcommands|nocommands|[+-]@[a-z]+|~.*|bucket=.*|nobucket)$/i;
 
+/** Names of Redis's settings that hold a password or a key. */
+const SECRET_SETTING = /pass|auth|secret/i;
+const SETTINGS_MAX = 32;
+const SETTING_LENGTH_MAX = 128;
+
 /** Null: there is nothing to say, or the command is wrong and will be refused. */
 export function actDetails(entry: CommandInfo, request: RequestArguments): AuditDetails | null {
   if (request.count < 3) return null;
@@ -25,11 +30,28 @@ export function actDetails(entry: CommandInfo, request: RequestArguments): Audit
       return { seconds: Number(request.count > 3 ? request.integer(3) : 0), ...grantDetails(parseGrants(request, 4)) };
     case "token revoke":
       return revocationDetails(request);
+    case "config set":
+      return settingDetails(request);
+    case "config reset":
+      return { settings: restOf(request, 2).slice(0, SETTINGS_MAX).map(bounded) };
     case "acl setuser":
       return { rules: restOf(request, 3).filter((rule) => PLAIN_RULE.test(rule)) };
     default:
       return null;
   }
+}
+
+/** Nothing if any argument names a secret, because the others may be misplaced. */
+function settingDetails(request: RequestArguments): AuditDetails | null {
+  const words = restOf(request, 2)
+    .slice(0, 2 * SETTINGS_MAX)
+    .map(bounded);
+  if (words.some((word) => SECRET_SETTING.test(word))) return null;
+  return { settings: words.flatMap((name, at) => (at % 2 === 0 ? [`${name}=${words[at + 1] ?? ""}`] : [])) };
+}
+
+function bounded(word: string): string {
+  return word.slice(0, SETTING_LENGTH_MAX);
 }
 
 function userDetails(options: UserOptions | string): AuditDetails | null {

@@ -21,6 +21,7 @@ import { decodeRequest } from "../../wire/binary-request-format.ts";
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-client.ts";
+import { RequestTimer } from "../monitor/request-timer.ts";
 import type { ConnectionPort } from "../connection-port.ts";
 import { errorReply } from "../error-reply.ts";
 import { type OwedReplies, PortConnection, type SendOutcome } from "../port-connection.ts";
@@ -31,6 +32,8 @@ import { LoginGuard } from "./guard.ts";
 import { failure } from "./replies.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
+/** In microseconds (connection-share.ts). */
+const TRACE_COST = 5;
 /** The largest frame of a client that has not been welcomed. */
 const STRANGER_FRAME_BYTES_MAX = 16 * 1024;
 /** Requests before the login until the connection is closed. */
@@ -53,6 +56,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   protected readonly replies = this;
   readonly #frames = new BinaryFrameReader(crc32Range);
   readonly #output: FrameOutput;
+  readonly #timer: RequestTimer;
   #compression: CompressionName | null = null;
   #magicBytes = 0;
   /** When the oldest bytes came that are not looked at yet, on the monotonic clock. */
@@ -60,6 +64,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   constructor(id: number, port: BinaryPort, connection: Connection) {
     super(id, port, connection);
+    this.#timer = new RequestTimer(port.operations, this);
     this.#output = new FrameOutput(port.writers);
     this.#frames.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
     this.session = new BinarySession(port.binary, this, new LoginGuard(this.login));
@@ -124,7 +129,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       this.abort("its first bytes are not the magic of the binary protocol");
       return false;
     }
-    if (!this.isStalled) this.#receivedMs = this.port.clock.monotonicMs();
+    if (!this.isStalled) this.#receivedMs = this.lastInputMs;
     return true;
   }
 
@@ -133,6 +138,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   protected repliesLeft(): void {
+    this.#timer.sent();
     if (!this.isFull) this.session.scans.resume();
   }
 
@@ -153,6 +159,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   reply(id: number, reply: BinaryReply): void {
     if (this.isGone) return;
     if (reply.type === "error") this.port.traffic.noteError(errorReply(reply.code, ""));
+    this.#timer.replied(id, reply);
     this.#output.add(id, reply);
     this.touch();
   }
@@ -198,6 +205,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       this.commandCount += 1;
       const request = this.#decoded(frame);
       if (request !== null && this.#isCounted(frame, request)) {
+        if (this.session.isGreeted) this.#timer.begin(frame.requestId, request);
         this.session.handle(frame.requestId, request, this.#receivedMs);
       }
       if (this.login.isStranger && this.commandCount > STRANGER_REQUESTS_MAX) this.finish();
@@ -212,6 +220,11 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   /** False: it is over the rate, which has been said. */
   #isCounted({ requestId, body }: BinaryFrame, request: BinaryRequest): boolean {
+    if (request.type === "trace") {
+      // It is a part of the next request, so it does not count for the rate.
+      this.share.worked(TRACE_COST);
+      return true;
+    }
     if ("bucket" in request) this.share.become(this.login.tenantName(request.bucket));
     const operationCount = "operations" in request ? request.operations.length : 1;
     if (this.share.command(operationCount * ARGUMENTS_PER_OPERATION, body.length)) return true;

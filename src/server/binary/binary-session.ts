@@ -95,6 +95,7 @@ export class BinarySession {
     this.lastRequest = request.type === "operation" ? request.operation.type : request.type;
     if (request.type === "credit") return this.scans.grant(request.target, request.credits);
     if (request.type === "cancel") return this.#cancel(request.target);
+    if (request.type === "trace") return;
     if (id === NO_REQUEST) throw new EnvelopeError("PROTOCOL", "a request with the id 0");
     if (this.#pending.find(id) !== null) throw new EnvelopeError("PROTOCOL", `a second request with the id ${id}`);
     if (request.type === "hello") return this.#greet(id, request);
@@ -242,7 +243,7 @@ export class BinarySession {
 }
 
 /** Requests without a deadline, which are handled before the others. */
-type Untimed = Extract<BinaryRequest, { readonly type: "hello" | "credit" | "cancel" }>;
+type Untimed = Extract<BinaryRequest, { readonly type: "hello" | "credit" | "cancel" | "trace" }>;
 
 /** Names are shown in lists of `field=value`. */
 function shown(name: string): string {

@@ -33,6 +33,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "ping":
     case "credit":
     case "cancel":
+    case "trace":
     case "listBuckets":
     case "topology":
     case "status":

@@ -6,8 +6,10 @@ import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { changeUser } from "../access/user-changes.ts";
+import type { SettingChanges } from "../../record/settings-format.ts";
+import { errorReply } from "../error-reply.ts";
 import { NO_OPTIONS, passwordOf } from "../access/user-options.ts";
-import { applyChange, type Change, changeOf, isRefused, settingText, settingTexts } from "./kit/live-settings.ts";
+import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./kit/live-settings.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { echo, SYNTAX } from "../texts.ts";
 import { mapOf, reply, replyWhenDone } from "./kit/replies.ts";
@@ -15,7 +17,8 @@ import { mapOf, reply, replyWhenDone } from "./kit/replies.ts";
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
   containerCommand("config", "Settings of this node, under their own names and under Redis's", [
     subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", configGet),
-    subcommand("set", -4, "<name> <value> [<name> <value> ...]", "Change settings until the node stops.", configSet),
+    subcommand("set", -4, "<name> <value> [<name> <value> ...]", "Change settings, and keep the change.", configSet),
+    subcommand("reset", -3, "<name> [<name> ...]", "Return settings to the values of the start.", configReset),
     subcommand("resetstat", 2, "", "Reset the counters of INFO.", (client) => {
       client.port.resetCounters();
       client.replyOk();
@@ -49,8 +52,23 @@ function configSet(client: ConnectedClient, request: RequestArguments): void {
     if (typeof change === "string") return client.replyError(failed(request, i, change));
     if (change !== null) changes.push(change);
   }
-  for (const change of changes) applyChange(client.port, change);
-  client.replyOk();
+  for (const { isTuning, name, text } of changes) if (isTuning) client.port.tuning.set(name, text);
+  changeSettings(client, new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))));
+}
+
+function configReset(client: ConnectedClient, request: RequestArguments): void {
+  const changes = new Map<string, null>();
+  for (let i = 2; i < request.count; i++) {
+    const name = liveName(client.port, request.word(i));
+    if (name === null) return client.replyError(`ERR '${echo(request, i)}' is no setting that can change at run time`);
+    changes.set(name, null);
+  }
+  changeSettings(client, changes);
+}
+
+function changeSettings(client: ConnectedClient, changes: SettingChanges): void {
+  const done = replyWhenDone(client);
+  client.port.control.settings.change(changes, (failure) => done(failure && errorReply(failure.code, failure.message)));
 }
 
 /** The password of `default`, which from then on has to log in, as every other user. */

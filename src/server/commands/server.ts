@@ -4,7 +4,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
-import { NOT_AN_INTEGER, SYNTAX, unknownForm } from "../texts.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
 import { reply, status, verbatim } from "./kit/replies.ts";
 
 const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
@@ -39,17 +39,12 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
       subcommand(name, name === "keyslot" ? 3 : 2, name === "keyslot" ? "<key>" : "", "Refused.", refuseClusterMode),
     ),
   ),
-  containerCommand("slowlog", "An empty log: slow commands are not kept", [
-    subcommand("get", -2, "[<count>]", "No commands.", slowlogGet),
-    subcommand("len", 2, "", "0.", (client) => reply(client, 0)),
-    subcommand("reset", 2, "", "Accepted.", (client) => client.replyOk()),
-  ]),
   containerCommand("latency", "Nothing: latencies are not kept by event", [
     subcommand("latest", 2, "", "No events.", (client) => reply(client, [])),
     subcommand("history", 3, "<event>", "No samples.", (client) => reply(client, [])),
     subcommand("reset", -2, "[<event> ...]", "0.", (client) => reply(client, 0)),
     subcommand("doctor", 2, "", "Where latencies are to be found.", (client) =>
-      reply(client, verbatim("Latencies are not kept by event here; see the figures of INFO.\n")),
+      reply(client, verbatim("Latencies are not kept by event here; see SLOWLOG and /metrics.\n")),
     ),
   ]),
 ];
@@ -83,13 +78,6 @@ function timeoutProblem(request: RequestArguments, index: number): string | null
 function certainReplicas(client: ConnectedClient): number {
   const counts = client.coordinator.shards().map(({ voters }) => Math.floor(voters.length / 2));
   return counts.length === 0 ? 0 : Math.min(...counts);
-}
-
-function slowlogGet(client: ConnectedClient, request: RequestArguments): void {
-  const count = request.count > 2 ? request.integer(2) : 10n;
-  if (request.count > 3) client.replyError(unknownForm(request, "SLOWLOG"));
-  else if (count === null || count < -1n) client.replyError("ERR count should be greater than or equal to -1");
-  else reply(client, []);
 }
 
 /** Every answered write is safe already, so all options are equivalent. */

@@ -7,6 +7,7 @@ import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ConnectionPort } from "../connection-port.ts";
+import { CallTimer } from "../monitor/call-timer.ts";
 import { FrameWatch } from "../frame-watch.ts";
 import { HttpError } from "./http-error.ts";
 import type { HttpReply, ReplyHeaders } from "./http-reply.ts";
@@ -42,6 +43,7 @@ export class Exchange {
   readonly connection: ExchangeOwner;
   readonly request: NodeRequest;
   readonly response: NodeResponse;
+  readonly timer: CallTimer;
   /** Sent with any reply, also with an error. */
   addedHeaders: ReplyHeaders = {};
   /** Bytes of results that wait to be sent. */
@@ -61,6 +63,7 @@ export class Exchange {
     this.connection = connection;
     this.request = request;
     this.response = response;
+    this.timer = new CallTimer(connection.port.operations, request.headers);
     this.#bodyWatch = new FrameWatch(connection.port.clock);
     const gone = (): void => this.abandon();
     request.on("error", gone);

@@ -67,6 +67,8 @@ export class Gate {
     const caller = new Caller(this.#node.port, exchange, identity, session);
     this.#callers.set(exchange, caller);
     this.checkAccess(exchange, caller, purpose);
+    const isTimed = purpose.isApi && !caller.login.isStranger;
+    if (isTimed) exchange.timer.admitted(purpose.name, exchange.connection.remoteAddress, caller.login);
     return caller;
   }
 
@@ -79,6 +81,7 @@ export class Gate {
   }
 
   release(exchange: Exchange): void {
+    exchange.timer.end();
     this.#callers.get(exchange)?.end();
     this.#callers.delete(exchange);
   }

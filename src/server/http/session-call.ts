@@ -118,6 +118,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
       return this.reply(REQUEST_ID, OVER_RATE);
     }
     this.#state = "running";
+    this.#exchange.timer.begun(request);
     this.#session.handle(REQUEST_ID, request, clock.monotonicMs());
   }
 
@@ -164,6 +165,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   }
 
   #deliver(reply: BinaryReply): void {
+    this.#exchange.timer.replied(reply, this.#isStream);
     this.#replies.push(reply);
     this.#wake?.();
   }

@@ -15,6 +15,7 @@ import { ANYBODY, type Principal } from "../access/principal.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
+import { CommandTimer } from "../monitor/command-timer.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandInfo, longKey, takesManyKeys } from "../command-info.ts";
 import type { CommandEntry } from "../command-table.ts";
@@ -34,6 +35,7 @@ import {
 /** The connection whose commands these are. */
 interface IntakeClient extends ConnectedClient {
   readonly port: RespPort;
+  readonly resumedMs: number;
   readonly transactions: ClientTransactions;
   /** Takes further commands, if nothing holds them up any more. */
   tryContinue(): void;
@@ -41,6 +43,7 @@ interface IntakeClient extends ConnectedClient {
 
 export class CommandIntake {
   readonly parser: RespParser;
+  readonly timer: CommandTimer;
   commandCount = 0;
   lastCommand = "NULL";
   readonly #client: IntakeClient;
@@ -57,6 +60,7 @@ export class CommandIntake {
   constructor(client: IntakeClient, replies: ReplyStream) {
     this.#client = client;
     this.#replies = replies;
+    this.timer = new CommandTimer(client.port.operations, client);
     this.parser = new RespParser(client.port.respLimits);
   }
 
@@ -215,7 +219,9 @@ export class CommandIntake {
     this.lastCommand = entry.subcommands.length === 0 ? entry.name : fullName(entry, request);
     // Its keys may be handed on in portions (gather.ts), and they lie in the parser.
     this.#exclusive = entry.exclusive || request.count > ARGUMENTS_AT_ONCE;
+    const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     entry.handler(this.#client, request);
+    run.awaited = this.#replies.lastTag;
     if (this.#client.session.replies !== "on") this.#afterSilence();
   }
 
@@ -229,6 +235,8 @@ export class CommandIntake {
     this.#beginAct();
     if (this.#client.login.principal === this.#judgedAs || this.#isPermitted(entry, request)) this.#run(entry, request);
     else this.#afterSilence();
+    // Later commands must see the effect of an act.
+    this.#exclusive = true;
   }
 
   #afterSilence(): void {

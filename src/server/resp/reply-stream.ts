@@ -189,6 +189,11 @@ export class ReplyStream {
     return taken === unsent ? "more" : "full";
   }
 
+  /** The tag of the newest slot, which may have been answered. */
+  get lastTag(): number {
+    return this.#slots.tail - 1;
+  }
+
   /** Whether this is the tag of a slot that is still open. */
   isOpen(tag: number): boolean {
     return this.#slots.has(tag);

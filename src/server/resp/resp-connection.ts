@@ -91,7 +91,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.replies.send(this.connection, bytesMax);
   }
 
-  protected repliesLeft(): void {}
+  protected repliesLeft(): void {
+    this.#intake.timer.sent(this.replies);
+  }
 
   protected inputEnded(): void {}
 
@@ -167,6 +169,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   resolve(tag: number, result: Result): void {
     if (this.isGone) return;
     if (result.kind === "version") this.share.hasRead(result.valueBytes);
+    this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
     this.touch();
@@ -235,6 +238,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
     if (this.isGone) return this.replies.answerUnsent(tag, write);
+    this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.answer(tag, write, readBytes);
     else this.transactions.answer(tag, write, readBytes);
     this.touch();

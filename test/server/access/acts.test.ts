@@ -76,7 +76,7 @@ test("what is granted stands there, and how the act ended", async () => {
     [
       "CONFIG SET loglevel loud",
       "config|set loglevel",
-      undefined,
+      { settings: ["loglevel=loud"] },
       "ERR CONFIG SET failed (possibly related to argument '…') - argument is not understood",
     ],
     ["USE made", "bucket|create made", undefined, "done"],

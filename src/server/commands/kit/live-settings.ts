@@ -1,29 +1,13 @@
 /**
  * The settings that clients see and, where that is possible, change while the node runs (CONFIG GET, CONFIG SET): under
- * the names that settings files have, and under Redis's where Redis has one. A change lasts until the node stops.
+ * the names that settings files have, and under Redis's where Redis has one.
  */
 import type { CommandPort } from "../../command-client.ts";
 import { REDIS_TUNING } from "./redis-tuning.ts";
-import type { ClientPortSettings } from "../../settings.ts";
-
-/** The settings that may change while the node runs. */
-const LIVE = [
-  "outputBytesMax",
-  "outputIdleMs",
-  "clientMemoryBytes",
-  "requestsPerSecond",
-  "rateDelayMs",
-  "requestsInflightMax",
-  "connectionsMax",
-  "frameIdleMs",
-  "bucketsCreateByUse",
-  "logLevel",
-] as const;
-type LiveName = (typeof LIVE)[number];
 
 /** A name of Redis for a setting of ours, and how its values are written there. */
 interface Alias {
-  readonly name: LiveName;
+  readonly name: string;
   readonly shown: (value: string) => string;
   readonly meant: (text: string) => string | null;
 }
@@ -48,6 +32,8 @@ const ALIASES: Readonly<Record<string, Alias>> = {
     shown: (value) => value,
     meant: (text) => (/^\d+$/.test(text) ? text : null),
   },
+  "slowlog-log-slower-than": { name: "slowLogMicros", shown: (value) => value, meant: clamped(-1, 3_600_000_000) },
+  "slowlog-max-len": { name: "slowLogEntries", shown: (value) => value, meant: clamped(0, 10_000) },
   loglevel: {
     name: "logLevel",
     shown: (value) => LEVELS.findLast(([ours, redis]) => ours === value && redis !== "verbose")?.[1] ?? value,
@@ -63,6 +49,11 @@ const ALIASES: Readonly<Record<string, Alias>> = {
     meant: (text) => /^normal (\d+) 0 0$/.exec(text)?.[1] ?? null,
   },
 };
+
+/** Redis accepts any integer, so one beyond our range becomes the nearest within it. */
+function clamped(least: number, most: number): Alias["meant"] {
+  return (text) => (/^-?\d+$/.test(text) ? String(Math.min(most, Math.max(least, Number(text)))) : null);
+}
 
 /** Settings of Redis that have one value here. */
 const FIXED: ReadonlyMap<string, string> = new Map([
@@ -81,9 +72,9 @@ const NOT_A_NUMBER = "argument couldn't be parsed into an integer";
 
 /** All names and values, in order. */
 export function settingTexts(port: CommandPort): readonly (readonly [string, string])[] {
-  const own: [string, string][] = [...port.control.settings].map(([name, text]) => [name, current(port, name) ?? text]);
+  const own = port.control.settings.texts();
   const aliases = Object.entries(ALIASES).map(([alias, { name, shown }]): [string, string] => {
-    return [alias, shown(current(port, name) ?? "")];
+    return [alias, shown(own.get(name) ?? String(Reflect.get(port.settings, name) ?? ""))];
   });
   const others: readonly [string, string][] = [
     ["proto-max-bulk-len", String(port.settings.valueBytesMax)],
@@ -104,46 +95,39 @@ export function settingText(port: CommandPort, name: string): string | null {
   return settingTexts(port).find(([other]) => other.toLowerCase() === name)?.[1] ?? null;
 }
 
-export type Change =
-  | { readonly name: LiveName; readonly value: unknown }
-  | { readonly tuning: string; readonly value: string };
+/** Our name of a setting that can change, from either name in lower case; null if there is none. */
+export function liveName({ control: { settings } }: CommandPort, name: string): string | null {
+  if (Object.hasOwn(ALIASES, name)) return ALIASES[name]!.name;
+  return (
+    [...settings.texts().keys()].find((own) => own.toLowerCase() === name && settings.scopeOf(own) !== null) ?? null
+  );
+}
+
+export interface Change {
+  /** Of redis-tuning.ts, not a setting of ours. */
+  readonly isTuning: boolean;
+  readonly name: string;
+  readonly text: string;
+}
 
 /** The change that sets `name` (lower case) to `text`, or Redis's error text; null: nothing changes. */
 export function changeOf(port: CommandPort, name: string, text: string): Change | string | null {
-  if (REDIS_TUNING.has(name)) return { tuning: name, value: text };
+  if (REDIS_TUNING.has(name)) return { isTuning: true, name, text };
+  const { settings } = port.control;
+  const own = liveName(port, name);
+  // Other nodes may have started with another value.
+  const concernsOthers = own !== null && settings.scopeOf(own) === "cluster" && port.coordinator.members().length > 1;
+  if (settingText(port, name) === text && !concernsOthers) return null;
+  if (own === null) return "can't set immutable config";
   const alias = ALIASES[name];
-  if (settingText(port, name) === text) return null;
-  const own = alias?.name ?? LIVE.find((live) => live.toLowerCase() === name);
-  if (own === undefined) return "can't set immutable config";
   const meant = alias === undefined ? text : alias.meant(text);
-  if (meant === null) return name === "maxclients" ? NOT_A_NUMBER : "argument is not understood";
-  const parsed = port.control.parseSetting(own, meant);
-  if ("problem" in parsed) return `argument ${parsed.problem}`;
-  return { name: own, value: parsed.value };
+  if (meant === null) return /^(maxclients|slowlog)/.test(name) ? NOT_A_NUMBER : "argument is not understood";
+  const problem = settings.problemOf(own, meant);
+  return problem === null ? { isTuning: false, name: own, text: meant } : `argument ${problem}`;
 }
 
 /** Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET. */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
-  const isLive = ALIASES[name] !== undefined || LIVE.some((live) => live.toLowerCase() === name);
+  const isLive = liveName(port, name) !== null;
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
-}
-
-export function applyChange(port: CommandPort, change: Change): void {
-  if ("tuning" in change) {
-    port.tuning.set(change.tuning, change.value);
-    return;
-  }
-  const { name, value } = change;
-  if (name !== "logLevel") {
-    port.changeSettings({ [name]: value } as Partial<ClientPortSettings>);
-    return;
-  }
-  port.logLevel = String(value);
-  port.control.setLogLevel(port.logLevel);
-}
-
-function current(port: CommandPort, name: string): string | null {
-  const live = LIVE.find((one) => one === name);
-  if (live === undefined) return null;
-  return live === "logLevel" ? port.logLevel : String(port.settings[live]);
 }

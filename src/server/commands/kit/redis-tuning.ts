@@ -39,8 +39,6 @@ export const REDIS_TUNING: ReadonlyMap<string, string> = new Map([
   ["repl-timeout", "60"],
   ["save", ""],
   ["set-max-intset-entries", "512"],
-  ["slowlog-log-slower-than", "10000"],
-  ["slowlog-max-len", "128"],
   ["stop-writes-on-bgsave-error", "yes"],
   ["stream-node-max-bytes", "4096"],
   ["stream-node-max-entries", "100"],

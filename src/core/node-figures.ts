@@ -1,0 +1,239 @@
+/**
+ * The documents in which nodes report on themselves: figures, slow operations, events and settings. They travel as JSON to other
+ * nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the start of the node.
+ */
+
+/** Upper bounds of the buckets of every histogram. */
+export const LATENCY_BOUNDS_MS: readonly number[] = [
+  0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
+];
+
+export interface Latencies {
+  readonly count: number;
+  readonly sumMs: number;
+  /** One count for each bound, and a last one for longer times. They are not cumulative. */
+  readonly counts: readonly number[];
+}
+
+/** The answers of all members, gathered by one of them. */
+export interface ClusterReport<Report> {
+  readonly cluster: string;
+  /** The node that gathered them. */
+  readonly node: string;
+  readonly timeMs: number;
+  readonly nodes: readonly MemberReport<Report>[];
+}
+
+export interface MemberReport<Report> {
+  readonly name: string;
+  readonly rack: string;
+  readonly state: "member" | "leaving";
+  /** Null if there is a problem. */
+  readonly report: Report | null;
+  /** `outdated`: its release does not know the question. */
+  readonly problem: "unreachable" | "timeout" | "outdated" | null;
+  readonly roundTripMs: number;
+  /** How far its wall clock is ahead of that of the gathering node, within half the round trip. */
+  readonly clockAheadMs: number;
+}
+
+export type Protocol = "resp" | "binary" | "http" | "grpc";
+export type OperationKind = "read" | "write" | "other";
+
+export interface OperationFigures {
+  readonly protocol: Protocol;
+  readonly command: string;
+  /** Empty for commands without a bucket, for buckets that the reader may not see, and beyond the limit of series. */
+  readonly bucket: string;
+  readonly kind: OperationKind;
+  readonly latencies: Latencies;
+}
+
+export interface NodeFigures {
+  readonly version: string;
+  readonly bunVersion: string;
+  readonly timeMs: number;
+  readonly uptimeMs: number;
+  readonly addresses: { readonly client: string; readonly peer: string | null; readonly http: string | null };
+  /** Processor time of all threads. */
+  readonly cpuMs: number;
+  /** Null where the system does not tell. */
+  readonly openFiles: number | null;
+  readonly openFilesMax: number | null;
+  /** Null without TLS. */
+  readonly certificateExpiryMs: number | null;
+  /** Null for a database in memory. */
+  readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
+  readonly residentBytes: number;
+  readonly memoryBytes: Readonly<Record<MemoryPurpose, number>>;
+  readonly connections: ConnectionFigures;
+  /** The other members. */
+  readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
+  /** Sums over all commands and buckets. */
+  readonly totals: Readonly<Record<OperationKind, Latencies>>;
+  readonly operations: readonly OperationFigures[];
+  /** Error replies by their first word. */
+  readonly errors: Readonly<Record<string, number>>;
+  readonly slowCount: number;
+  readonly spans: { readonly exported: number; readonly dropped: number };
+  /** The `figures` of /status, with the counts of transactions. */
+  readonly figures: Readonly<Record<string, number>>;
+  readonly threads: readonly ThreadFigures[];
+  readonly shards: readonly ShardFigures[];
+}
+
+export type MemoryPurpose = "heap" | "memtables" | "blockCache" | "tableIndexes" | "hotKeys" | "rings" | "clients";
+
+export interface ConnectionFigures {
+  readonly open: number;
+  /** Those of the open ones that use the binary protocol. */
+  readonly binary: number;
+  readonly max: number;
+  readonly accepted: number;
+  readonly refused: number;
+  /** Closed because of their memory, or because they did not read. */
+  readonly evicted: number;
+  readonly refusedLogins: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
+
+/** A thread that hosts shards. */
+export interface ThreadFigures {
+  /** Null for the main thread. */
+  readonly rings: RingFigures | null;
+  readonly blockCacheBytes: number;
+  readonly blockCacheHits: number;
+  readonly blockCacheMisses: number;
+}
+
+export interface RingFigures {
+  /** Of each of the two rings. */
+  readonly capacityBytes: number;
+  readonly requestBytes: number;
+  readonly replyBytes: number;
+}
+
+export interface ShardFigures {
+  readonly shard: number;
+  /** Its position in `threads`. */
+  readonly thread: number;
+  readonly role: "leader" | "follower" | "candidate" | "preCandidate";
+  readonly term: number;
+  readonly leader: string | null;
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+  readonly readable: boolean;
+  readonly writable: boolean;
+  readonly disk: "well" | "slow" | "full";
+  readonly quarantined: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  /** Terms in which this node was a candidate, and terms in which it saw a leader. */
+  readonly elections: number;
+  readonly leaderChanges: number;
+  /** On the leader: committed entries that each other replica has not confirmed. */
+  readonly lags: readonly { readonly name: string; readonly entries: number }[];
+  /** On the leader: from the proposal of an entry to its commit. */
+  readonly commitTimes: Latencies;
+  /** Of groups of the log: the write, and the sync after it. */
+  readonly writeTimes: Latencies;
+  readonly syncTimes: Latencies;
+  readonly storage: Readonly<Record<StorageFigure, number>>;
+  /** Level 0 first. */
+  readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
+}
+
+/** Most have the meaning of the same name in `INFO shards`. */
+export const STORAGE_FIGURES = [
+  "flushedIndex",
+  "memtableBytes",
+  "memtableBytesMax",
+  "memtableEntries",
+  "arenasInUse",
+  "segmentCount",
+  "segmentBytes",
+  "logBytes",
+  "tableCount",
+  "tableBytes",
+  "tableEntries",
+  "tableIndexBytes",
+  "runCount",
+  "flushCount",
+  "flushBytes",
+  "compactionCount",
+  "compactionBytes",
+  "debtBytes",
+  "writeDelayMicros",
+  "stallCount",
+  "bloomChecks",
+  "bloomRejections",
+  "blockCacheBytes",
+  "blockCacheHits",
+  "blockCacheMisses",
+  "snapshotCount",
+  "valueFileBytes",
+  "hotKeyBytes",
+] as const;
+export type StorageFigure = (typeof STORAGE_FIGURES)[number];
+
+/** In the order in which an operation passes them. */
+export const STAGES = ["queue", "sync", "raft", "apply", "reply"] as const;
+export type Stages = Readonly<Record<(typeof STAGES)[number], number>>;
+
+export interface SlowOperation {
+  readonly id: number;
+  /** When it arrived. */
+  readonly timeMs: number;
+  readonly micros: number;
+  /** They add up to `micros`. */
+  readonly stageMicros: Stages;
+  /** Another node leads the shard: all its work is in the stage `raft`. */
+  readonly forwarded: boolean;
+  readonly protocol: Protocol;
+  readonly command: string;
+  readonly bucket: string;
+  /** Shortened; of most commands only the key. */
+  readonly arguments: readonly string[];
+  /** Pipelined commands that were timed together. `arguments` are those of the first. */
+  readonly count: number;
+  readonly address: string;
+  readonly clientName: string;
+  readonly user: string;
+  readonly traceId: string | null;
+}
+
+/** A log line of level info or above, whether it was written or not. */
+export interface NodeEvent {
+  readonly id: number;
+  readonly timeMs: number;
+  readonly level: "info" | "warn" | "error";
+  readonly module: string;
+  readonly message: string;
+  readonly fields: Readonly<Record<string, string>>;
+}
+
+/** Where a change of a setting applies. */
+export type SettingScope = "node" | "cluster";
+
+export interface SettingState {
+  readonly name: string;
+  readonly value: string;
+  /** The value from flags, environment, file or default, to which a reset returns. */
+  readonly startValue: string;
+  /** Null if only a restart changes it. */
+  readonly live: SettingScope | null;
+  /** Whether a stored change is in force. */
+  readonly changed: boolean;
+  readonly description: string;
+  /** All accepted values, if it is an enumeration. */
+  readonly choices: readonly string[] | null;
+}
+
+/** The reports by name. Lists have the newest item first. */
+export interface Reports {
+  readonly figures: NodeFigures;
+  readonly slow: readonly SlowOperation[];
+  readonly events: readonly NodeEvent[];
+  readonly settings: readonly SettingState[];
+}

@@ -1,0 +1,188 @@
+/**
+ * The settings of a running node. A change is stored before it takes effect: in the catalog if the schema marks the setting for the
+ * cluster, otherwise in a file of this node. The value in force is the first of:
+ *
+ *   1  the cluster's change
+ *   2  this node's change, unless the operator has since started the node with another value
+ *   3  the value of the start
+ *
+ * While some member's release cannot store the cluster's changes, they are this node's; `publish` hands them over later. Main
+ * thread.
+ */
+import { Feature, type Features } from "../cluster/features.ts";
+import type { SettingsCatalog } from "../cluster/settings-catalog.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import type { SettingState } from "../core/node-figures.ts";
+import type { Environment } from "../env/environment.ts";
+import type { SettingChanges } from "../record/settings-format.ts";
+import type { SettingsControl } from "../server/node-control.ts";
+import { type ChangedSettings, readChangedSettings, writeChangedSettings } from "./changed-settings-file.ts";
+import { isSetting, type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";
+
+export interface SettingsHome extends Pick<Environment, "disk" | "log"> {
+  readonly catalog: Pick<SettingsCatalog, "values" | "change" | "onChange">;
+  readonly features: Features;
+  /** As many as there are file descriptors for. */
+  readonly connectionsMax: number;
+}
+
+export class LiveSettings implements SettingsControl {
+  current: NodeSettings;
+  readonly #start: NodeSettings;
+  readonly #startTexts: ReadonlyMap<string, string>;
+  readonly #home: SettingsHome;
+  #own: ChangedSettings;
+  #apply: (settings: NodeSettings) => void = () => undefined;
+
+  /** Throws CONFIG if the file is damaged. */
+  constructor(start: NodeSettings, home: SettingsHome) {
+    this.#start = { ...start, connectionsMax: Math.min(start.connectionsMax, home.connectionsMax) };
+    this.#startTexts = textsOf(start);
+    this.#home = home;
+    this.current = this.#start;
+    this.#own = readChangedSettings(home.disk, start.data);
+    this.#dropOutdated();
+    this.#update();
+    home.catalog.onChange = () => this.#update();
+  }
+
+  /** Calls `apply` now, and after every change. */
+  follow(apply: (settings: NodeSettings) => void): void {
+    this.#apply = apply;
+    apply(this.current);
+  }
+
+  texts(): ReadonlyMap<string, string> {
+    return textsOf(this.current);
+  }
+
+  states(): readonly SettingState[] {
+    const texts = this.texts();
+    return settingDocs().map(({ name, description, choices }) => ({
+      name,
+      value: texts.get(name) ?? "",
+      startValue: this.#startTexts.get(name) ?? "",
+      live: scopeOf(name),
+      changed: this.#own.has(name) || this.#home.catalog.values.has(name),
+      description,
+      choices,
+    }));
+  }
+
+  readonly scopeOf = scopeOf;
+
+  problemOf(name: string, text: string | null): string | null {
+    if (scopeOf(name) === null) return isSetting(name) ? "changes only with a restart" : "is not a setting";
+    if (text === null) return null;
+    const parsed = parseSetting(name, text);
+    if ("problem" in parsed) return parsed.problem;
+    const { connectionsMax } = this.#home;
+    const isTooMany = name === "connectionsMax" && Number(parsed.value) > connectionsMax;
+    return isTooMany ? `must be at most ${connectionsMax} while the node runs` : null;
+  }
+
+  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
+    const shared = new Map<string, string | null>();
+    const own = new Map<string, string | null>();
+    for (const [name, given] of changes) {
+      const problem = this.problemOf(name, given);
+      if (problem !== null) return done(new EnvelopeError("INVALID_ARGUMENT", `${name} ${problem}`));
+      const text = given === null ? null : settingText(parsedValue(name, given));
+      if (this.#isShared(name)) shared.set(name, text);
+      own.set(name, shared.has(name) ? null : text);
+    }
+    if (shared.size === 0) return done(this.#changeOwn(own));
+    this.#home.catalog.change(shared, (failure) => {
+      const late = failure === null ? this.#changeOwn(own) : null;
+      if (late === null) done(failure);
+      else done(new EnvelopeError(late.code, `only the settings of the cluster were changed: ${late.message}`));
+    });
+  }
+
+  /** Moves this node's changes to the catalog if they belong there. After a failure they stay for the next call. */
+  publish(done: () => void): void {
+    const { values } = this.#home.catalog;
+    const due = [...this.#own].filter(([name]) => this.#isShared(name));
+    this.change(new Map(due.map(([name, { value }]) => [name, values.get(name) ?? value])), done);
+  }
+
+  #isShared(name: string): boolean {
+    return scopeOf(name) === "cluster" && this.#home.features.isAgreed(Feature.clusterSettings);
+  }
+
+  #changeOwn(changes: SettingChanges): EnvelopeError | null {
+    const own = new Map(this.#own);
+    for (const [name, value] of changes) {
+      const startValue = this.#startTexts.get(name) ?? "";
+      if (value === null || value === startValue) own.delete(name);
+      else own.set(name, { value, startValue });
+    }
+    if (Bun.deepEquals(own, this.#own)) return null;
+    const failure = this.#save(own);
+    if (failure !== null) return failure;
+    this.#own = own;
+    this.#update();
+    return null;
+  }
+
+  #save(own: ChangedSettings): EnvelopeError | null {
+    try {
+      writeChangedSettings(this.#home.disk, this.#start.data, own);
+      return null;
+    } catch (cause) {
+      if (cause instanceof EnvelopeError) return cause;
+      throw cause;
+    }
+  }
+
+  #dropOutdated(): void {
+    const kept = new Map(this.#own);
+    for (const [setting, { value, startValue }] of this.#own) {
+      const isReplaced = startValue !== this.#startTexts.get(setting);
+      const problem = this.problemOf(setting, value) ?? (isReplaced ? "was given another value at this start" : null);
+      if (problem === null) continue;
+      kept.delete(setting);
+      this.#home.log.warn("a stored change of a setting is dropped", { setting, value, why: `it ${problem}` });
+    }
+    // A full disk must not prevent the start. The next start then drops them again.
+    if (kept.size < this.#own.size) this.#save(kept);
+    this.#own = kept;
+  }
+
+  #update(): void {
+    const changed: Record<string, unknown> = {};
+    for (const [name, { value }] of this.#own) changed[name] = parsedValue(name, value);
+    for (const [name, text] of this.#home.catalog.values) {
+      // A newer release may have stored what this one does not know.
+      if (text !== null && this.problemOf(name, text) === null) changed[name] = parsedValue(name, text);
+    }
+    const before = this.texts();
+    this.current = { ...this.#start, ...changed };
+    for (const [setting, value] of this.texts()) {
+      const was = before.get(setting);
+      if (value !== was) this.#home.log.info("a setting has changed", { setting, value, was });
+    }
+    this.#apply(this.current);
+  }
+}
+
+/** Of a text that has been checked. */
+function parsedValue(name: string, text: string): unknown {
+  const parsed = parseSetting(name, text);
+  return "value" in parsed ? parsed.value : undefined;
+}
+
+function textsOf(settings: NodeSettings): ReadonlyMap<string, string> {
+  const named = Object.entries(settings).filter(([name]) => isSetting(name));
+  return new Map(named.map(([name, value]) => [name, settingText(value)]));
+}
+
+/** A value as settings files and flags accept it; empty if it is not set. */
+function settingText(value: unknown): string {
+  if (value === undefined || value === null) return "";
+  return Array.isArray(value) ? value.map(itemText).join(",") : String(value);
+}
+
+function itemText(item: string | NodeSettings["peers"][number]): string {
+  return typeof item === "string" ? item : `${item.name}=${item.address}`;
+}

@@ -1,0 +1,101 @@
+/**
+ * Connects what operators see and change at run time to a node's ports: reports, live settings and the export of spans. Part of the
+ * composition root; main thread.
+ */
+import { assert } from "../core/assert.ts";
+import type { ClusterReport, Reports } from "../core/node-figures.ts";
+import type { Timer } from "../env/clock.ts";
+import { postJson } from "../env/post-json.ts";
+import type { ClientPort } from "../server/client-port.ts";
+import { SpanExport } from "../server/monitor/span-export.ts";
+import type { NodeReports } from "../server/node-control.ts";
+import type { NodeSettings } from "./config.ts";
+import { LiveSettings } from "./live-settings.ts";
+import type { NodeCore } from "./node-core.ts";
+import { ownFigures, type PortState } from "./own-figures.ts";
+
+/** How often a node without a replica of the catalog asks for the cluster's settings. */
+const REFRESH_MS = 1_000;
+const SLOW_REPORTED_MAX = 256;
+const TRACES_PATH = "/v1/traces";
+
+type Sources = { readonly [Name in keyof Reports]: () => Reports[Name] };
+
+export class NodeMonitor implements NodeReports {
+  readonly settings: LiveSettings;
+  readonly #core: NodeCore;
+  /** Callers that share the question that is under way, so that many readers cost the cluster no more than one. */
+  readonly #waiting = new Map<string, ((report: ClusterReport<never>) => void)[]>();
+  #sources: Sources | null = null;
+  #spans: SpanExport | null = null;
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  /** Throws CONFIG if the stored settings are damaged. */
+  constructor(core: NodeCore, settings: NodeSettings, connectionsMax: number) {
+    const { settingsCatalog: catalog, features } = core.node;
+    const { disk, log } = core.environment;
+    this.#core = core;
+    this.settings = new LiveSettings(settings, { disk, log, catalog, features, connectionsMax });
+  }
+
+  /** Call it before the port serves its first client. */
+  start(port: ClientPort, state: () => PortState): void {
+    const core = this.#core;
+    this.settings.follow((settings) => {
+      port.changeSettings(settings);
+      port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
+      core.logs.setLevels(settings);
+    });
+    this.#sources = {
+      figures: () => ownFigures(core, port, state()),
+      slow: () => port.operations.slow.newest(SLOW_REPORTED_MAX),
+      events: () => core.logs.events(),
+      settings: () => this.settings.states(),
+    };
+    for (const [name, source] of Object.entries(this.#sources)) core.node.questions.serve(name, source);
+    this.#spans = this.#newSpans(port.settings.version);
+    port.operations.spans = this.#spans;
+    this.#refresh();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    await this.#spans?.close();
+  }
+
+  own<Name extends keyof Reports>(name: Name): Reports[Name] {
+    assert(this.#sources !== null, "reports are asked for through open ports");
+    return this.#sources[name]();
+  }
+
+  ofCluster<Name extends keyof Reports>(name: Name, done: (report: ClusterReport<Reports[Name]>) => void): void {
+    const waiting = this.#waiting.get(name) ?? [];
+    this.#waiting.set(name, waiting);
+    if (waiting.push(done) > 1) return;
+    this.#core.node.questions.askAll<never>(name, null, (report) => {
+      for (const tell of waiting.splice(0)) tell(report);
+    });
+  }
+
+  #newSpans(version: string): SpanExport | null {
+    const { otlpEndpoint, cluster, id: node } = this.settings.current;
+    if (otlpEndpoint === undefined) return null;
+    const url = new URL(otlpEndpoint);
+    if (!url.pathname.endsWith(TRACES_PATH)) url.pathname = url.pathname.replace(/\/?$/, TRACES_PATH);
+    const { clock, log } = this.#core.environment;
+    return new SpanExport({ cluster, node, version }, (json) => postJson(url.href, json), clock, log);
+  }
+
+  readonly #refresh = (): void => {
+    const { node, environment } = this.#core;
+    const later = (): void => {
+      if (!this.#isStopped) this.#timer = environment.clock.after(REFRESH_MS, this.#refresh);
+    };
+    this.settings.publish(() => {
+      if (this.#isStopped || node.lanes[0]?.group.isMember === true) later();
+      else node.settingsCatalog.refresh(later);
+    });
+  };
+}

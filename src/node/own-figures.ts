@@ -1,0 +1,112 @@
+/** Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread. */
+import { at } from "../core/assert.ts";
+import type { ConnectionFigures, NodeFigures, ShardFigures, ThreadFigures } from "../core/node-figures.ts";
+import type { CertificateStatus } from "../env/credentials.ts";
+import { descriptorsMax } from "../env/descriptors.ts";
+import { MemoryDisk } from "../env/memory-disk.ts";
+import { diskSpace, openDescriptorCount } from "../env/system-figures.ts";
+import type { ClientPort } from "../server/client-port.ts";
+import type { NodeCore } from "./node-core.ts";
+
+/** What the ports know. */
+export interface PortState {
+  readonly addresses: NodeFigures["addresses"];
+  readonly certificate: CertificateStatus | null;
+}
+
+export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certificate }: PortState): NodeFigures {
+  const { clock, disk } = core.environment;
+  const { coordinator } = core.node;
+  const { series, slow, spans } = port.operations;
+  const rings = core.shards.rings();
+  const shards = shardFigures(core, rings.length);
+  const threads = rings.map((ofThread, thread) => threadFigures(ofThread, at(shards, thread), shards));
+  const { user, system } = process.cpuUsage();
+  const { rss, heapUsed } = process.memoryUsage();
+  const openFilesMax = descriptorsMax();
+  const peers = coordinator.members().filter(({ name }) => name !== coordinator.nodeName);
+  return {
+    version: port.settings.version,
+    bunVersion: Bun.version,
+    timeMs: clock.wallMs(),
+    uptimeMs: Math.round(clock.monotonicMs() - port.startedMs),
+    addresses,
+    cpuMs: (user + system) / 1000,
+    openFiles: openDescriptorCount(),
+    openFilesMax: Number.isFinite(openFilesMax) ? openFilesMax : null,
+    certificateExpiryMs: certificate === null ? null : Date.parse(certificate.until),
+    disk: disk instanceof MemoryDisk ? null : diskSpace(core.settings.data),
+    residentBytes: rss,
+    memoryBytes: {
+      heap: heapUsed,
+      memtables: sum(
+        shards,
+        ({ storage }) => storage.memtableBytes + (storage.arenasInUse - 1) * storage.memtableBytesMax,
+      ),
+      blockCache: sum(threads, ({ blockCacheBytes }) => blockCacheBytes),
+      tableIndexes: sum(shards, ({ storage }) => storage.tableIndexBytes),
+      hotKeys: sum(shards, ({ storage }) => storage.hotKeyBytes),
+      rings: sum(rings, (pair) => 2 * (pair?.capacityBytes ?? 0)),
+      clients: port.memory.bytes,
+    },
+    connections: connectionFigures(port),
+    peers: peers.map(({ name, connected }) => ({ name, connected })),
+    ...series.read(),
+    errors: Object.fromEntries(port.traffic.errors),
+    slowCount: slow.slowCount,
+    spans: { exported: 0, dropped: 0, ...spans?.counts },
+    figures: coordinator.figures(),
+    threads,
+    shards,
+  };
+}
+
+function shardFigures({ node, shards }: NodeCore, threadCount: number): readonly ShardFigures[] {
+  return node.coordinator.shards().map((status) => {
+    const { group } = at(node.lanes, status.shard);
+    const { elections, leaderChanges } = group.electionCounts;
+    return {
+      ...status,
+      ...at(shards.meters, status.shard).read(),
+      thread: status.shard % threadCount,
+      elections,
+      leaderChanges,
+      lags: group.lags.map(({ id, entries }) => ({ name: node.members.nameOf(id) ?? `(${id})`, entries })),
+      commitTimes: group.commitTimes,
+    };
+  });
+}
+
+/** The shards of a thread share a cache. The one that has published the most look-ups has its newest state. */
+function threadFigures(
+  rings: ThreadFigures["rings"],
+  first: ShardFigures,
+  all: readonly ShardFigures[],
+): ThreadFigures {
+  const lookUps = ({ storage }: ShardFigures): number => storage.blockCacheHits + storage.blockCacheMisses;
+  const newest = all.reduce(
+    (best, one) => (one.thread === best.thread && lookUps(one) > lookUps(best) ? one : best),
+    first,
+  );
+  const { blockCacheBytes, blockCacheHits, blockCacheMisses } = newest.storage;
+  return { rings, blockCacheBytes, blockCacheHits, blockCacheMisses };
+}
+
+function connectionFigures(port: ClientPort): ConnectionFigures {
+  const { traffic } = port;
+  return {
+    open: port.connectionCount,
+    binary: port.binaryCount,
+    max: port.settings.connectionsMax,
+    accepted: traffic.acceptedCount,
+    refused: traffic.refusedCount,
+    evicted: port.memory.cutOffCount + traffic.slowReaderCount,
+    refusedLogins: port.access.refusedCount,
+    receivedBytes: traffic.receivedBytes,
+    sentBytes: traffic.sentBytes,
+  };
+}
+
+function sum<Item>(items: readonly Item[], of: (item: Item) => number): number {
+  return items.reduce((total, item) => total + of(item), 0);
+}

@@ -1,0 +1,62 @@
+/**
+ * Times one REST or gRPC call, from its head to the end of its reply; a stream only up to its first part. A call on data counts
+ * under the name of its operation, as in the binary protocol, and any other under its route. Main thread only.
+ */
+import type { IncomingHttpHeaders } from "node:http";
+import { ANSWERING, type AnswerTimes } from "../../cluster/answer-times.ts";
+import { parseTraceContext } from "../../core/trace-context.ts";
+import type { BinaryReply, BinaryRequest } from "../../wire/binary-messages.ts";
+import type { Operations, TimedClient } from "./operations.ts";
+import { beginRequest } from "./request-timer.ts";
+
+export class CallTimer {
+  readonly #operations: Operations;
+  readonly #headers: IncomingHttpHeaders;
+  readonly #arrivedMs: number;
+  /** Null before the call is admitted, and after it is recorded. */
+  #client: TimedClient | null = null;
+  #purpose = "";
+  #request: BinaryRequest | null = null;
+  #takenMs = 0;
+  #times: AnswerTimes | null = null;
+  #error: string | null = null;
+
+  constructor(operations: Operations, headers: IncomingHttpHeaders) {
+    this.#operations = operations;
+    this.#headers = headers;
+    this.#arrivedMs = operations.clock.monotonicMs();
+  }
+
+  /** Only admitted calls are recorded. `purpose`: "http" or "grpc", a blank, and the route. */
+  admitted(purpose: string, remoteAddress: string, login: TimedClient["login"]): void {
+    this.#purpose = purpose;
+    this.#client = { remoteAddress, login, shown: { name: this.#headers["user-agent"] ?? "" } };
+  }
+
+  /** Of several requests the last one names the call. */
+  begun(request: BinaryRequest): void {
+    this.#request = request;
+    this.#takenMs = this.#operations.clock.monotonicMs();
+  }
+
+  replied(reply: BinaryReply, isStream: boolean): void {
+    this.#times = ANSWERING.times;
+    this.#error = reply.type === "error" ? reply.code : null;
+    if (isStream) this.end();
+  }
+
+  end(): void {
+    const [operations, client, request] = [this.#operations, this.#client, this.#request];
+    if (client === null) return;
+    this.#client = null;
+    const run =
+      request === null
+        ? operations.begin(this.#purpose.slice(this.#purpose.indexOf(" ") + 1), "other", "", this.#arrivedMs, 0)
+        : beginRequest(operations, request, this.#arrivedMs, this.#takenMs);
+    const { traceparent, tracestate = "" } = this.#headers;
+    if (typeof traceparent === "string") run.trace = parseTraceContext(traceparent, String(tracestate));
+    run.times = this.#times;
+    run.error = this.#error;
+    operations.end(run, this.#purpose.startsWith("grpc") ? "grpc" : "http", client, operations.clock.monotonicMs());
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * The latency histograms of a node, one for each protocol, command and bucket. Their number is bounded: only existing buckets get
+ * series, those of dropped buckets are removed, and beyond the limit operations count without a bucket. Main thread only.
+ */
+import { addLatencies, Histogram, NO_LATENCIES } from "../../core/histogram.ts";
+import type { NodeFigures, OperationFigures, OperationKind, Protocol } from "../../core/node-figures.ts";
+
+/** A series is 21 lines of /metrics. */
+const BUCKET_SERIES_MAX = 500;
+
+export interface Series extends Omit<OperationFigures, "latencies"> {
+  readonly times: Histogram;
+}
+
+export class OperationSeries {
+  /** By protocol, bucket and command. */
+  readonly #series: Record<Protocol, Map<string, Map<string, Series>>> = {
+    resp: new Map(),
+    binary: new Map(),
+    http: new Map(),
+    grpc: new Map(),
+  };
+  readonly #exists: (bucket: string) => boolean;
+  /** Of removed series, so that the totals never fall. */
+  readonly #removed = { read: NO_LATENCIES, write: NO_LATENCIES, other: NO_LATENCIES };
+  #bucketSeriesCount = 0;
+
+  constructor(exists: (bucket: string) => boolean) {
+    this.#exists = exists;
+  }
+
+  /** `command` is a name of the program, never a client's text. Do not keep the result. */
+  of(protocol: Protocol, command: string, kind: OperationKind, bucket: string): Series {
+    const label = kind === "other" ? "" : bucket;
+    return this.#series[protocol].get(label)?.get(command) ?? this.#add(protocol, command, kind, label);
+  }
+
+  read(): Pick<NodeFigures, "operations" | "totals"> {
+    const operations: OperationFigures[] = [];
+    const totals = { ...this.#removed };
+    for (const buckets of Object.values(this.#series)) {
+      for (const [bucket, commands] of buckets) {
+        const isDropped = bucket !== "" && !this.#exists(bucket);
+        for (const { times, ...labels } of commands.values()) {
+          const latencies = times.read();
+          const { kind } = labels;
+          totals[kind] = addLatencies(totals[kind], latencies);
+          if (isDropped) this.#removed[kind] = addLatencies(this.#removed[kind], latencies);
+          else operations.push({ ...labels, latencies });
+        }
+        if (isDropped && buckets.delete(bucket)) this.#bucketSeriesCount -= commands.size;
+      }
+    }
+    return { operations, totals };
+  }
+
+  #add(protocol: Protocol, command: string, kind: OperationKind, bucket: string): Series {
+    if (bucket !== "") {
+      const hasRoom = this.#bucketSeriesCount < BUCKET_SERIES_MAX;
+      if (!hasRoom || !this.#exists(bucket)) return this.of(protocol, command, kind, "");
+      this.#bucketSeriesCount += 1;
+    }
+    const buckets = this.#series[protocol];
+    const series = { protocol, command, kind, bucket, times: new Histogram() };
+    buckets.set(bucket, (buckets.get(bucket) ?? new Map<string, Series>()).set(command, series));
+    return series;
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Records finished operations of all protocols: in the histograms, in the slow-operation log, and as spans. Each protocol has a
+ * timer that begins and ends runs here. An operation that is neither slow nor traced allocates nothing. Main thread only.
+ */
+import { stageMicros } from "../../cluster/answer-times.ts";
+import type { OperationKind, Protocol, SlowOperation } from "../../core/node-figures.ts";
+import type { Clock } from "../../env/clock.ts";
+import { OperationSeries } from "./operation-series.ts";
+import { SlowLog } from "./slow-log.ts";
+import type { SpanExport } from "./span-export.ts";
+import { NO_KEY, TimedRun } from "./timed-run.ts";
+
+const RUN_OPERATIONS_MAX = 128;
+const SPARE_RUNS_MAX = 4096;
+const NAME_LENGTH_MAX = 255;
+
+/** The sender of operations. It is asked only about those that are slow or traced. */
+export interface TimedClient {
+  readonly remoteAddress: string;
+  readonly shown: { readonly name: string };
+  readonly login: { readonly principal: { readonly name: string } };
+}
+
+export class Operations {
+  readonly clock: Clock;
+  readonly series: OperationSeries;
+  readonly slow = new SlowLog();
+  /** Null without an endpoint. */
+  spans: SpanExport | null = null;
+  #spare: TimedRun | null = null;
+  #spareCount = 0;
+
+  constructor(clock: Clock, bucketExists: (bucket: string) => boolean) {
+    this.clock = clock;
+    this.series = new OperationSeries(bucketExists);
+  }
+
+  /** Whether the slow-operation log wants every operation by itself, with all its arguments. */
+  get logsAll(): boolean {
+    return this.slow.thresholdMs === 0;
+  }
+
+  /** Adds an operation to a run that has not ended, if it belongs there. */
+  joins(run: TimedRun, command: string, bucket: string, arrivedMs: number): boolean {
+    if (run.arrivedMs !== arrivedMs || run.command !== command || run.bucket !== bucket) return false;
+    if (run.count >= RUN_OPERATIONS_MAX || this.logsAll) return false;
+    run.count += 1;
+    return true;
+  }
+
+  /** Begins a run with one operation. */
+  begin(command: string, kind: OperationKind, bucket: string, arrivedMs: number, takenMs: number): TimedRun {
+    const run = this.#spare ?? new TimedRun();
+    if (run === this.#spare) this.#spareCount -= 1;
+    this.#spare = run.next;
+    run.next = null;
+    run.command = command;
+    run.kind = kind;
+    run.bucket = bucket;
+    run.arrivedMs = arrivedMs;
+    run.takenMs = takenMs;
+    run.count = 1;
+    run.awaited = 0;
+    run.argumentCount = 0;
+    run.keyBytes = NO_KEY;
+    return run;
+  }
+
+  /** Records the run, which must not be used afterwards. */
+  end(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): void {
+    const ms = nowMs - run.arrivedMs;
+    this.series.of(protocol, run.command, run.kind, run.bucket).times.add(ms, run.count);
+    if (ms >= this.slow.thresholdMs || run.trace !== null) this.#report(run, protocol, client, nowMs);
+    if (this.#spareCount === SPARE_RUNS_MAX) return;
+    run.times = null;
+    run.trace = null;
+    run.error = null;
+    run.texts = null;
+    run.next = this.#spare;
+    this.#spare = run;
+    this.#spareCount += 1;
+  }
+
+  #report(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): void {
+    const { arrivedMs, command, count, times, trace } = run;
+    const ms = nowMs - arrivedMs;
+    const describe = (): Omit<SlowOperation, "id"> => ({
+      timeMs: Math.round(this.clock.wallMs() - ms),
+      micros: Math.round(ms * 1000),
+      stageMicros: stageMicros(arrivedMs, run.takenMs, times, nowMs),
+      forwarded: times?.source === "leader",
+      protocol,
+      command: protocol === "resp" && run.isUpperCase ? command.toUpperCase() : command,
+      bucket: run.kind === "other" ? "" : run.bucket,
+      arguments: run.arguments(),
+      count,
+      address: client.remoteAddress,
+      clientName: client.shown.name.slice(0, NAME_LENGTH_MAX),
+      user: client.login.principal.name,
+      traceId: trace?.traceId ?? null,
+    });
+    if (ms >= this.slow.thresholdMs) this.slow.add(count, nowMs, describe);
+    if (trace?.isSampled === true) this.spans?.add(trace, run.error, describe);
+  }
+}
+
+/** A bucket's name from a request that has not been checked yet; empty if it is too long to be one. */
+export function boundedName(bucket: string): string {
+  return bucket.length > NAME_LENGTH_MAX ? "" : bucket;
+}

@@ -1,0 +1,74 @@
+/** Copies the figures of one generation of a shard to shared memory (bridge/shard-meters.ts). Shard thread. */
+import { PLACE, type ShardMeters } from "../bridge/shard-meters.ts";
+import type { Recovered } from "./recovery.ts";
+import type { ShardEnvironment } from "./shard-environment.ts";
+
+export class PublishedFigures {
+  readonly #parts: Recovered;
+  readonly #meters: ShardMeters;
+  readonly #env: ShardEnvironment;
+  readonly #shard: number;
+  /** The state of the tables whose figures are published. */
+  #publishCount = -1;
+
+  constructor(parts: Recovered, meters: ShardMeters, env: ShardEnvironment, shard: number) {
+    this.#parts = parts;
+    this.#meters = meters;
+    this.#env = env;
+    this.#shard = shard;
+    parts.log.times = { clock: env.clock, writes: meters.writeTimes, syncs: meters.syncTimes };
+    meters.storage[PLACE.memtableBytesMax] = parts.store.active.bytesMax;
+    this.update();
+  }
+
+  /** Runs after every turn, so it walks over the tables only if they have changed. */
+  update(): void {
+    const { store, state, tree, log, blockCache } = this.#parts;
+    const { storage } = this.#meters;
+    const segments = log.stats();
+    const cache = blockCache.stats;
+    storage[PLACE.memtableBytes] = store.active.bytesUsed;
+    storage[PLACE.memtableEntries] = store.active.entryCount;
+    storage[PLACE.arenasInUse] = store.arenas.inUseCount;
+    storage[PLACE.snapshotCount] = store.snapshots.count;
+    storage[PLACE.segmentCount] = segments.segmentCount;
+    storage[PLACE.segmentBytes] = segments.segmentBytes;
+    storage[PLACE.logBytes] = segments.writtenBytes;
+    storage[PLACE.writeDelayMicros] = state.writeDelayMicros;
+    storage[PLACE.stallCount] = state.stallCount;
+    storage[PLACE.bloomChecks] = tree.filterCounts.checks;
+    storage[PLACE.bloomRejections] = tree.filterCounts.rejections;
+    storage[PLACE.blockCacheBytes] = cache.byteCount;
+    storage[PLACE.blockCacheHits] = cache.hitCount;
+    storage[PLACE.blockCacheMisses] = cache.missCount;
+    if (tree.publishCount !== this.#publishCount) this.#updateTables();
+  }
+
+  #updateTables(): void {
+    const { tree } = this.#parts;
+    const { storage, levelTables, levelBytes } = this.#meters;
+    const stats = tree.stats();
+    this.#publishCount = tree.publishCount;
+    for (const name of OF_TABLES) storage[PLACE[name]] = stats[name];
+    storage[PLACE.flushedIndex] = tree.flushed.index;
+    storage[PLACE.debtBytes] = tree.debtBytes;
+    levelTables.set(stats.tablesPerLevel);
+    levelBytes.set(stats.bytesPerLevel);
+    const levels = stats.tablesPerLevel.join("/");
+    if (stats.tableCount > 0) this.#env.log.debug("tables of the shard", { shard: this.#shard, levels });
+  }
+}
+
+const OF_TABLES = [
+  "tableCount",
+  "tableBytes",
+  "tableEntries",
+  "tableIndexBytes",
+  "runCount",
+  "flushCount",
+  "flushBytes",
+  "compactionCount",
+  "compactionBytes",
+  "valueFileBytes",
+  "hotKeyBytes",
+] as const;
