@@ -12,7 +12,7 @@ import {
   NO_SETTINGS,
   SETTINGS_KEY,
   type SettingChanges,
-} from "../record/settings-format.ts";
+} from "../record/cluster-settings-format.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 
 const CATALOG_SHARD = 0;

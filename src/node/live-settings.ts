@@ -14,7 +14,7 @@ import type { SettingsCatalog } from "../cluster/settings-catalog.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { SettingState } from "../core/node-figures.ts";
 import type { Environment } from "../env/environment.ts";
-import type { SettingChanges } from "../record/settings-format.ts";
+import type { SettingChanges } from "../record/cluster-settings-format.ts";
 import type { SettingsControl } from "../server/node-control.ts";
 import { type ChangedSettings, readChangedSettings, writeChangedSettings } from "./changed-settings-file.ts";
 import { isSetting, type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";

@@ -127,7 +127,7 @@ export const CommandType = {
   forgetCommit: 42,
   /** In the system bucket of every shard: the settings of a bucket (bucket-settings-format.ts). Result: ok. */
   setBucket: 43,
-  /** Catalog (shard 0): changes settings of the cluster (settings-format.ts). Result: bytes, the new entry; or TOO_LARGE. */
+  /** Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or TOO_LARGE. */
   changeSettings: 56,
 } as const;
 export type CommandType = (typeof CommandType)[keyof typeof CommandType];

@@ -1,7 +1,7 @@
 /** Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only. */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { ClusterReport, Reports, SettingScope } from "../core/node-figures.ts";
-import type { SettingChanges } from "../record/settings-format.ts";
+import type { SettingChanges } from "../record/cluster-settings-format.ts";
 
 export interface NodeControl {
   /** Begins to stop the node, as a signal does. False if that is not possible here. */

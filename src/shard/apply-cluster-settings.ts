@@ -1,4 +1,4 @@
-/** Merges changes into the settings of the cluster (record/settings-format.ts). Shard thread. */
+/** Merges changes into the settings of the cluster (record/cluster-settings-format.ts). Shard thread. */
 import { utf8 } from "../core/bytes.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import {
@@ -7,7 +7,7 @@ import {
   NO_SETTINGS,
   SETTINGS_BYTES_MAX,
   SETTINGS_KEY,
-} from "../record/settings-format.ts";
+} from "../record/cluster-settings-format.ts";
 import { noCatalog } from "./apply-catalog.ts";
 import type { CommandContext } from "./command-context.ts";
 

@@ -3,7 +3,7 @@ import type { EnvelopeError } from "../../src/core/errors.ts";
 import { MemoryDisk } from "../../src/env/memory-disk.ts";
 import { type SettingValues, settingsFrom } from "../../src/node/config.ts";
 import { LiveSettings } from "../../src/node/live-settings.ts";
-import type { SettingChanges } from "../../src/record/settings-format.ts";
+import type { SettingChanges } from "../../src/record/cluster-settings-format.ts";
 
 export const DATA = "/data";
 

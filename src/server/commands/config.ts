@@ -6,7 +6,7 @@ import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { changeUser } from "../access/user-changes.ts";
-import type { SettingChanges } from "../../record/settings-format.ts";
+import type { SettingChanges } from "../../record/cluster-settings-format.ts";
 import { errorReply } from "../error-reply.ts";
 import { NO_OPTIONS, passwordOf } from "../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./kit/live-settings.ts";

@@ -4,6 +4,7 @@ import { type HttpReply, jsonReply } from "./http-reply.ts";
 import { openApiDocument } from "./openapi.ts";
 import { type Route, route } from "./route.ts";
 import { HEALTH_ROUTES } from "./routes/health.ts";
+import { MONITOR_ROUTES } from "./routes/monitor.ts";
 import { SESSION_ROUTES } from "./routes/session.ts";
 import { USER_ROUTES } from "./routes/users.ts";
 
@@ -13,6 +14,7 @@ export const ROUTES: readonly Route[] = [
   ...SESSION_ROUTES,
   ...USER_ROUTES,
   ...HEALTH_ROUTES,
+  ...MONITOR_ROUTES,
   route({
     id: "getOpenApi",
     method: "GET",

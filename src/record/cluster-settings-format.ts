@@ -1,5 +1,5 @@
 /**
- * The settings that were changed for the whole cluster: one entry of the catalog, under `settings` in the system bucket of shard 0.
+ * The settings that were changed for the whole cluster: one entry of the catalog, under `cluster-settings` in the system bucket of shard 0.
  * The command `changeSettings` has the same form, with revision 0, and with nil for a setting that is reset.
  *
  *   MessagePack [revision, [[name, text], …]]
@@ -10,7 +10,7 @@ import { encode } from "@msgpack/msgpack";
 import { EnvelopeError } from "../core/errors.ts";
 import { decodePack } from "./decode-pack.ts";
 
-export const SETTINGS_KEY = "settings";
+export const SETTINGS_KEY = "cluster-settings";
 export const SETTINGS_BYTES_MAX = 4096;
 
 /** Texts by name; null: back to the value of the start. */

@@ -1,0 +1,145 @@
+/** Routes for monitoring and tuning: metrics, the reports of all nodes, and this node's settings. */
+import { z } from "zod";
+import { EnvelopeError } from "../../../core/errors.ts";
+import type { ClusterReport, Reports } from "../../../core/node-figures.ts";
+import { metricsOf } from "../../monitor/metrics.ts";
+import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
+import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
+import type { NodeReports } from "../../node-control.ts";
+import type { HttpNode } from "../http-node.ts";
+import { HttpReply, jsonReply } from "../http-reply.ts";
+import { type Route, type RouteRequest, route } from "../route.ts";
+
+const NAME_LENGTH_MAX = 64;
+const VALUE_LENGTH_MAX = 256;
+
+const SETTING = z
+  .object({
+    name: z.string(),
+    value: z.string(),
+    startValue: z.string().describe("The value to which a reset returns."),
+    live: z.enum(["node", "cluster"]).nullable().describe("Where a change applies; null: it needs a restart."),
+    changed: z.boolean(),
+    description: z.string(),
+    choices: z.array(z.string()).nullable(),
+  })
+  .meta({ id: "Setting" });
+const SETTINGS = z.object({ settings: z.array(SETTING) });
+const CHANGES = z.record(
+  z.string().max(NAME_LENGTH_MAX),
+  z.union([z.string().max(VALUE_LENGTH_MAX), z.number(), z.boolean(), z.null()]),
+);
+const FIGURES = z.looseObject({ version: z.string(), timeMs: z.number(), uptimeMs: z.number() });
+const SLOW = z.looseObject({
+  timeMs: z.number(),
+  micros: z.number(),
+  command: z.string(),
+  stageMicros: z.record(z.string(), z.number()),
+});
+const EVENT = z.looseObject({ timeMs: z.number(), level: z.string(), module: z.string(), message: z.string() });
+
+export const MONITOR_ROUTES: readonly Route[] = [
+  route({
+    id: "getMetrics",
+    method: "GET",
+    path: "/metrics",
+    summary: "The metrics of this node as Prometheus text, or as OpenMetrics if Accept prefers that",
+    access: "login",
+    replyType: "text/plain",
+    handle: ({ node, caller, headers }) => {
+      const format = acceptedFormat(headers.accept ?? "");
+      const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
+      return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
+    },
+  }),
+  route({
+    id: "getClusterFigures",
+    method: "GET",
+    path: "/v1/cluster/figures",
+    summary: "Counters, latencies and shards of every node",
+    access: "login",
+    reply: ofAllNodes(FIGURES),
+    handle: async ({ node, caller }) =>
+      jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal)),
+  }),
+  listRoute("getClusterSlowOperations", "slow", "The slow operations of every node, newest first", SLOW),
+  listRoute("getClusterEvents", "events", "The recent log lines of every node, newest first", EVENT),
+  listRoute("getClusterSettings", "settings", "The settings of every node", SETTING),
+  route({
+    id: "getSettings",
+    method: "GET",
+    path: "/v1/settings",
+    summary: "The settings of this node",
+    access: "cluster",
+    reply: SETTINGS,
+    handle: ({ node }) => ownSettings(node),
+  }),
+  route({
+    id: "changeSettings",
+    method: "PATCH",
+    path: "/v1/settings",
+    summary: "Changes settings by name and keeps the changes; null resets one",
+    access: "cluster",
+    body: CHANGES,
+    reply: SETTINGS,
+    handle: changeSettings,
+  }),
+];
+
+function listRoute(id: string, name: keyof Reports, summary: string, item: z.ZodType): Route {
+  return route({
+    id,
+    method: "GET",
+    path: `/v1/cluster/${name}`,
+    summary,
+    access: "cluster",
+    reply: ofAllNodes(z.array(item)),
+    handle: async ({ node }) => jsonReply(200, await gather(node, name)),
+  });
+}
+
+function ofAllNodes(report: z.ZodType): z.ZodType {
+  const member = z.object({
+    name: z.string(),
+    rack: z.string(),
+    state: z.enum(["member", "leaving"]),
+    report: report.nullable(),
+    problem: z.enum(["unreachable", "timeout", "outdated"]).nullable().describe("Why there is no report."),
+    roundTripMs: z.number(),
+    clockAheadMs: z.number(),
+  });
+  return z.object({ cluster: z.string(), node: z.string(), timeMs: z.number(), nodes: z.array(member) });
+}
+
+async function changeSettings({
+  node,
+  caller,
+  body,
+}: RouteRequest<unknown, unknown, z.output<typeof CHANGES>>): Promise<HttpReply> {
+  const { settings } = node.port.control;
+  const changes = new Map(Object.entries(body).map(([name, value]) => [name, value === null ? null : String(value)]));
+  // Checked before the audit log gets the values: one under an unknown name may be a password.
+  for (const [name, text] of changes) {
+    const problem = settings.problemOf(name, text);
+    if (problem !== null) throw new EnvelopeError("INVALID_ARGUMENT", `${name} ${problem}`);
+  }
+  const change = (): Promise<void> =>
+    new Promise((resolve, reject) => settings.change(changes, (failure) => (failure ? reject(failure) : resolve())));
+  const details = { settings: [...changes].map(([name, text]) => (text === null ? name : `${name}=${text}`)) };
+  await caller.act("config|set", change, details);
+  return ownSettings(node);
+}
+
+function ownSettings(node: HttpNode): HttpReply {
+  return jsonReply(200, { settings: reportsOf(node).own("settings") });
+}
+
+function gather<Name extends keyof Reports>(node: HttpNode, name: Name): Promise<ClusterReport<Reports[Name]>> {
+  return new Promise((resolve) => reportsOf(node).ofCluster(name, resolve));
+}
+
+function reportsOf({ port }: HttpNode): NodeReports {
+  const { reports } = port.control;
+  if (reports === null) throw new EnvelopeError("UNAVAILABLE", "this port belongs to no node");
+  return reports;
+}

@@ -1,0 +1,120 @@
+/** The metrics of a node: the name and meaning of each, and its place in the figures. docs/monitoring.md lists them. */
+import type { NodeFigures, ShardFigures, ThreadFigures } from "../../core/node-figures.ts";
+import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
+
+/** `read` gives one value, several with labels, or nothing. */
+type Metric<Source> = readonly [
+  name: string,
+  help: string,
+  read: (source: Source) => Value | readonly Sample[] | null | undefined,
+];
+
+const PREFIX = "envelopedb_";
+
+/** Under the names that all Prometheus clients use. */
+// biome-ignore format: one line for each metric
+const OF_PROCESS: readonly Metric<NodeFigures>[] = [
+  ["cpu_seconds_total", "Processor time of all threads.", (n) => n.cpuMs / 1000],
+  ["resident_memory_bytes", "Resident memory, with mapped tables.", (n) => n.residentBytes],
+  ["start_time_seconds", "Start of the process, since 1970.", () => Math.floor(performance.timeOrigin / 1000)],
+  ["open_fds", "Open file descriptors.", (n) => n.openFiles],
+  ["max_fds", "Limit of file descriptors.", (n) => n.openFilesMax],
+];
+
+// biome-ignore format: one line for each metric
+const OF_NODE: readonly Metric<NodeFigures>[] = [
+  ["build_info", "The release.", (n) => [[{ version: n.version, bun: n.bunVersion }, 1]]],
+  ["operations_total", "Answered operations.", (n) => n.operations.map(({ latencies, ...labels }) => [labels, latencies.count])],
+  ["operation_duration_seconds", "Time from request to reply.", (n) => n.operations.map(({ latencies, ...labels }) => [labels, latencies])],
+  ["errors_total", "Error replies.", (n) => by("code", { TRYAGAIN: 0, UNKNOWN: 0, ...n.errors })],
+  ["slow_operations_total", "Operations that took slowLogMicros or longer.", (n) => n.slowCount],
+  ["traced_operations_total", "Operations with a sampled trace context.", (n) => by("outcome", n.spans)],
+  ["waiting_requests", "Entries and reads that wait here, and operations that wait for another node.", figures("place", { local: "pending_requests", forwarded: "forwarded_requests" })],
+  ["key_reads_total", "Reads of single keys, by what answered them.", figures("source", { memtable: "reads_from_memory", shard: "reads_from_shard" })],
+  ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
+  ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary })],
+  ["connections_max", "Limit of connections.", (n) => n.connections.max],
+  ["connections_accepted_total", "Accepted connections.", (n) => n.connections.accepted],
+  ["connections_refused_total", "Connections refused at the limit.", (n) => n.connections.refused],
+  ["connections_evicted_total", "Connections closed for their memory or unread replies.", (n) => n.connections.evicted],
+  ["logins_refused_total", "Failed logins.", (n) => n.connections.refusedLogins],
+  ["client_bytes_total", "Traffic of clients.", ({ connections: c }) => by("direction", { in: c.receivedBytes, out: c.sentBytes })],
+  ["memory_bytes", "Memory by purpose.", (n) => by("purpose", n.memoryBytes)],
+  ["disk_free_bytes", "Free space of the file system with the data.", (n) => n.disk?.freeBytes],
+  ["disk_size_bytes", "Size of the file system with the data.", (n) => n.disk?.totalBytes],
+  ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
+  ["clock_behind_seconds", "How far the wall clock is behind the time of the cluster.", (n) => (n.figures["clock_behind_ms"] ?? 0) / 1000],
+  ["certificate_expiry_timestamp_seconds", "End of the TLS certificate, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],
+  ["figure", "The figures of /status.", (n) => by("name", n.figures)],
+];
+
+// biome-ignore format: one line for each metric
+const OF_THREAD: readonly Metric<ThreadFigures>[] = [
+  ["block_cache_hits_total", "Blocks found in the cache.", (t) => t.blockCacheHits],
+  ["block_cache_misses_total", "Blocks that had to be read or unpacked.", (t) => t.blockCacheMisses],
+  ["ring_fill_ratio", "Unread part of a ring between the main thread and a worker.", ({ rings: r }) => r && by("ring", { requests: r.requestBytes / r.capacityBytes, replies: r.replyBytes / r.capacityBytes })],
+];
+
+// biome-ignore format: one line for each metric
+const OF_SHARD: readonly Metric<ShardFigures>[] = [
+  ["shard_readable", "1 if reads are answered through this node.", (s) => Number(s.readable)],
+  ["shard_writable", "1 if writes are accepted through this node.", (s) => Number(s.writable)],
+  ["raft_is_leader", "1 if this node leads the shard.", (s) => Number(s.role === "leader")],
+  ["raft_term", "The current term.", (s) => s.term],
+  ["raft_elections_total", "Terms in which this node was a candidate.", (s) => s.elections],
+  ["raft_leader_changes_total", "Terms in which this node saw a leader.", (s) => s.leaderChanges],
+  ["raft_commit_index", "The last committed entry.", (s) => s.commitIndex],
+  ["raft_applied_index", "The last entry applied here.", (s) => s.appliedIndex],
+  ["raft_lag_entries", "Committed entries that a replica has not confirmed to this leader.", (s) => s.lags.map(({ name, entries }) => [{ peer: name }, entries])],
+  ["raft_commit_duration_seconds", "Time from the proposal of an entry to its commit.", (s) => s.commitTimes],
+  ["log_write_duration_seconds", "Time to write a group of entries.", (s) => s.writeTimes],
+  ["log_sync_duration_seconds", "Time to sync the log.", (s) => s.syncTimes],
+  ["memtable_fill_ratio", "Used part of the active memtable.", ({ storage: s }) => s.memtableBytes / s.memtableBytesMax],
+  ["memtables_in_use", "Active, frozen and still readable memtables.", (s) => s.storage.arenasInUse],
+  ["level_tables", "Tables of a level.", (s) => s.levels.map(({ tables }, level) => [{ level }, tables])],
+  ["level_bytes", "Size of the tables of a level.", (s) => s.levels.map(({ bytes }, level) => [{ level }, bytes])],
+  ["bloom_checks_total", "Look-ups that asked a bloom filter.", (s) => s.storage.bloomChecks],
+  ["bloom_rejections_total", "Look-ups that a bloom filter spared a block.", (s) => s.storage.bloomRejections],
+  ["flushes_total", "Memtables written to tables.", (s) => s.storage.flushCount],
+  ["compactions_total", "Finished compactions.", (s) => s.storage.compactionCount],
+  ["compaction_debt_bytes", "Bytes that compaction still has to rewrite.", (s) => s.storage.debtBytes],
+  ["write_delay_seconds", "How long a MiB of writes is held back for compaction.", (s) => s.storage.writeDelayMicros / 1e6],
+  ["write_stalls_total", "Times that no memtable was free.", (s) => s.storage.stallCount],
+  ["disk_used_bytes", "Size of the files of a shard.", ({ storage: s }) => by("purpose", { log: s.segmentBytes, tables: s.tableBytes, values: s.valueFileBytes })],
+  ["disk_written_bytes_total", "Bytes written.", ({ storage: s }) => by("purpose", { log: s.logBytes, flush: s.flushBytes, compaction: s.compactionBytes })],
+  ["quarantined_files", "Files that are known to be damaged.", (s) => s.quarantined],
+];
+
+export function metricsOf(node: NodeFigures): readonly Family[] {
+  return [
+    ...families("process_", OF_PROCESS, [node], () => ({})),
+    ...families(PREFIX, OF_NODE, [node], () => ({})),
+    ...families(PREFIX, OF_THREAD, node.threads, (thread) => ({ thread })),
+    ...families(PREFIX, OF_SHARD, node.shards, (shard) => ({ shard })),
+  ];
+}
+
+function families<Source>(
+  prefix: string,
+  metrics: readonly Metric<Source>[],
+  sources: readonly Source[],
+  labelsOf: (place: number) => Labels,
+): readonly Family[] {
+  return metrics.map(([name, help, read]) => {
+    const samples = sources.flatMap((source, place) => {
+      const found = read(source) ?? [];
+      const own: readonly Sample[] = typeof found === "number" || "counts" in found ? [[{}, found]] : found;
+      return own.map(([labels, value]): Sample => [{ ...labelsOf(place), ...labels }, value]);
+    });
+    return { name: prefix + name, help, samples };
+  });
+}
+
+function by(label: string, values: Readonly<Record<string, number>>): readonly Sample[] {
+  return Object.entries(values).map(([name, value]) => [{ [label]: name }, value]);
+}
+
+/** `names`: the name of a figure of /status for each value of the label. */
+function figures(label: string, names: Readonly<Record<string, string>>): (node: NodeFigures) => readonly Sample[] {
+  return (node) => Object.entries(names).map(([value, name]) => [{ [label]: value }, node.figures[name] ?? 0]);
+}
