@@ -1,4 +1,4 @@
-/** `config get`, `set` and `reset`: the settings of running nodes. */
+/** `config get`, `set` and `unset`: the settings of running nodes. */
 import type { Command } from "commander";
 import { replyText } from "../client/reply.ts";
 import { utf8 } from "../core/bytes.ts";
@@ -26,10 +26,10 @@ export function addConfig(program: Command): void {
     .action((name: string, value: string, more: string[], flags: TargetFlags) =>
       change(flags, ["SET", name, value, ...more]),
     );
-  addTargetOptions(config.command("reset"))
+  addTargetOptions(config.command("unset"))
     .description("return settings to the values with which the nodes were started")
     .argument("<names...>")
-    .action((names: string[], flags: TargetFlags) => change(flags, ["RESET", ...names]));
+    .action((names: string[], flags: TargetFlags) => change(flags, ["UNSET", ...names]));
 }
 
 async function ask(flags: TargetFlags, command: readonly string[]): Promise<string> {

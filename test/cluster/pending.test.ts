@@ -44,12 +44,12 @@ test("a put is answered at its commit, a computed write at its result", () => {
   const writes = new PendingWrites();
   writes.add(entry(1, 4, waiter));
   writes.add(entry(2, 4, waiter));
-  writes.committed(logIndex(1), terms({ 1: 4, 2: 4 }));
+  writes.committed(logIndex(1), terms({ 1: 4, 2: 4 }), 0);
   expect(waiter.said).toEqual(["10:ok"]);
-  writes.applied(logIndex(1), 1, integerResult(7));
-  writes.applied(logIndex(1), 2, NIL);
+  writes.applied(logIndex(1), 1, integerResult(7), 0);
+  writes.applied(logIndex(1), 2, NIL, 0);
   expect(waiter.said).toEqual(["10:ok", "11:integer", "12:nil"]);
-  writes.committed(logIndex(2), terms({ 1: 4, 2: 4 }));
+  writes.committed(logIndex(2), terms({ 1: 4, 2: 4 }), 0);
   expect(waiter.said.slice(3)).toEqual(["20:ok"]);
   expect(writes.count).toBe(1);
 });
@@ -58,8 +58,8 @@ test("an entry of another term at the index means not executed, and a result for
   const waiter = recorder();
   const writes = new PendingWrites();
   writes.add(entry(1, 4, waiter));
-  writes.committed(logIndex(3), terms({ 1: 5 }));
-  writes.applied(logIndex(1), 1, integerResult(1));
+  writes.committed(logIndex(3), terms({ 1: 5 }), 0);
+  writes.applied(logIndex(1), 1, integerResult(1), 0);
   expect(waiter.said).toEqual(["10:UNAVAILABLE", "11:UNAVAILABLE", "12:UNAVAILABLE"]);
   expect(writes.count).toBe(0);
 });
@@ -70,10 +70,10 @@ test("what stands behind the commit in an older term's log will never be committ
   for (const index of [10, 11, 12, 13, 14]) writes.add(entry(index, 4, waiter));
   // Another leader's entry has taken the place of all but the first; this node leads again and proposes behind its own.
   writes.add(entry(13, 6, waiter));
-  writes.committed(logIndex(10), terms({ 10: 4 }));
-  writes.applied(logIndex(10), 1, NIL);
+  writes.committed(logIndex(10), terms({ 10: 4 }), 0);
+  writes.applied(logIndex(10), 1, NIL, 0);
   expect(waiter.said).toEqual(["100:ok", "101:nil"]);
-  writes.committed(logIndex(13), terms({ 10: 4, 11: 5, 12: 6, 13: 6 }));
+  writes.committed(logIndex(13), terms({ 10: 4, 11: 5, 12: 6, 13: 6 }), 0);
   const older = [11, 12, 13, 14].flatMap((index) => [0, 1, 2].map((which) => `${index * 10 + which}:UNAVAILABLE`));
   expect(waiter.said.slice(2)).toEqual([...older, "130:ok"]);
 });
@@ -82,7 +82,7 @@ test("an entry that the log does not reach back to any more may have been commit
   const waiter = recorder();
   const writes = new PendingWrites();
   writes.add(entry(1, 4, waiter));
-  writes.committed(logIndex(9), terms({ 9: 5 }));
+  writes.committed(logIndex(9), terms({ 9: 5 }), 0);
   expect(waiter.said).toEqual(["10:UNKNOWN_OUTCOME", "11:UNKNOWN_OUTCOME", "12:UNKNOWN_OUTCOME"]);
   expect(writes.count).toBe(0);
 });
@@ -92,13 +92,13 @@ test("what is late is unknown, never failed, and is answered once", () => {
   const writes = new PendingWrites();
   writes.add(entry(1, 4, waiter, 100));
   writes.add(entry(2, 4, waiter, 200));
-  writes.committed(logIndex(1), terms({ 1: 4 }));
-  writes.applied(logIndex(1), 1, NIL);
+  writes.committed(logIndex(1), terms({ 1: 4 }), 0);
+  writes.applied(logIndex(1), 1, NIL, 0);
   writes.expire(150);
   expect(waiter.said).toEqual(["10:ok", "11:nil", "12:UNKNOWN_OUTCOME"]);
   writes.expire(250);
   expect(waiter.said.slice(3)).toEqual(["20:UNKNOWN_OUTCOME", "21:UNKNOWN_OUTCOME", "22:UNKNOWN_OUTCOME"]);
-  writes.committed(logIndex(2), terms({ 1: 4, 2: 4 }));
+  writes.committed(logIndex(2), terms({ 1: 4, 2: 4 }), 0);
   expect(waiter.said.length).toBe(6);
 });
 

@@ -44,7 +44,7 @@ test.each([
     proposer.write(put(range("k"), range("v"), durability), waiter, 0);
   }
   proposer.propose(0);
-  proposer.answerCommitted();
+  proposer.answerCommitted(0);
   expect(entries.map(entryDurability)).toEqual([promised]);
   expect(said).toEqual(asked.map(() => ({ kind: "ok", durability: told })));
 });

@@ -94,6 +94,7 @@ test("COMMAND LIST names subcommands, with every filter", async () => {
   expect(listed(await ask("COMMAND", "LIST", "FILTERBY", "PATTERN", "config|*t"))).toEqual([
     "config|get",
     "config|set",
+    "config|unset",
     "config|resetstat",
   ]);
   const dangerous = listed(await ask("COMMAND", "LIST", "FILTERBY", "ACLCAT", "dangerous"));

@@ -137,7 +137,12 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   },
   { type: "credit", target: 7, credits: 300 },
   { type: "cancel", target: 0xffff_ffff },
-  { type: "trace", target: 7, traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", tracestate: "a=b" },
+  {
+    type: "trace",
+    target: 7,
+    traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+    tracestate: "a=b",
+  },
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
   ...PAST_REQUESTS,
   { type: "dropBucket", deadlineMs: 0, bucket: "orders" },

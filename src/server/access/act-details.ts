@@ -32,7 +32,7 @@ export function actDetails(entry: CommandInfo, request: RequestArguments): Audit
       return revocationDetails(request);
     case "config set":
       return settingDetails(request);
-    case "config reset":
+    case "config unset":
       return { settings: restOf(request, 2).slice(0, SETTINGS_MAX).map(bounded) };
     case "acl setuser":
       return { rules: restOf(request, 3).filter((rule) => PLAIN_RULE.test(rule)) };

@@ -192,7 +192,7 @@ const ACTS: ReadonlySet<string> = new Set([
   ],
   ...[
     "config set",
-    "config reset",
+    "config unset",
     "config rewrite",
     "config resetstat",
     "client kill",

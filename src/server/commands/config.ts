@@ -18,7 +18,7 @@ export const CONFIG_COMMANDS: readonly CommandEntry[] = [
   containerCommand("config", "Settings of this node, under their own names and under Redis's", [
     subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", configGet),
     subcommand("set", -4, "<name> <value> [<name> <value> ...]", "Change settings, and keep the change.", configSet),
-    subcommand("reset", -3, "<name> [<name> ...]", "Return settings to the values of the start.", configReset),
+    subcommand("unset", -3, "<name> [<name> ...]", "Return settings to the values of the start.", configUnset),
     subcommand("resetstat", 2, "", "Reset the counters of INFO.", (client) => {
       client.port.resetCounters();
       client.replyOk();
@@ -56,7 +56,7 @@ function configSet(client: ConnectedClient, request: RequestArguments): void {
   changeSettings(client, new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))));
 }
 
-function configReset(client: ConnectedClient, request: RequestArguments): void {
+function configUnset(client: ConnectedClient, request: RequestArguments): void {
   const changes = new Map<string, null>();
   for (let i = 2; i < request.count; i++) {
     const name = liveName(client.port, request.word(i));

@@ -86,7 +86,12 @@ export class RequestTimer {
 }
 
 /** Begins a run with the name, bucket and first key of a request. */
-export function beginRequest(operations: Operations, request: BinaryRequest, arrivedMs: number, takenMs: number): TimedRun {
+export function beginRequest(
+  operations: Operations,
+  request: BinaryRequest,
+  arrivedMs: number,
+  takenMs: number,
+): TimedRun {
   const kind = kindOf(request);
   const bucket = "bucket" in request ? boundedName(request.bucket) : "";
   const run = operations.begin(nameOf(request, kind), kind, bucket, arrivedMs, takenMs);
