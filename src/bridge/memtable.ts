@@ -66,6 +66,7 @@ export class MemtableWriter {
   /** The newest stamp of a snapshot; zero if there is none. */
   #keepHigh = 0;
   #keepLow = 0;
+  #keptBuckets: ReadonlySet<number> | null = null;
   /** Null if overwritten versions stay in place. */
   readonly #blocks: VersionBlocks | null;
 
@@ -107,6 +108,11 @@ export class MemtableWriter {
     this.#keepLow = stamp.low;
   }
 
+  /** From now on every overwritten version of these buckets is kept. */
+  keepBuckets(buckets: ReadonlySet<number>): void {
+    this.#keptBuckets = buckets.size === 0 ? null : buckets;
+  }
+
   /** The largest stamp inserted since the reset. */
   get newestStamp(): Stamp {
     return { high: this.#newestHigh, low: this.#newestLow };
@@ -139,7 +145,7 @@ export class MemtableWriter {
       if (version === 0) return false;
       const replaced = words[link]!;
       const isNewest = link === known + NODE_VERSIONS;
-      const isOverwrite = isNewest && this.#blocks !== null && !this.#isKept(replaced);
+      const isOverwrite = isNewest && this.#blocks !== null && !this.#isKept(replaced, bucket);
       // Versions older than the overwritten one exist only for snapshots.
       const keepsRest = isOverwrite && (this.#keepHigh | this.#keepLow) !== 0;
       const older = !isOverwrite ? replaced : keepsRest ? words[replaced + VERSION_OLDER]! : 0;
@@ -199,8 +205,9 @@ export class MemtableWriter {
     }
   }
 
-  /** Whether a snapshot reads at the version's stamp or later. */
-  #isKept(version: number): boolean {
+  /** Whether the bucket has a history, or a snapshot reads at the version's stamp or later. */
+  #isKept(version: number, bucket: number): boolean {
+    if (this.#keptBuckets?.has(bucket) === true) return true;
     if ((this.#keepHigh | this.#keepLow) === 0) return false;
     const high = this.#words[version + VERSION_STAMP]! >>> 0;
     const low = this.#words[version + VERSION_STAMP + 1]! >>> 0;

@@ -9,13 +9,18 @@
  *                       bound: optional blob, and when it is there u8 inclusive
  *             5 stamped u32 bucket, blob key, u8 metadata only
  *             6 stamped, watched: the same (Feature.watchedKeys)
+ *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
+import { PAST_QUERY } from "./past-read-format.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
 
-const READ = { get: 1, page: 2, sample: 3, scan: 4, stamped: 5 } as const satisfies Record<ReadRequest["type"], number>;
+const READ = { get: 1, page: 2, sample: 3, scan: 4, stamped: 5, past: 20 } as const satisfies Record<
+  ReadRequest["type"],
+  number
+>;
 const READ_WATCHED = 6;
 
 export function encodeRead(read: ReadRequest, into: ByteWriter): void {
@@ -34,6 +39,10 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
       into.u32(read.bytesMax);
       into.optionalBlob(read.pattern);
       into.u8(read.mode === "count" ? 1 : 0);
+      break;
+    case "past":
+      into.u32(read.bucket);
+      PAST_QUERY.write(read.query, into);
       break;
     case "sample":
       into.u32(read.bucket);
@@ -68,6 +77,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
         pattern: from.optionalBlob(),
         mode: from.flag() ? "count" : "keys",
       };
+    case READ.past:
+      return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
     case READ.sample:
       return { type: "sample", bucket: from.u32(), random: from.u32() };
     case READ.scan:

@@ -6,6 +6,7 @@ import type { LogIndex, NodeId, Term } from "../core/ids.ts";
 import type { ValueOf } from "../core/message-fields.ts";
 import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
+import type { PastQuery } from "./past-read-format.ts";
 import type {
   BOOT,
   INSTALL_FILE,
@@ -45,6 +46,8 @@ export type ReadRequest =
       readonly pattern: Uint8Array | null;
       readonly mode: "keys" | "count";
     }
+  /** A read at a pinned moment, or in the history of the bucket. */
+  | { readonly type: "past"; readonly bucket: number; readonly query: PastQuery }
   /** Result: bytes (a visible key of the bucket, selected by `random`, a u32), or nil if there is none. */
   | { readonly type: "sample"; readonly bucket: number; readonly random: number }
   | ScanRequest;

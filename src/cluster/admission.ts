@@ -65,6 +65,7 @@ export class Admission implements UsageGroup {
 
   /** Whether a queued operation stays queued. In a congested group a read would wait together with writes that came after it. */
   mustWait(work: Work): boolean {
+    if (this.#group.isPaused && work.kind === "write") return true;
     return this.#group.congested || this.#group.fences.awaits(bucketOf(work));
   }
 
@@ -125,7 +126,9 @@ export class Admission implements UsageGroup {
       const { bucket, key, metadataOnly } = work.read;
       return this.get({ bucket, key: rangeOf(key), metadataOnly }, terms, waiter, tag);
     }
-    const refusal = this.#refusal(bucketOf(work), null);
+    // A pinned moment outlives a fence, so the shard decides about reads of the past.
+    const isPast = work.kind === "read" && work.read.type === "past";
+    const refusal = isPast ? null : this.#refusal(bucketOf(work), null);
     if (refusal !== null) return refusal;
     const { reader, proposer } = this.#core;
     const minIndex = proposer.awaitedIndex(terms.minIndex);

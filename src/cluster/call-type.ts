@@ -4,5 +4,7 @@ export const CallType = {
   hold: 1,
   release: 2,
   listLocks: 3,
+  /** Feature.moments; see moments/taker.ts. */
+  takeMoment: 10,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];

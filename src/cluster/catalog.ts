@@ -197,6 +197,15 @@ export function bucketKey(name: string): Uint8Array {
   return utf8(BUCKET_PREFIX + name);
 }
 
+export type BucketPlace = Pick<BucketRef, "id" | "seed">;
+
+/** The bucket that a name means, given its entry in the catalog or null; null if there is no such bucket. */
+export function placeOf(name: string, entry: Uint8Array | null): BucketPlace | null {
+  if (entry === null) return isNumbered(name) ? { id: Number(name) + 1, seed: Number(name) + 1 } : null;
+  const { id, seed = id } = decode(entry) as BucketEntry;
+  return { id, seed };
+}
+
 function isNumbered(name: string): boolean {
   return /^(?:[0-9]|1[0-5])$/.test(name);
 }

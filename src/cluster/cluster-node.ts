@@ -31,6 +31,7 @@ import { LogLimits } from "./log-limits.ts";
 import type { MemberAdmin } from "./member-admin.ts";
 import { Members } from "./members.ts";
 import { Membership } from "./membership.ts";
+import { LeaderRounds } from "./moments/leader-rounds.ts";
 import { NodeCoordinator } from "./node-coordinator.ts";
 import { NodeHealth } from "./node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -68,6 +69,7 @@ export class ClusterNode implements NodeParts {
   readonly membership: Membership;
   readonly questions: NodeQuestions;
   readonly settingsCatalog = new SettingsCatalog(() => this.coordinator.dispatcher);
+  readonly momentRounds: LeaderRounds = new LeaderRounds(this);
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;

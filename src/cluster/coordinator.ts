@@ -12,6 +12,7 @@ import type { ByteRange } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { DiskCondition } from "./disk-latency.ts";
+import type { Moments } from "./moments/moments.ts";
 import type { NodeReport } from "./node-report-format.ts";
 import type { Write, WriteOptions } from "./write.ts";
 
@@ -203,6 +204,8 @@ export interface Coordinator {
   page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
   /** One page of the keys and values of one shard: entries. */
   scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
+  /** Snapshots over all shards, and the histories of buckets. */
+  readonly moments: Moments;
   /** Some key of one shard: bytes or nil. */
   sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void;
   /** On this node, every shard: memtables to tables (`flush`), or everything compacted (`compact`). Result: ok. */

@@ -3,7 +3,7 @@
  * a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
-import { stampMilliseconds } from "../core/stamp.ts";
+import { type Stamp, stampMilliseconds, ZERO_STAMP } from "../core/stamp.ts";
 import { type Configuration, isMember, NO_MEMBERS } from "../raft/configuration.ts";
 import type { Role } from "../raft/ready.ts";
 import type { ByteRange } from "../record/command-format.ts";
@@ -32,6 +32,8 @@ export abstract class GroupState {
   hasQuorumRoom = true;
   /** This node is about to stop. */
   isLeaving = false;
+  /** Writes wait, because a moment is being taken (moments/barrier.ts). */
+  isPaused = false;
   /** Null until the shard has recovered. */
   protected core: GroupCore | null = null;
   protected readonly latency: DiskLatency;
@@ -162,6 +164,17 @@ export abstract class GroupState {
 
   get openIndex(): number {
     return this.core?.proposer.openIndex ?? 0;
+  }
+
+  /** The newest stamp that this node has given or seen here. */
+  get newestStamp(): Stamp {
+    const { high, low } = this.core?.proposer.clock ?? ZERO_STAMP;
+    return { high, low };
+  }
+
+  /** Later commands get larger stamps than this one. */
+  observeStamp({ high, low }: Stamp): void {
+    this.core?.proposer.clock.observe(high, low);
   }
 
   /** The time in the newest stamp that this node has seen here. */

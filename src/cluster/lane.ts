@@ -91,7 +91,7 @@ export class Lane {
   admissionFor(ordering: ConnectionOrdering | null): Admission | null {
     const isQueued =
       this.#openCount > 0 && (this.forwarder.busy || this.followerReads.busy || this.heavyWrites.has(ordering));
-    return isQueued ? null : this.group.admission;
+    return isQueued || this.group.isPaused ? null : this.group.admission;
   }
 
   /** Whether clients have to be paused. */

@@ -6,18 +6,19 @@ import type { ShardStats } from "../bridge/shard-protocol.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
 import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
-import { errorResult, OK, type Result } from "../record/result.ts";
+import { OK, type Result } from "../record/result.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
 import { Feature, type Features } from "./features.ts";
+import { NodeMoments } from "./moments/node-moments.ts";
+import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
 import { SessionAdmin } from "./session-admin.ts";
 
-const NOT_UPGRADED = errorResult("UNAVAILABLE", "history and changes need a newer build on every member");
-
 export class NodeCoordinator extends Router implements Coordinator {
   readonly shardCount: number;
   readonly pointsPerShard: number;
+  readonly moments: NodeMoments;
   readonly features: Features;
   readonly nodeName: string;
   readonly #node: NodeParts;
@@ -28,6 +29,7 @@ export class NodeCoordinator extends Router implements Coordinator {
     this.#node = node;
     this.shardCount = node.lanes.length;
     this.pointsPerShard = node.tokens.pointsPerShard;
+    this.moments = new NodeMoments(node, this.dispatcher);
     this.features = node.features;
     this.nodeName = node.identity.nodeName;
     this.#sessions = new SessionAdmin(this.shardCount, node.random, (...command) =>
@@ -110,13 +112,16 @@ export class NodeCoordinator extends Router implements Coordinator {
   maintain(what: "flush" | "compact", waiter: Waiter, tag: number): void {
     let waiting = this.#node.lanes.length;
     let failure: Result | null = null;
-    for (const { group } of this.#node.lanes) {
-      group.maintain(what, (result) => {
-        if (result.kind === "error") failure = result;
-        waiting -= 1;
-        if (waiting === 0) waiter.resolve(tag, failure ?? OK);
-      });
-    }
+    const begin = (): void => {
+      for (const { group } of this.#node.lanes) {
+        group.maintain(what, (result) => {
+          if (result.kind === "error") failure = result;
+          waiting -= 1;
+          if (waiting === 0) waiter.resolve(tag, failure ?? OK);
+        });
+      }
+    };
+    this.dispatcher.buckets.settings.advance(what === "compact" ? this.#node.catalog.withKeeps() : [], begin);
   }
 
   shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void {

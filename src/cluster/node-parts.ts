@@ -12,6 +12,7 @@ import type { Membership } from "./membership.ts";
 import type { NodeQuestions } from "./node-questions.ts";
 import type { LogLimits } from "./log-limits.ts";
 import type { Members } from "./members.ts";
+import type { LeaderRounds } from "./moments/leader-rounds.ts";
 import type { NodeHealth } from "./node-health.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 import type { RaftTimes } from "./raft-times.ts";
@@ -31,6 +32,7 @@ export interface NodeParts extends RoutingParts {
   readonly members: Members;
   readonly membership: Membership;
   readonly questions: NodeQuestions;
+  readonly momentRounds: LeaderRounds;
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;

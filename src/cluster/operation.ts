@@ -125,6 +125,7 @@ export function workBytes(work: Work): number {
   if (work.kind === "index") return 128;
   if (work.kind === "call") return work.body.length + 128;
   const { read } = work;
+  if (read.type === "past" && "key" in read.query) return read.query.key.length + 128;
   return (read.type === "get" || read.type === "stamped" ? read.key.length : 64) + 128;
 }
 
@@ -144,5 +145,6 @@ export function withBucket(work: Work, bucket: number): Work {
 /** The user's key; null for work on a whole shard. */
 export function keyOf(work: Work): ByteRange | null {
   if (work.kind !== "read") return work.kind === "write" ? work.key : null;
+  if (work.read.type === "past") return "key" in work.read.query ? rangeOf(work.read.query.key) : null;
   return work.read.type === "get" || work.read.type === "stamped" ? rangeOf(work.read.key) : null;
 }

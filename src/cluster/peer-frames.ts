@@ -20,6 +20,8 @@ type ShardFrameType = Exclude<
   | typeof FrameType.answer
   | typeof FrameType.heartbeats
   | typeof FrameType.heartbeatReplies
+  | typeof FrameType.momentAsk
+  | typeof FrameType.momentGiven
   | typeof FrameType.hello
   | typeof FrameType.welcome
   | typeof FrameType.refused
@@ -54,6 +56,9 @@ export class PeerFrames {
       case FrameType.heartbeats:
       case FrameType.heartbeatReplies:
         return heartbeats.received(from, frame.type, frame.body);
+      case FrameType.momentAsk:
+      case FrameType.momentGiven:
+        return this.#to.momentRounds.received(from, frame.type, frame.body);
       case FrameType.hello:
       case FrameType.welcome:
       case FrameType.refused:

@@ -55,6 +55,13 @@ export class SettingsSpread {
     });
   }
 
+  /** History ends by the time of the last flushed write. So before a compaction, this gives idle shards a write of the present. */
+  advance(buckets: readonly BucketRef[], done: () => void): void {
+    const bucket = buckets.find(({ keeps }) => (keeps?.historyMs ?? 0) > 0);
+    if (bucket?.keeps === undefined) done();
+    else this.#send(bucket.id, encodeWhole(SET_BUCKET, { bucket: bucket.id, ...bucket.keeps }), done);
+  }
+
   #send(id: number, value: Uint8Array, done: Done): void {
     const { shardCount } = this.#shards;
     let left = shardCount;

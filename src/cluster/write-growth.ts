@@ -101,6 +101,8 @@ export class WriteGrowth {
       case CommandType.foundAccess:
       case CommandType.alterBucket:
       case CommandType.setLimits:
+      case CommandType.pinMoment:
+      case CommandType.renewPins:
       case CommandType.setBucket:
       case CommandType.changeSettings:
       case CommandType.setReplication:

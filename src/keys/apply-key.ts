@@ -66,6 +66,8 @@ export function applyKeyCommand(context: KeyContext): Result | null {
     case CommandType.removeAccess:
     case CommandType.foundAccess:
     case CommandType.setLimits:
+    case CommandType.pinMoment:
+    case CommandType.renewPins:
     case CommandType.setBucket:
     case CommandType.changeSettings:
     case CommandType.setReplication:

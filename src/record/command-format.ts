@@ -17,6 +17,8 @@
  *
  * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends on the type
  * and is described at each CommandType. Numbers here are persisted: never reuse one.
+ *
+ * Length: every type of command is described here.
  */
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
@@ -127,6 +129,10 @@ export const CommandType = {
   forgetCommit: 42,
   /** In the system bucket of every shard: the settings of a bucket (bucket-settings-format.ts). Result: ok. */
   setBucket: 43,
+  /** In the system bucket of every shard: pins a moment (pin-format.ts). Result: integer, the holders that were refused. */
+  pinMoment: 44,
+  /** In the system bucket of every shard: renews or releases pins (pin-format.ts). Result: ok, or HISTORY_GONE. */
+  renewPins: 45,
   /** Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or TOO_LARGE. */
   changeSettings: 56,
 } as const;

@@ -50,6 +50,8 @@ const PLACES: Record<keyof typeof CommandType, Place> = {
   removeAccess: "system",
   foundAccess: "system",
   setLimits: "system",
+  pinMoment: "system",
+  renewPins: "system",
   setBucket: "system",
   changeSettings: "system",
   setReplication: "system",

@@ -14,6 +14,9 @@
  *       28         the versions: bucket u32, stamp high u32, stamp low u32, origin u16, expiry u64 (0: never),
  *                  key and value, each after its length u32
  *
+ * Format 2 is sent by a shard with histories or durable pins. It has the older versions and tombstones that these need, and each
+ * version ends with a u8: 1 for a tombstone.
+ *
  * Any thread.
  */
 import { ByteReader } from "../core/byte-reader.ts";
@@ -23,7 +26,7 @@ import { crc32 } from "../core/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 const MAGIC = 0x5050_5645;
-const VERSION = 1;
+const VERSION = 2;
 const HEADER_BYTES = 28;
 const VERSION_BYTES_MIN = 30;
 const CHECKSUM_OFFSET = 4;
@@ -39,6 +42,7 @@ export interface GivenVersion {
   readonly origin: number;
   readonly expiryMs: number;
   readonly value: Uint8Array;
+  readonly isTombstone?: boolean;
 }
 
 export interface RangePiece {
@@ -52,14 +56,16 @@ export interface RangePiece {
 export class RangePieceWriter {
   readonly #writer = new ByteWriter();
   #count = 0;
+  #hasPast = false;
 
-  begin(ordinal: number, index: number): void {
+  begin(ordinal: number, index: number, hasPast = false): void {
+    this.#hasPast = hasPast;
     const writer = this.#writer;
     writer.reset();
     this.#count = 0;
     writer.u32(MAGIC);
     writer.u32(0);
-    writer.u16(VERSION);
+    writer.u16(hasPast ? VERSION : 1);
     writer.u16(0);
     writer.u32(ordinal);
     writer.u64(index);
@@ -70,7 +76,7 @@ export class RangePieceWriter {
     return this.#writer.length;
   }
 
-  add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value }: GivenVersion): void {
+  add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone }: GivenVersion): void {
     const writer = this.#writer;
     writer.u32(bucket);
     writer.u32(stampHigh);
@@ -79,6 +85,7 @@ export class RangePieceWriter {
     writer.u64(expiryMs);
     writer.blob(key);
     writer.blob(value);
+    if (this.#hasPast) writer.u8(isTombstone === true ? 1 : 0);
     this.#count += 1;
   }
 
@@ -113,7 +120,8 @@ export function decodeRangePiece(bytes: Uint8Array): RangePiece {
     const origin = reader.u16();
     const expiryMs = reader.u64();
     const key = reader.blob();
-    versions.push({ bucket, key, stampHigh, stampLow, origin, expiryMs, value: reader.blob() });
+    const given = { bucket, key, stampHigh, stampLow, origin, expiryMs, value: reader.blob() };
+    versions.push(version > 1 && reader.flag() ? { ...given, isTombstone: true } : given);
   }
   reader.finish();
   return { ordinal, index, isLast, versions };

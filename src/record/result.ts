@@ -3,6 +3,7 @@
  * the peer link to the node that asked, and to the protocol that encodes it for the client.
  */
 import type { ErrorCode } from "../core/errors.ts";
+import type { Stamp } from "../core/stamp.ts";
 import { type DurabilityLevel, durabilityLevel, SYNC } from "./durability.ts";
 
 export type Result =
@@ -85,6 +86,9 @@ export interface ScanEntry {
   readonly expiryMs: number;
   /** Empty if only keys were requested. */
   readonly value: Uint8Array;
+  /** Only in reads of the past, which encode their entries themselves (bridge/past-read-format.ts). */
+  readonly stamp?: Stamp;
+  readonly change?: "added" | "changed" | "deleted" | null;
 }
 
 /** The results of a transaction's operations, in their order. */

@@ -6,6 +6,7 @@ import type { BucketSettings } from "../record/bucket-settings-format.ts";
 type Listener = (bucket: number, settings: BucketSettings) => void;
 
 export class AppliedSettings {
+  readonly withHistory = new Set<number>();
   readonly #buckets = new Map<number, BucketSettings>();
   readonly #listeners: Listener[] = [];
 
@@ -20,6 +21,8 @@ export class AppliedSettings {
 
   set(settings: BucketSettings): void {
     this.#buckets.set(settings.bucket, settings);
+    if (settings.historyMs > 0) this.withHistory.add(settings.bucket);
+    else this.withHistory.delete(settings.bucket);
     for (const listener of this.#listeners) listener(settings.bucket, settings);
   }
 

@@ -17,6 +17,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { EMPTY_BYTES, text, utf8, viewOf } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
+import { stampOf } from "../core/stamp-order.ts";
 import { decodePack } from "../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../record/result.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -41,6 +42,7 @@ export function applyFence(context: CommandContext): Result | null {
   if (!hasRoomFor(context)) return null;
   context.setSystem(utf8(`${FENCE_PREFIX}${id}`), EMPTY_BYTES);
   context.fences.add(id);
+  context.store.pins.noteFence(id, stampOf(context.command));
   return OK;
 }
 

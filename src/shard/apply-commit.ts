@@ -100,7 +100,10 @@ function writePart(
   const recordKey = context.command.key();
   const writes = (sent.length > 0 ? sent : lock.staged).filter(({ position }) => {
     const locked = lock.keys[position];
-    return locked !== undefined && !context.fences.has(locked.bucket);
+    // A moment before the fence must see the whole transaction.
+    return (
+      locked !== undefined && (!context.fences.has(locked.bucket) || context.store.pins.holdsFenced(locked.bucket))
+    );
   });
   let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
   for (const { position, value } of writes) byteCount += lock.keys[position]!.key.length + (value?.length ?? 0);

@@ -57,6 +57,7 @@ import {
 import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import type { CommandContext } from "./command-context.ts";
+import { applyPinMoment, applyRenewPins } from "./past/apply-pins.ts";
 
 const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
@@ -244,6 +245,10 @@ function applyCommand(context: CommandContext): Result | null {
       return applySetLimits(context);
     case CommandType.setBucket:
       return applySetBucket(context);
+    case CommandType.pinMoment:
+      return applyPinMoment(context);
+    case CommandType.renewPins:
+      return applyRenewPins(context);
     case CommandType.foundCluster:
       return applyFoundCluster(context);
     case CommandType.admitMember:

@@ -30,6 +30,7 @@ import type { Compactors } from "./compactors.ts";
 import type { Fences } from "./fences.ts";
 import type { MaintenanceEvents } from "./maintenance-events.ts";
 import { compactionRatio, flushRatio, Instalments, type Pressure, writeDelayMicros } from "./pace.ts";
+import { keepingRule } from "./past/keeping-rule.ts";
 import { type Progress, runHere, type RunningJob } from "./running-job.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
@@ -84,6 +85,10 @@ export class Maintenance {
   readonly #frozen: FrozenArena[] = [];
   readonly #requests: Request[] = [];
   #flush: RunningJob | null = null;
+  /** An arena whose tables were too many for a compactor: a table repeats a key among its kept versions. */
+  #outgrownArena = 0;
+  /** Fenced buckets whose space cannot be freed before a pinned moment ends. */
+  readonly #unnotedFences: number[] = [];
   readonly #compactions: Compactions;
   /** How far the log has been written, and had been when the active memtable began: a restart reads what lies between. */
   #logPosition = 0;
@@ -329,8 +334,8 @@ export class Maintenance {
     this.#flush ??= this.#beginFlush(frozen);
     const progress = this.#advance(this.#flush, budgetBytes);
     if (progress === "working" || progress === "waiting") return progress;
-    assert(progress !== "outgrown", "a memtable is no smaller than its tables");
-    if (progress === "lost") {
+    if (progress === "outgrown") this.#outgrownArena = frozen.arena;
+    if (progress === "lost" || progress === "outgrown") {
       this.#abandonFlush();
       return "working";
     }
@@ -360,7 +365,7 @@ export class Maintenance {
     const { places, memtables, arenas } = this.#store;
     const rule = this.#frozenRule(position, fenceCount);
     const job = this.#newFlush(memtables.cursorOf(arena), position, rule, places?.of(arena) ?? null);
-    if (places !== null) return runHere(job);
+    if (places !== null || arena === this.#outgrownArena) return runHere(job);
     const source = { kind: "memtable", arena: arenas.memoryOf(arena) } as const;
     return this.#compactors?.offer(job, source, byteCount, rule) ?? runHere(job);
   }
@@ -386,7 +391,7 @@ export class Maintenance {
 
   #stepCompaction(budgetBytes: number): boolean {
     if (this.#refuseCompactions()) return true;
-    for (const bucket of this.#fences.takeFlushed()) this.#tree.noteFence(bucket);
+    this.#noteFences();
     const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
     let progress: boolean | "all";
     try {
@@ -401,6 +406,12 @@ export class Maintenance {
       request.done(OK);
     }
     return progress !== false;
+  }
+
+  #noteFences(): void {
+    const unnoted = this.#unnotedFences;
+    for (const bucket of this.#fences.takeFlushed()) unnoted.push(bucket);
+    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0]!)) this.#tree.noteFence(unnoted.shift()!);
   }
 
   /** Refuses a request to compact everything while a table is quarantined. True if there was one. */
@@ -420,12 +431,7 @@ export class Maintenance {
 
   /** A job's fixed rule: fences and expiry as of the flushed position, and the present snapshots. */
   #frozenRule(at: FlushedPosition, fenceCount: number): FrozenRule {
-    const { snapshots } = this.#store;
-    return {
-      fences: this.#fences.first(fenceCount),
-      expireBeforeMs: Math.min(stampMilliseconds(at.stampHigh, at.stampLow), snapshots.oldestMoment),
-      retention: snapshots.retention(),
-    };
+    return keepingRule(this.#store, stampMilliseconds(at.stampHigh, at.stampLow), this.#fences.first(fenceCount));
   }
 
   #guarded(run: () => boolean): boolean {

@@ -12,8 +12,8 @@
  *              The quarantine record is removed, and applying continues
  *
  * Before that edit nothing has changed except that applying waits, so abandoning a repair only ends the wait. After a restart a
- * repair begins anew, because the start has applied an unknown part of the log. Reads of the past end with the repair, because no
- * member provides older versions.
+ * repair begins anew, because the start has applied an unknown part of the log. Snapshots in memory end with the repair. The other
+ * member provides the older versions of histories and durable pins.
  *
  * Another member with damage elsewhere may repair itself from here at the same time. Shard thread.
  */
@@ -209,6 +209,7 @@ export class RangeRepair {
     const { quarantine, store } = parts;
     this.#repair = null;
     store.snapshots.forgetPast(store.lastStamp);
+    store.pins.keepOnlyDurable();
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();
     quarantine.keysRepaired(ranges);
     quarantine.sweep();

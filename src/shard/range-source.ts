@@ -4,17 +4,23 @@
  * snapshot (snapshots.ts), so nothing else has to wait. If any data in the ranges may be wrong here, nothing is provided
  * (`Quarantine.concerns`); the same applies to damage that is found on the way.
  *
+ * A shard with histories or durable pins also sends the older versions and tombstones that a compaction would keep.
+ *
  * The other member may disappear without notice, so a source that has not been read for a while is closed. Shard thread.
  */
-import { compareBytes } from "../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex } from "../core/ids.ts";
+import { stampMs, stampOf } from "../core/stamp-order.ts";
 import { compareStamps } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import { RangePieceWriter } from "../record/range-piece-format.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../record/version.ts";
 import { BUCKET_BYTES, tableKeyBucket } from "../storage/block-format.ts";
+import { dropRule } from "../storage/job.ts";
 import type { KeyRange } from "../storage/key-ranges.ts";
+import { Survivors, tombstoneExpiry } from "../storage/survivors.ts";
+import { keepingRule } from "./past/keeping-rule.ts";
 import type { Quarantine } from "./quarantine.ts";
 import type { Snapshot } from "./snapshots.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -42,6 +48,8 @@ interface Source {
   from: Place | null;
   next: Place | null;
   usedMs: number;
+  /** The last piece itself: after a compaction it could end at another key. */
+  piece?: Uint8Array | undefined;
 }
 
 export class RangeSources {
@@ -81,6 +89,7 @@ export class RangeSources {
     if (ordinal === source.ordinal + 1 && source.next !== null) {
       source.from = source.next;
       source.ordinal = ordinal;
+      source.piece = undefined;
     }
     if (ordinal !== source.ordinal || source.from === null) {
       throw new EnvelopeError("INVALID_ARGUMENT", `piece ${ordinal} is not the next one`);
@@ -88,7 +97,8 @@ export class RangeSources {
     source.usedMs = this.#clock.monotonicMs();
     store.snapshots.check(source.snapshot.stamp, store.lastStamp);
     if (quarantine.concerns(source.ranges)) throw new EnvelopeError("CORRUPTION", "damage was found in these ranges");
-    return this.#piece(store, source, source.from);
+    source.piece ??= this.#piece(store, source, source.from);
+    return source.piece;
   }
 
   close(id: number): void {
@@ -108,7 +118,8 @@ export class RangeSources {
 
   #piece(store: VersionStore, source: Source, from: Place): Uint8Array {
     const writer = this.#writer;
-    writer.begin(source.ordinal, source.index);
+    const survivors = survivorsOfPast(store);
+    writer.begin(source.ordinal, source.index, survivors !== null);
     using cursor = store.cursor();
     cursor.seek(from.bucket, from.key);
     let range = from.range;
@@ -125,10 +136,26 @@ export class RangeSources {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }
-      this.#takeKey(cursor, source.snapshot);
+      if (survivors === null) this.#takeKey(cursor, source.snapshot);
+      else this.#takeVersions(cursor, source.snapshot, survivors);
     }
     source.next = null;
     return writer.end(true);
+  }
+
+  /** Takes the surviving versions of the current key up to the snapshot, and moves on to the next key. */
+  #takeVersions(cursor: VersionCursor, { stamp }: Snapshot, survivors: Survivors): void {
+    const { bucket } = cursor;
+    const key = cursor.key.slice();
+    for (; cursor.valid && compareUserKeys(cursor.bucket, cursor.key, bucket, key) === 0; cursor.next()) {
+      const { stampHigh, stampLow, origin } = cursor;
+      const fate = compareStamps(stampHigh, stampLow, stamp.high, stamp.low) > 0 ? "drop" : survivors.fateOf(cursor);
+      if (fate === "drop") continue;
+      const value = fate === "keep" ? cursor.value : EMPTY_BYTES;
+      const expiryMs = fate === "keep" ? cursor.expiryMs : tombstoneExpiry(fate);
+      survivors.noteKept(key.length + value.length);
+      this.#writer.add({ bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone: fate !== "keep" });
+    }
   }
 
   /** Takes the newest version of the current key as of the snapshot, if it is a value, and moves on to the next key. */
@@ -142,6 +169,13 @@ export class RangeSources {
       if (cursor.kind !== VersionKind.tombstone) this.#writer.add(cursor);
     }
   }
+}
+
+/** Null if the shard keeps no past. Nothing expires here, because the other member may be behind this one's tables. */
+function survivorsOfPast(store: VersionStore): Survivors | null {
+  if (store.settings.withHistory.size === 0 && !store.pins.hasDurable) return null;
+  const rule = keepingRule(store, stampMs(stampOf(store.tree.flushed)), new Set());
+  return new Survivors(dropRule({ ...rule, expireBeforeMs: 0 }), () => false);
 }
 
 function startOf(ranges: readonly KeyRange[], range: number): Place | null {

@@ -2,12 +2,14 @@
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry, so that it
  * sees no later write. Reads that need several steps take turns in the background. Shard thread.
  */
-import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
+import type { ReadRequest, ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { stampOf } from "../core/stamp-order.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import { Gets } from "./gets.ts";
+import { answerPast } from "./past/past-reads.ts";
 import { answerRead } from "./reads.ts";
 import type { Recovered } from "./recovery.ts";
 import { ScanWalk } from "./scan-walk.ts";
@@ -63,11 +65,17 @@ export class ReadRequests {
     const { requestId } = request;
     const { store } = this.#parts;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read") return this.#run(requestId, () => answerRead(store, request.read, nowMs));
+    if (request.type === "read") return this.#run(requestId, () => this.#read(request.read, nowMs));
     this.#gets ??= new Gets((cause) => this.#failure(cause));
     this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
       this.#reply({ type: "values", requestId, bytes, isLast }),
     );
+  }
+
+  #read(read: ReadRequest, nowMs: number): Result | ScanWalk {
+    const { store, context, applier } = this.#parts;
+    if (read.type !== "past") return answerRead(store, read, nowMs);
+    return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
   }
 
   #run(requestId: number, read: () => Result | ScanWalk): void {

@@ -30,7 +30,11 @@ const POINTER = new ValuePointer();
 type SampledPage = Extract<Result, { kind: "page" }>;
 type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
-export function answerRead(store: VersionStore, read: ReadRequest, nowMs: number): Result | ScanWalk {
+export function answerRead(
+  store: VersionStore,
+  read: Exclude<ReadRequest, { type: "past" }>,
+  nowMs: number,
+): Result | ScanWalk {
   switch (read.type) {
     case "get":
       return get(store, read.bucket, read.key, read.metadataOnly, nowMs);

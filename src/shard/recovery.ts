@@ -17,7 +17,6 @@ import type { Logger } from "../env/environment.ts";
 import { HardStateFile } from "../log/hard-state-file.ts";
 import type { Log } from "../log/log.ts";
 import { LogLoss } from "../log/log-loss.ts";
-import { settingsIn } from "../record/bucket-settings-format.ts";
 import { openLog } from "./open-log.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import { CommandReader } from "../record/command-format.ts";
@@ -35,6 +34,7 @@ import { CommandContext } from "./command-context.ts";
 import { Fences } from "./fences.ts";
 import type { PreparedGeneration } from "./installer.ts";
 import { Maintenance } from "./maintenance.ts";
+import { loadPast } from "./past/load-past.ts";
 import { PendingEntries } from "./pending-entries.ts";
 import { Quarantine } from "./quarantine.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
@@ -127,8 +127,8 @@ export function continueWith(
   for (const change of system) {
     noteFence(fences, change.key);
     noteLimits(context, change);
-    noteSettings(store, change);
   }
+  loadPast(store, system);
   checkArenas(context.valueBytesMax, memory);
   fences.flushed(fences.size);
   const firstIndex = logIndex(flushed.index + 1);
@@ -355,11 +355,6 @@ function systemContent(store: VersionStore, nowMs: number): SystemChange[] {
 function noteLimits(context: CommandContext, { key, value }: SystemChange): void {
   if (value === null || text(key) !== LIMITS_KEY) return;
   context.valueBytesMax = decodeLimits(value) ?? context.valueBytesMax;
-}
-
-function noteSettings(store: VersionStore, { key, value }: SystemChange): void {
-  const settings = settingsIn(key, value);
-  if (settings !== null) store.settings.set(settings);
 }
 
 function flushedMs(tree: Tree): number {

@@ -207,7 +207,12 @@ export class ShardIterator implements Disposable {
       this.#keepKey(cursor.key);
       let isSeen = false;
       // Each further version is newer than the one before, so the last one not above the stamp is the result.
-      for (; this.#isOnKey(); cursor.previous()) {
+      for (let count = 0; this.#isOnKey(); cursor.previous()) {
+        count += 1;
+        if (count > NEIGHBOURS_MAX) {
+          isSeen = this.#takeFromNewest();
+          break;
+        }
         if (compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0) continue;
         isSeen = isVisible(cursor.kind, cursor.expiryMs, nowMs);
         if (!isSeen) continue;
@@ -224,6 +229,20 @@ export class ShardIterator implements Disposable {
         return;
       }
     }
+  }
+
+  /** For a key with many versions, where each step back is a search. Returns whether it is visible, and moves before it. */
+  #takeFromNewest(): boolean {
+    const cursor = this.#cursor;
+    const { stamp, nowMs } = this.#at;
+    cursor.seek(this.#range.bucket, this.#key);
+    const isSeen = this.#toMoment(stamp.high, stamp.low) && isVisible(cursor.kind, cursor.expiryMs, nowMs);
+    if (isSeen) {
+      this.expiryMs = cursor.expiryMs;
+      this.#value = cursor.value.slice();
+    }
+    cursor.seekBefore(this.#range.bucket, this.#key);
+    return isSeen;
   }
 
   #isOnKey(): boolean {

@@ -34,7 +34,7 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     blockCacheBytes: parts.blockCache.stats.byteCount,
     blockCacheHits: parts.blockCache.stats.hitCount,
     blockCacheMisses: parts.blockCache.stats.missCount,
-    snapshotCount: store.snapshots.count,
+    snapshotCount: store.snapshots.count + store.pins.momentCount,
     oldestSnapshotAgeMs: Math.floor(store.snapshots.oldestAgeMs),
     valueFileCount: tables.valueFileCount,
     valueFileBytes: tables.valueFileBytes,

@@ -23,6 +23,7 @@ import { ChangingValue } from "../keys/changing-value.ts";
 import type { FoundValue } from "../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
+import { Pins } from "./past/pins.ts";
 import { type Snapshot, type SnapshotLimits, Snapshots } from "./snapshots.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
@@ -49,6 +50,7 @@ export class VersionStore implements FoundValue {
   readonly arenas: ArenaPool;
   readonly memtables: MemtableSet;
   readonly snapshots: Snapshots;
+  readonly pins: Pins;
   readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
   readonly places: ValuePlaces | null;
@@ -91,6 +93,8 @@ export class VersionStore implements FoundValue {
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
     this.snapshots = new Snapshots(clock, limits, () => this.#keep());
+    this.pins = new Pins(limits, () => this.#keep());
+    this.settings.onChange(() => this.#keep());
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
     this.memtables = new MemtableSet(state, memory.arenas, firstArena);
     this.#active = this.arenas.active;
@@ -181,7 +185,13 @@ export class VersionStore implements FoundValue {
 
   /** Defers a long version until `writeOpen`. False if it has to be inserted now. */
   #keepOpen(version: ShardVersion): boolean {
-    if (version.valueEnd < this.longBytes || this.snapshots.keepsEverything || !this.#open.add(version)) return false;
+    if (
+      version.valueEnd < this.longBytes ||
+      this.#keepsEverything ||
+      this.settings.withHistory.has(version.bucket) ||
+      !this.#open.add(version)
+    )
+      return false;
     // Main must not see later writes before this one.
     this.#state.setHalfWritten(true);
     this.#wasOpened = true;
@@ -265,8 +275,13 @@ export class VersionStore implements FoundValue {
 
   /** Tells the memtable what overwritten versions to keep. */
   #keep(): void {
-    const { keepsEverything, newestStamp } = this.snapshots;
-    this.#active.keepThrough(keepsEverything ? MAX_STAMP : (newestStamp ?? ZERO_STAMP));
+    const newest = later(this.snapshots.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    this.#active.keepThrough(this.#keepsEverything ? MAX_STAMP : newest);
+    this.#active.keepBuckets(this.settings.withHistory);
+  }
+
+  get #keepsEverything(): boolean {
+    return this.snapshots.keepsEverything || this.pins.from !== null;
   }
 
   state(): StoreState {

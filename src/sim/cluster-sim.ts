@@ -23,6 +23,7 @@ import { Hunt } from "./hunt.ts";
 import { judgeLifetimes } from "./lifetimes.ts";
 import { Misfortunes } from "./misfortunes.ts";
 import { Nemesis } from "./nemesis.ts";
+import { Chroniclers } from "./past/chroniclers.ts";
 import { RaftRules } from "./raft-rules.ts";
 import { Scheduler } from "./scheduler.ts";
 import {
@@ -107,6 +108,7 @@ class ClusterSim {
   readonly #bank: Bank;
   readonly #nemesis: Nemesis;
   readonly #watch: Watch;
+  readonly #chroniclers: Chroniclers;
   readonly #season: Season;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
@@ -139,6 +141,8 @@ class ClusterSim {
     this.#bank = new Bank(this.#scheduler, this.#nodes, tellerCountOf(seed, season), SEASONS[season].thinkMsMax);
     this.#watched.push(this.#bank.violations);
     this.#misfortunes = new Misfortunes(seed, shortening);
+    this.#chroniclers = new Chroniclers(seed, this.#scheduler, this.#nodes);
+    this.#watched.push(this.#chroniclers.chronicle.violations);
     this.#nemesis = this.#newNemesis(season, wire, (name) => {
       const node = newNode(name);
       this.#nodes.push(node);
@@ -177,6 +181,7 @@ class ClusterSim {
 
   run(): ClusterRun {
     this.#scheduler.schedule(this.#troubledMs, null, () => {
+      this.#chroniclers.chronicle.isClosing = true;
       this.#nemesis.end();
       this.#bank.stop();
       for (const client of this.#clients) client.stop();
@@ -284,6 +289,7 @@ class ClusterSim {
   }
 
   #isAtRest(): boolean {
+    if (!this.#chroniclers.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle)) return false;
     return isAtRest(this.#nodes, this.#shape, this.#season === "members") && this.#bank.isIdle;
   }

@@ -32,6 +32,7 @@ export function judgeRead(
       return keys.includes(textOf(result.bytes)) ? null : `the sample ${textOf(result.bytes)} is no visible key`;
     }
     case "scan":
+    case "past":
     case "stamped":
       return `a ${read.type} was answered, and nobody here asks for one`;
   }

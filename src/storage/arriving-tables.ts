@@ -30,12 +30,13 @@ export class ArrivingTables {
   take(versions: readonly GivenVersion[]): void {
     assert(!this.#isWriting, "a table is written before the next one begins");
     const { options, identity, directory, disk } = this.#home;
-    for (const { bucket, key, stampHigh, stampLow, origin, expiryMs, value } of versions) {
+    for (const { bucket, key, stampHigh, stampLow, origin, expiryMs, value, isTombstone } of versions) {
       if (this.#writer === null) {
         const number = this.#home.takeFileNumber();
         this.#writer = new TableWriter(options, identity, number, `${directory}/${tableName(number)}`);
       }
-      this.#writer.add(bucket, key, VersionKind.value, stampHigh, stampLow, origin, expiryMs, value);
+      const kind = isTombstone === true ? VersionKind.tombstone : VersionKind.value;
+      this.#writer.add(bucket, key, kind, stampHigh, stampLow, origin, expiryMs, value);
     }
     if (this.#writer === null || this.#writer.byteCount < options.tableBytesMax) return;
     this.#writer.seal(disk);

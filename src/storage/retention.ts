@@ -4,13 +4,17 @@
  * thread.
  */
 import { at } from "../core/assert.ts";
-import { compareStamps, type Stamp } from "../core/stamp.ts";
+import { isAbove } from "../core/stamp-order.ts";
+import type { Stamp } from "../core/stamp.ts";
+import { type VersionCursor, VersionKind } from "../record/version.ts";
 
 export interface Retention {
   /** The stamps of snapshots, ascending. */
   readonly snapshots: readonly Stamp[];
   /** Reads are possible at every moment from this stamp on; null: only at snapshots and now. */
   readonly from: Stamp | null;
+  /** The same for each bucket that has a history. */
+  readonly histories?: ReadonlyMap<number, Stamp>;
 }
 
 /** Whether a version may be read although a newer one has replaced it. */
@@ -34,6 +38,9 @@ export function isReadBefore(retention: Retention, stamp: Stamp): boolean {
   return (from !== null && isAbove(stamp, from)) || (oldest !== undefined && isAbove(stamp, oldest));
 }
 
-function isAbove(a: Stamp, b: Stamp): boolean {
-  return compareStamps(a.high, a.low, b.high, b.low) > 0;
+/** A tombstone with this expiry marks the place where the history of a key was cut off. Other tombstones have none. */
+export const CUT_MARK_EXPIRY = 1;
+
+export function isCutMark(version: Pick<VersionCursor, "kind" | "expiryMs">): boolean {
+  return version.expiryMs === CUT_MARK_EXPIRY && version.kind === VersionKind.tombstone;
 }

@@ -17,7 +17,7 @@ import type { StateChange } from "./manifest.ts";
 import type { TableRecord } from "./manifest-format.ts";
 import { mayHoldOlder, type OlderRanges } from "./older-ranges.ts";
 import { removeGarbage } from "./remove-garbage.ts";
-import { Survivors } from "./survivors.ts";
+import { Survivors, tombstoneExpiry } from "./survivors.ts";
 import { tableName } from "./table-format.ts";
 import { TableWriter } from "./table-writer.ts";
 import type { TreeIdentity, TreeOptions } from "./tree-options.ts";
@@ -168,8 +168,9 @@ export class RewriteJob implements Job {
     const value = fate === "keep" ? source.value : EMPTY_BYTES;
     const cost = VERSION_OVERHEAD_BYTES + key.length + value.length;
     if (fate !== "drop") {
-      const kind = fate === "bury" ? VersionKind.tombstone : source.kind;
-      const expiryMs = fate === "bury" ? 0 : source.expiryMs;
+      const kind = fate === "keep" ? source.kind : VersionKind.tombstone;
+      const expiryMs = fate === "keep" ? source.expiryMs : tombstoneExpiry(fate);
+      this.#survivors.noteKept(key.length + value.length);
       this.#writer ??= this.#newWriter();
       this.#writer.add(source.bucket, key, kind, source.stampHigh, source.stampLow, source.origin, expiryMs, value);
     }

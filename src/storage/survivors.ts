@@ -4,6 +4,8 @@
  *   of a fenced bucket                         dropped
  *   not the newest of its key                  dropped, unless reads are possible between its stamp and that of the version
  *                                              that overwrote it (retention.ts); then the following rules apply
+ *   beyond the limits of a key's history       the first becomes a cut mark, which reads of the history do not pass; the rest
+ *                                              are dropped, except those of snapshots
  *   tombstone, or an expired value             kept as a tombstone while another table may have an older version, which would
  *                                              become visible again, or while reads before it are possible, for which this job
  *                                              keeps older versions; otherwise dropped
@@ -11,12 +13,18 @@
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
  */
+import { isAbove, stampMs } from "../core/stamp-order.ts";
+import type { Stamp } from "../core/stamp.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import type { DropRule } from "./job.ts";
-import { isReadBefore, isRetained } from "./retention.ts";
+import { CUT_MARK_EXPIRY, isCutMark, isReadBefore, isRetained } from "./retention.ts";
 import { RunningKey } from "./running-key.ts";
 
-export type Fate = "drop" | "keep" | "bury";
+export type Fate = "drop" | "keep" | "bury" | "cut";
+
+/** Limits of the history of one key. Its versions share a block, which is built and read as a whole. */
+const KEY_VERSIONS_MAX = 100_000;
+const KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Whether a version of the table key older than the stamp may exist outside the job's inputs. */
 export type OlderElsewhere = (tableKey: Uint8Array, stampHigh: number, stampLow: number) => boolean;
@@ -30,33 +38,74 @@ export class Survivors {
   #stampLow = 0;
   #bucket = -1;
   #isFenced = false;
+  #historyStart: Stamp | null = null;
+  #expireBeforeMs = 0;
+  /** Of the current key. */
+  #historyCount = 0;
+  #historyBytes = 0;
+  #isCut = false;
 
   constructor(rule: DropRule, olderElsewhere: OlderElsewhere) {
     this.#rule = rule;
     this.#olderElsewhere = olderElsewhere;
   }
 
-  /** Decides about the current version. "bury": keep it as a tombstone with the same stamp. */
+  /** Decides about the current version. "bury" and "cut": keep it as a tombstone with the same stamp. */
   fateOf(version: VersionCursor): Fate {
     const bucket = version.bucket;
-    if (bucket !== this.#bucket) {
-      this.#bucket = bucket;
-      this.#isFenced = this.#rule.fenced(bucket);
-    }
+    if (bucket !== this.#bucket) this.#enter(bucket);
     if (this.#isFenced) return "drop";
     const { stampHigh, stampLow } = version;
-    const { retention } = this.#rule;
-    const isNeeded =
-      this.#key.moveTo(bucket, version.key) !== 0 ||
-      isRetained(retention, { high: stampHigh, low: stampLow }, { high: this.#stampHigh, low: this.#stampLow });
+    const isNewest = this.#key.moveTo(bucket, version.key) !== 0;
+    if (isNewest) {
+      this.#historyCount = 0;
+      this.#historyBytes = 0;
+      this.#isCut = false;
+    }
+    const fate = isNewest ? "keep" : this.#fateOfReplaced(version);
     this.#stampHigh = stampHigh;
     this.#stampLow = stampLow;
-    if (!isNeeded) return "drop";
+    if (fate !== "keep") return fate;
     const expiryMs = version.expiryMs;
-    const hasExpired = expiryMs !== 0 && expiryMs <= this.#rule.expireBeforeMs;
+    const hasExpired = expiryMs !== 0 && expiryMs <= this.#expireBeforeMs;
     if (version.kind !== VersionKind.tombstone && !hasExpired) return "keep";
-    if (isReadBefore(retention, { high: stampHigh, low: stampLow })) return "bury";
+    const stamp = { high: stampHigh, low: stampLow };
+    if (isReadBefore(this.#rule.retention, stamp) || this.#isInHistory(stamp)) return "bury";
     const tableKey = this.#key.view();
     return this.#olderElsewhere(tableKey, stampHigh, stampLow) ? "bury" : "drop";
   }
+
+  /** Counts the key and value of a version that was not dropped. */
+  noteKept(byteCount: number): void {
+    this.#historyBytes += byteCount;
+  }
+
+  #enter(bucket: number): void {
+    const { expireBeforeMs, retention } = this.#rule;
+    this.#bucket = bucket;
+    this.#isFenced = this.#rule.fenced(bucket);
+    this.#historyStart = retention.histories?.get(bucket) ?? null;
+    this.#expireBeforeMs =
+      this.#historyStart === null ? expireBeforeMs : Math.min(expireBeforeMs, stampMs(this.#historyStart));
+  }
+
+  #fateOfReplaced(version: VersionCursor): Fate {
+    const newer = { high: this.#stampHigh, low: this.#stampLow };
+    const isRead = isRetained(this.#rule.retention, { high: version.stampHigh, low: version.stampLow }, newer);
+    if (!isRead && (this.#isCut || !this.#isInHistory(newer))) return "drop";
+    this.#historyCount += 1;
+    const isTooLong = this.#historyCount > KEY_VERSIONS_MAX || this.#historyBytes > KEY_HISTORY_BYTES_MAX;
+    if (!isCutMark(version) && (isRead || !isTooLong)) return "keep";
+    this.#isCut = true;
+    return "cut";
+  }
+
+  #isInHistory(stamp: Stamp): boolean {
+    return this.#historyStart !== null && isAbove(stamp, this.#historyStart);
+  }
+}
+
+/** The expiry of the tombstone that takes the place of a version. */
+export function tombstoneExpiry(fate: "bury" | "cut"): number {
+  return fate === "cut" ? CUT_MARK_EXPIRY : 0;
 }

@@ -60,6 +60,9 @@ export const FrameType = {
   /** About the receiver itself, for reports on the whole cluster. */
   question: 24,
   answer: 25,
+  /** The leader of shard 0 has the other leaders pause and pin a moment (Feature.moments). */
+  momentAsk: 28,
+  momentGiven: 29,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 

@@ -134,6 +134,7 @@ test("kinds of results and types of reads", () => {
     { type: "scan", bucket: 1, entriesMax: 1, bytesMax: 1, ...bounds },
     { type: "stamped", ...key, isWatched: false },
     { type: "stamped", ...key, isWatched: true },
+    { type: "past", bucket: 1, query: { kind: "reach", stamp: { high: 1, low: 1 } } },
   ];
   const types = reads.map((read) => [String(firstByte((into) => encodeRead(read, into))), read.type]);
   const documented = rowsIn(sectionOf(PEER, "Forwarding")).map(([number, name]) => [number, name.split(" ")[0]]);

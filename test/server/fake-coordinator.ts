@@ -94,6 +94,11 @@ export class FakeCoordinator implements Coordinator {
       });
   }
 
+  /** Tests of the past use real nodes. */
+  get moments(): Coordinator["moments"] {
+    throw new Error("this coordinator keeps no past");
+  }
+
   get heldCount(): number {
     return this.#later.length;
   }

@@ -18,6 +18,9 @@ const SHARD_PAGE_BYTES = 64 * 1024;
 
 type Failure = Extract<Result, { readonly kind: "error" }>;
 
+/** The present, or a view of the past. */
+type ScanSource = Pick<Coordinator, "shardCount" | "scan">;
+
 interface ScanEvents {
   /** Whether a page may be sent now; otherwise `resume` is called later. */
   mayLeave(): boolean;
@@ -41,7 +44,7 @@ interface Source {
 }
 
 export class ScanStream implements Waiter {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: ScanSource;
   readonly #bucket: BucketRef;
   readonly #scan: ScanRequest;
   readonly #events: ScanEvents;
@@ -56,7 +59,7 @@ export class ScanStream implements Waiter {
   #pumping = false;
   #ended = false;
 
-  constructor(coordinator: Coordinator, bucket: BucketRef, scan: ScanRequest, events: ScanEvents) {
+  constructor(coordinator: ScanSource, bucket: BucketRef, scan: ScanRequest, events: ScanEvents) {
     this.#coordinator = coordinator;
     this.#bucket = bucket;
     this.#scan = scan;

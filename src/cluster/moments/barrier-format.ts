@@ -1,0 +1,23 @@
+/** The bodies of the frames `momentAsk` and `momentGiven` (barrier.ts). `round` pairs an answer with its question. Any thread. */
+import { type Field, list, record, u32, type ValueOf, variants } from "../../core/message-fields.ts";
+import { PIN_MOMENT } from "../../record/pin-format.ts";
+import { decodeResult, encodeResult } from "../../record/result-format.ts";
+import type { Result } from "../../record/result.ts";
+
+const result: Field<Result> = { write: encodeResult, read: (from) => decodeResult(from) };
+
+export const MOMENT_ASK = variants(
+  "kind",
+  { round: u32 },
+  {
+    /** Answered by `written` with the newest stamp of the shards. With `pauseMs` 0 no operation is delayed. */
+    pause: [1, { shards: list(u32, 4), pauseMs: u32 }],
+    /** Ends the pause of the round `paused`. Answered like the command pinMoment. */
+    pin: [2, { paused: u32, moment: PIN_MOMENT }],
+    /** Ends the pause. Not answered. */
+    resume: [3, {}],
+  },
+);
+export const MOMENT_GIVEN = record({ round: u32, result });
+
+export type MomentAsk = ValueOf<typeof MOMENT_ASK>;

@@ -1,0 +1,105 @@
+/**
+ * A leader's part in taking a moment (taker.ts): it pauses its shards and reports their newest stamp, then pins the moment and
+ * goes on above it.
+ *
+ * Safety does not depend on the pause or its timer. A moment is pinned only if no shard has stamped anything since the report and
+ * each is still in the same term. The pause makes that likely. Main thread only.
+ */
+import { unreachable } from "../../core/assert.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { firstStampAt, isAbove, laterStamp } from "../../core/stamp-order.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { PinMoment } from "../../record/pin-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { Lane } from "../lane.ts";
+import type { ShardGroup } from "../shard-group.ts";
+import type { Turns } from "../turns.ts";
+import type { MomentAsk } from "./barrier-format.ts";
+import type { Done } from "./moments.ts";
+import { pinCommand, worstOf } from "./pin-commands.ts";
+
+export const LEADER_MISSING = errorResult(
+  "UNAVAILABLE",
+  "a snapshot needs the leaders of all shards, and one did not take part",
+);
+
+export interface BarrierParts {
+  readonly lanes: readonly Lane[];
+  readonly time: Clock;
+  readonly turns: Pick<Turns, "wake" | "isStopped">;
+  readonly settings: { readonly electionMs: number };
+}
+
+interface Pause {
+  readonly asker: NodeId;
+  readonly round: number;
+  readonly reported: readonly { readonly group: ShardGroup; readonly term: number; readonly stamp: Stamp }[];
+}
+
+export class Barrier {
+  readonly #node: BarrierParts;
+  #pause: Pause | null = null;
+  #timer: Timer | null = null;
+
+  constructor(node: BarrierParts) {
+    this.#node = node;
+  }
+
+  /** A `pause` is answered during the call. */
+  asked(asker: NodeId, ask: MomentAsk, answer: Done): void {
+    switch (ask.kind) {
+      case "pause":
+        return answer(this.#begin(asker, ask));
+      case "pin":
+        if (this.#pause?.asker !== asker || this.#pause.round !== ask.paused) return answer(LEADER_MISSING);
+        return this.#pin(this.#pause, ask.moment, answer);
+      case "resume":
+        if (this.#pause?.asker === asker) this.#resume();
+        return;
+      default:
+        unreachable(ask);
+    }
+  }
+
+  #begin(asker: NodeId, { round, shards, pauseMs }: Extract<MomentAsk, { kind: "pause" }>): Result {
+    const { lanes, time, settings } = this.#node;
+    this.#resume();
+    const groups = shards.flatMap((shard) => lanes[shard]?.group ?? []);
+    if (groups.length < shards.length || !groups.every((group) => group.accepting)) return LEADER_MISSING;
+    const reported = groups.map((group) => ({ group, term: group.term, stamp: group.newestStamp }));
+    this.#pause = { asker, round, reported };
+    if (pauseMs > 0) {
+      for (const group of groups) group.isPaused = true;
+      this.#timer = time.after(Math.min(pauseMs, settings.electionMs), () => this.#resume());
+    }
+    // With the present time, so that keys that have expired here have expired at the moment too.
+    const { high, low } = reported.map(({ stamp }) => stamp).reduce(laterStamp, firstStampAt(time.wallMs()));
+    return { kind: "written", stampHigh: high, stampLow: low, result: OK };
+  }
+
+  #pin({ reported }: Pause, moment: PinMoment, answer: Done): void {
+    this.#resume();
+    this.#pause = null;
+    const isUnchanged = reported.every(
+      ({ group, term, stamp }) => group.accepting && group.term === term && !isAbove(group.newestStamp, stamp),
+    );
+    if (!isUnchanged) return answer(LEADER_MISSING);
+    const write = pinCommand(moment);
+    const one = worstOf(reported.length, answer);
+    const waiter = { resolve: (_: number, result: Result) => one(result) };
+    for (const { group } of reported) {
+      group.observeStamp(moment.stamp);
+      const outcome = group.admission!.write(write, waiter, 0);
+      if (typeof outcome !== "number") one(outcome);
+    }
+  }
+
+  #resume(): void {
+    if (this.#timer === null) return;
+    this.#timer.cancel();
+    this.#timer = null;
+    for (const { group } of this.#pause?.reported ?? []) group.isPaused = false;
+    this.#node.turns.wake();
+  }
+}

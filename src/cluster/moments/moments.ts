@@ -1,0 +1,78 @@
+/**
+ * Reads of the past over all shards: at a moment that is taken and held, or in the history of a bucket. Types only; node-moments.ts
+ * implements them. Callbacks may run during the call. Keys and bounds must not change until the answer. Main thread only.
+ */
+import type { ScanRequest } from "../../bridge/shard-protocol.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import type { Result } from "../../record/result.ts";
+
+export type Failure = Extract<Result, { readonly kind: "error" }>;
+export type Done = (result: Result) => void;
+
+/** One holder's share of a moment. Any node can read, renew and release it. */
+export interface Moment {
+  readonly stamp: Stamp;
+  readonly id: number;
+  readonly owner?: string;
+}
+
+export interface TakeOptions {
+  /** The moment is released after this time unless it is renewed. */
+  readonly leaseMs: number;
+  /** It survives restarts and moves of replicas too, and `snapshotsMax` and `snapshotAgeMs` do not apply. */
+  readonly isDurable?: boolean;
+  /** All later versions are kept too. */
+  readonly keepsLater?: boolean;
+  /** A logged-in user, who can hold a limited number. The id means nothing with another owner. Not with `isDurable`. */
+  readonly owner?: string;
+}
+
+/** The end of a millisecond of this node's wall clock, or a version. */
+export type When = number | Stamp;
+
+export type PastScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
+export type PastRange = Pick<ScanRequest, "prefix" | "lower" | "upper">;
+
+export interface NamedBucket {
+  readonly name: string;
+}
+
+export interface PastWaiter {
+  resolve(tag: number, result: Result): void;
+}
+
+/** All buckets at one moment. Every read may fail with HISTORY_GONE. */
+export interface PastView {
+  readonly shardCount: number;
+  /** Result: stamped or nil. */
+  get(bucket: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: PastWaiter, tag: number): void;
+  /** One page of one shard. Result: entries, with their stamps. */
+  scan(bucket: NamedBucket, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void;
+  /** Result: integer, over all shards. */
+  count(bucket: NamedBucket, range: PastRange, waiter: PastWaiter, tag: number): void;
+}
+
+export interface VersionsPage {
+  /** Only older versions than this one. */
+  readonly before: Stamp | null;
+  readonly entriesMax: number;
+}
+
+export interface Moments {
+  /** The state of all shards at one instant between the call and the answer. */
+  take(options: TakeOptions, done: (moment: Moment | Failure) => void): void;
+  /** Begins the lease anew; ok or HISTORY_GONE. */
+  renew(moment: Moment, leaseMs: number, done: Done): void;
+  /** Without `done` it waits a little for other releases, with which it shares a command. */
+  release(moment: Moment, done?: Done): void;
+  /** Reads a moment that is held. A name means the bucket that had it then. */
+  at(stamp: Stamp): PastView;
+  /** As `scan` of that view, for a bucket given by its id. */
+  scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void;
+  /** Reads buckets with the setting `history`. */
+  history(when: When): PastView;
+  /** Scans the keys that differ between two moments of a history: entries as of `to`, with their `change`. */
+  differences(from: When, to: When): Pick<PastView, "shardCount" | "scan">;
+  /** The versions of a key in its bucket's history, newest first. Result: entries, with their stamps. */
+  versions(bucket: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: PastWaiter, tag: number): void;
+}

@@ -1,0 +1,162 @@
+/** Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread only. */
+import { ownedSession } from "../../core/session-owner.ts";
+import { firstStampAt, stampOf } from "../../core/stamp-order.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { decodeWhole, encodeWhole } from "../../core/whole-message.ts";
+import type { Timer } from "../../env/clock.ts";
+import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/pin-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { CallType } from "../call-type.ts";
+import { type Dispatcher, PAGE_BYTES_MAX } from "../dispatcher.ts";
+import { Feature } from "../features.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { waiterBy } from "../own-times.ts";
+import type {
+  Done,
+  Failure,
+  Moment,
+  Moments,
+  NamedBucket,
+  PastScan,
+  PastView,
+  PastWaiter,
+  TakeOptions,
+  VersionsPage,
+  When,
+} from "./moments.ts";
+import { MOMENTS_OF_OWNER_MAX, OwnerShares } from "./owner-shares.ts";
+import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
+import { renewEverywhere } from "./pin-commands.ts";
+import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
+import { Taker } from "./taker.ts";
+
+/** A release that is not awaited waits so long for others, and one command carries at most so many. */
+const RELEASE_MS = 10;
+const RELEASES_MAX = 128;
+/** The last millisecond that a stamp can express. */
+const TIME_MS_MAX = 2 ** 48 - 1;
+
+const OWNER_FULL = errorResult(
+  "OVERLOADED",
+  `a user holds at most ${MOMENTS_OF_OWNER_MAX} snapshots through a node: release one and try again`,
+);
+const NO_HOLDER = errorResult("PROTOCOL", "a call for a moment without a holder");
+
+export class NodeMoments implements Moments {
+  readonly #node: NodeParts;
+  readonly #dispatcher: Dispatcher;
+  readonly #routes: PastRoutes;
+  readonly #owners = new OwnerShares();
+  readonly #releases: Renewal[] = [];
+  readonly #releasers: Done[] = [];
+  #releaseTimer: Timer | null = null;
+
+  constructor(node: NodeParts, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    this.#routes = new PastRoutes(node, dispatcher);
+    const taker = new Taker(node, dispatcher, node.momentRounds);
+    node.calls.serve(CallType.takeMoment, ({ body, answer }) => {
+      const holder = decodeWhole(HOLDER, body);
+      if (holder === null) answer(NO_HOLDER);
+      else taker.take(holder, answer);
+    });
+  }
+
+  take(options: TakeOptions, done: (moment: Moment | Failure) => void): void {
+    const { random, time, features } = this.#node;
+    const { isDurable = false, keepsLater = false, owner = "" } = options;
+    const leaseMs = wholeLease(options.leaseMs);
+    const id = (random.u32() * 2 ** 19 + random.below(2 ** 19)) * 2 + (isDurable ? 1 : 0);
+    const answered = (result: Result): void => {
+      if (result.kind === "written") return done({ stamp: stampOf(result), id, owner });
+      this.#owners.forget(owner, id);
+      done(result.kind === "error" ? result : { kind: "error", code: "PROTOCOL", message: "a moment without a stamp" });
+    };
+    if (!features.isAgreed(Feature.moments)) return answered(NOT_UPGRADED);
+    if (!this.#owners.admits(owner, id, time.monotonicMs(), leaseMs)) return answered(OWNER_FULL);
+    const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater });
+    this.#dispatcher.call(0, CallType.takeMoment, body, answered);
+  }
+
+  renew({ stamp, id, owner = "" }: Moment, leaseMs: number, done: Done): void {
+    const { time, features } = this.#node;
+    if (!features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
+    if (!this.#owners.admits(owner, id, time.monotonicMs(), leaseMs)) return done(OWNER_FULL);
+    renewEverywhere(
+      this.#dispatcher,
+      [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }],
+      (result) => {
+        if (result.kind === "error" && result.code === "HISTORY_GONE") this.release({ stamp, id, owner });
+        done(result);
+      },
+    );
+  }
+
+  release({ stamp, id, owner = "" }: Moment, done?: Done): void {
+    const { time, features } = this.#node;
+    if (!features.isAgreed(Feature.moments)) return done?.(OK);
+    this.#owners.forget(owner, id);
+    this.#releases.push({ stamp, holder: holderOf(id, owner), leaseMs: 0 });
+    if (done !== undefined) this.#releasers.push(done);
+    if (this.#releases.length >= RELEASES_MAX) this.#sendReleases();
+    else if (done === undefined) this.#releaseTimer ??= time.after(RELEASE_MS, this.#sendReleases);
+    else if (this.#releasers.length === 1) time.soon(this.#sendReleases);
+  }
+
+  at(stamp: Stamp): PastView {
+    return new RoutedView(this.#terms(stamp, true));
+  }
+
+  scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void {
+    const read: ViewTerms["read"] = (_name, _target, query, done) => this.#routes.send(bucket, shard, query, done);
+    new RoutedView({ ...this.#terms(stamp, true), read }).scan({ name: "" }, shard, scan, waiter, tag);
+  }
+
+  history(when: When): PastView {
+    return new RoutedView(this.#terms(this.#stampAt(when), false));
+  }
+
+  differences(from: When, to: When): PastView {
+    return new RoutedView({ ...this.#terms(this.#stampAt(to), false), since: this.#stampAt(from) });
+  }
+
+  versions({ name }: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: PastWaiter, tag: number): void {
+    const done: Done = (result) => waiterBy(waiter, -this.#node.time.aheadMs).resolve(tag, result);
+    const taken = onPage(done, ({ entries, next }) => done({ kind: "entries", entries, isCut: next !== null }));
+    this.#routes.read(name, key, { kind: "versions", key, ...page, bytesMax: PAGE_BYTES_MAX }, taken);
+  }
+
+  #terms(stamp: Stamp, isPinned: boolean): ViewTerms {
+    const { lanes, time } = this.#node;
+    const read: ViewTerms["read"] = (name, target, query, done) => this.#routes.read(name, target, query, done);
+    return { shardCount: lanes.length, stamp, isPinned, since: null, aheadMs: time.aheadMs, read };
+  }
+
+  #stampAt(when: When): Stamp {
+    if (typeof when !== "number") return when;
+    const { high, low } = firstStampAt(Math.min(when + this.#node.time.aheadMs, TIME_MS_MAX));
+    return { high, low: low + 0xffff };
+  }
+
+  readonly #sendReleases = (): void => {
+    this.#releaseTimer?.cancel();
+    this.#releaseTimer = null;
+    if (this.#releases.length === 0 || this.#node.turns.isStopped) return;
+    const releasers = this.#releasers.splice(0);
+    renewEverywhere(this.#dispatcher, this.#releases.splice(0), (result) => {
+      for (const done of releasers) done(result);
+    });
+  };
+}
+
+/** The number of a user's holder is even, so it never names a durable pin. */
+function holderOf(id: number, owner: string): number {
+  if (owner === "") return id;
+  const owned = ownedSession(owner, id);
+  return owned - (owned % 2);
+}
+
+function wholeLease(leaseMs: number): number {
+  return Math.min(Math.max(1, Math.ceil(leaseMs)), LEASE_MS_MAX);
+}

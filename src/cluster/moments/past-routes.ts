@@ -1,0 +1,150 @@
+/**
+ * Sends a read of the past to the leader of its shard, after the preparation that makes its answer final.
+ *
+ *   at a pinned moment   The bucket's name is resolved in the catalog as of that moment.
+ *   in a history         The shard's log must have passed the moment, or a later write could still get an earlier stamp. If it has
+ *                        not, an empty command is logged. Only then is the read sent, so it meets the locks of all transactions
+ *                        that may commit at or below the moment.
+ *
+ * Main thread only.
+ */
+import type { PastQuery } from "../../bridge/past-read-format.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { isAbove, laterStamp, stampMs, stampOf } from "../../core/stamp-order.ts";
+import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { bucketKey, type BucketPlace, placeOf } from "../catalog.ts";
+import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
+import { Feature } from "../features.ts";
+import { ConnectionOrdering } from "../operation.ts";
+import { SharedRun } from "../shared-run.ts";
+import type { Done } from "./moments.ts";
+import { renewCommand } from "./pin-commands.ts";
+
+/** A moment that is at most this far ahead is waited for, because a client's clock may be ahead. */
+const AHEAD_MS_MAX = 1_000;
+const NAMES_MAX = 4_096;
+
+export const NOT_UPGRADED = errorResult(
+  "UNAVAILABLE",
+  "snapshots, history and changes need a newer build on every member",
+);
+const NO_ANSWER = errorResult("UNAVAILABLE", "the leader of the shard did not answer; it is safe to retry");
+const FUTURE = errorResult("INVALID_ARGUMENT", "that moment is in the future");
+
+/** A shard, or the key whose shard it is. */
+export type Target = number | Uint8Array;
+type Resolved = (place: BucketPlace | Result) => void;
+
+export class PastRoutes {
+  readonly #node: RoutingParts;
+  readonly #dispatcher: Dispatcher;
+  /** By moment and name: the bucket, or the callers that wait for it. */
+  readonly #names = new Map<string, BucketPlace | Resolved[]>();
+  /** By shard: a stamp that its committed log has reached. */
+  readonly #reached = new Map<number, Stamp>();
+  readonly #advances = new Map<number, SharedRun<Result>>();
+
+  constructor(node: RoutingParts, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Reads a bucket by its name. */
+  read(name: string, target: Target, query: PastQuery, done: Done): void {
+    if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done);
+    this.#resolve(name, query.stamp, (place) =>
+      "kind" in place ? done(place) : this.send(place.id, this.#shardOf(place, target), query, done),
+    );
+  }
+
+  send(bucket: number, shard: number, query: PastQuery, done: Done): void {
+    if (!this.#node.features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
+    // With an ordering of its own, the read waits neither for open writes nor for other reads.
+    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0);
+    // A deposed leader that has the pin gives the same answer.
+    if ("isPinned" in query && query.isPinned) ordering.readMode = "lease";
+    const waiter = { resolve: (_: number, result: Result) => done(result) };
+    this.#dispatcher.submit({ kind: "read", read: { type: "past", bucket, query } }, shard, {
+      bucket: null,
+      ordering,
+      waiter,
+      tag: 0,
+    });
+  }
+
+  #shardOf({ seed }: BucketPlace, target: Target): number {
+    return typeof target === "number" ? target : this.#node.tokens.shardOf(seed, target, 0, target.length);
+  }
+
+  #resolve(name: string, stamp: Stamp, done: Resolved): void {
+    const label = `${stamp.high}/${stamp.low}/${name}`;
+    const known = this.#names.get(label);
+    if (Array.isArray(known)) {
+      known.push(done);
+      return;
+    }
+    if (known !== undefined) return done(known);
+    const callers = [done];
+    if (this.#names.size >= NAMES_MAX) this.#names.clear();
+    this.#names.set(label, callers);
+    const query = { kind: "get", stamp, isPinned: true, key: bucketKey(name), metadataOnly: false } as const;
+    this.send(SYSTEM_BUCKET, 0, query, (result) => {
+      const found = result.kind === "error" ? result : placeOf(name, result.kind === "stamped" ? result.value : null);
+      const place = found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`);
+      if ("kind" in place) this.#names.delete(label);
+      else this.#names.set(label, place);
+      for (const caller of callers) caller(place);
+    });
+  }
+
+  #readHistory(name: string, target: Target, query: PastQuery, done: Done): void {
+    const bucket = this.#node.catalog.ref(name);
+    const { id } = bucket;
+    const lookUp = (otherwise: Result): void =>
+      this.#dispatcher.buckets.lookUp(name, (found) => {
+        if (found.kind === "error") done(found);
+        else if (bucket.id === id) done(otherwise);
+        else this.#readHistory(name, target, query, done);
+      });
+    if (id === 0) return lookUp(errorResult("NO_BUCKET", `no such bucket: ${name}`));
+    const shard = this.#shardOf(bucket, target);
+    const answered: Done = (result) =>
+      result.kind === "error" && result.code === "FENCED" ? lookUp(result) : done(result);
+    if (query.kind === "versions" || this.#hasReached(shard, query.stamp)) return this.send(id, shard, query, answered);
+    this.send(id, shard, { kind: "reach", stamp: query.stamp }, (reached) =>
+      this.#pass(shard, query.stamp, reached, (passed) =>
+        passed.kind === "error" ? answered(passed) : this.send(id, shard, query, answered),
+      ),
+    );
+  }
+
+  #hasReached(shard: number, stamp: Stamp): boolean {
+    return !isAbove(stamp, this.#reached.get(shard) ?? ZERO_STAMP);
+  }
+
+  /** Makes the shard's log pass the stamp. `reached`: how far it is, or an error. `advanced`: that is the leader's present time. */
+  #pass(shard: number, stamp: Stamp, reached: Result, done: Done, advanced = false): void {
+    if (reached.kind !== "written") return done(reached);
+    const { time } = this.#node;
+    this.#reached.set(shard, laterStamp(stampOf(reached), this.#reached.get(shard) ?? ZERO_STAMP));
+    if (this.#hasReached(shard, stamp)) return done(OK);
+    const aheadMs = stampMs(stamp) - (advanced ? stampMs(stampOf(reached)) : time.wallMs());
+    if (aheadMs > AHEAD_MS_MAX) return done(FUTURE);
+    const advance = (): void => this.#advanceOf(shard).join((result) => this.#pass(shard, stamp, result, done, true));
+    if (aheadMs < 0) advance();
+    else time.after(aheadMs + 1, advance);
+  }
+
+  #advanceOf(shard: number): SharedRun<Result> {
+    const run =
+      this.#advances.get(shard) ??
+      new SharedRun<Result>((done) =>
+        this.#dispatcher.submitOwn(shard, renewCommand([]).with({ once: undefined, isVersioned: true }), (result) =>
+          done(result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result),
+        ),
+      );
+    this.#advances.set(shard, run);
+    return run;
+  }
+}

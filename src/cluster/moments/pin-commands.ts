@@ -1,0 +1,46 @@
+/** The commands about pins, and one result for those of several shards. Main thread only. */
+import { encodeWhole } from "../../core/whole-message.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { OS_DECIDES } from "../../record/durability.ts";
+import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/pin-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import { NO_BYTES, Write } from "../write.ts";
+import type { Done } from "./moments.ts";
+
+export function pinCommand(moment: PinMoment): Write {
+  return command(CommandType.pinMoment, encodeWhole(PIN_MOMENT, moment), moment.holders.some(isDurable));
+}
+
+export function renewCommand(renewals: readonly Renewal[]): Write {
+  return command(CommandType.renewPins, encodeWhole(RENEW_PINS, renewals), renewals.some(isDurable));
+}
+
+export function renewEverywhere(dispatcher: Dispatcher, renewals: readonly Renewal[], done: Done): void {
+  const write = renewCommand(renewals);
+  const one = worstOf(dispatcher.shardCount, done);
+  for (let shard = 0; shard < dispatcher.shardCount; shard++) dispatcher.submitOwn(shard, write, one);
+}
+
+/** Takes `count` results, then passes on an error among them, or else the largest integer. */
+export function worstOf(count: number, done: Done): Done {
+  let left = count;
+  let worst: Result | null = null;
+  return (result) => {
+    if (worst === null || badness(result) > badness(worst)) worst = result;
+    left -= 1;
+    if (left === 0) done(worst);
+  };
+}
+
+function badness(result: Result): number {
+  if (result.kind === "error") return Number.POSITIVE_INFINITY;
+  return result.kind === "integer" ? Number(result.value) : 0;
+}
+
+/** A single voter need not sync a pin that a restart may end anyway. */
+function command(type: CommandType, value: Uint8Array, mustSync: boolean): Write {
+  const write = new Write().set(type, NO_BYTES, rangeOf(value));
+  if (!mustSync) write.durability = OS_DECIDES;
+  return write;
+}

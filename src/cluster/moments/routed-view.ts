@@ -1,0 +1,79 @@
+/** Implements PastView: builds the queries for the shards, and joins their bounded steps to pages and counts. Main thread only. */
+import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
+import { isAbove } from "../../core/stamp-order.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { decodeWhole } from "../../core/whole-message.ts";
+import { errorResult, integerResult, OK } from "../../record/result.ts";
+import { waiterBy } from "../own-times.ts";
+import type { Done, NamedBucket, PastRange, PastScan, PastView, PastWaiter } from "./moments.ts";
+import type { Target } from "./past-routes.ts";
+import { worstOf } from "./pin-commands.ts";
+
+const NO_PAGE = errorResult("PROTOCOL", "a shard has answered a read of the past with something else");
+const BACKWARDS = errorResult("INVALID_ARGUMENT", "the first moment is after the second one");
+
+export interface ViewTerms {
+  readonly shardCount: number;
+  readonly stamp: Stamp;
+  readonly isPinned: boolean;
+  /** Not null: scans give the differences since then. */
+  readonly since: Stamp | null;
+  /** Lead of the cluster's time over this node's clock. */
+  readonly aheadMs: number;
+  readonly read: (name: string, target: Target, query: PastQuery, done: Done) => void;
+}
+
+export class RoutedView implements PastView {
+  readonly shardCount: number;
+  readonly #terms: ViewTerms;
+
+  constructor(terms: ViewTerms) {
+    this.shardCount = terms.shardCount;
+    this.#terms = terms;
+  }
+
+  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: PastWaiter, tag: number): void {
+    const { stamp, isPinned, aheadMs, read } = this.#terms;
+    read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, (result) =>
+      waiterBy(waiter, -aheadMs).resolve(tag, result),
+    );
+  }
+
+  scan(bucket: NamedBucket, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void {
+    const { stamp, isPinned, since, aheadMs, read } = this.#terms;
+    const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
+    if (since !== null && isAbove(since, stamp)) return done(BACKWARDS);
+    const taken = onPage(done, ({ entries, next }) => {
+      if (entries.length > 0 || next === null) return done({ kind: "entries", entries, isCut: next !== null });
+      const bound = { key: next.slice(), isInclusive: false };
+      this.scan(bucket, shard, scan.isReverse ? { ...scan, upper: bound } : { ...scan, lower: bound }, waiter, tag);
+    });
+    read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken);
+  }
+
+  count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: PastWaiter, tag: number): void {
+    const { stamp, isPinned, read } = this.#terms;
+    let total = 0;
+    const ended = worstOf(this.shardCount, (result) =>
+      waiter.resolve(tag, result.kind === "error" ? result : integerResult(total)),
+    );
+    const step = (shard: number, from: PastRange["lower"]): void => {
+      const taken = onPage(ended, ({ count, next }) => {
+        total += count;
+        if (next === null) ended(OK);
+        else step(shard, { key: next.slice(), isInclusive: false });
+      });
+      read(name, shard, { kind: "count", stamp, isPinned, prefix, lower: from, upper }, taken);
+    };
+    for (let shard = 0; shard < this.shardCount; shard++) step(shard, lower);
+  }
+}
+
+/** Takes a shard's answer: a page or an error. */
+export function onPage(failed: Done, taken: (page: PastPage) => void): Done {
+  return (result) => {
+    const page = result.kind === "bytes" ? decodeWhole(PAST_PAGE, result.bytes) : null;
+    if (page !== null) taken(page);
+    else failed(result.kind === "error" ? result : NO_PAGE);
+  };
+}

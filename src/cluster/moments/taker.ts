@@ -1,0 +1,179 @@
+/**
+ * Takes moments for the whole cluster, on the leader of shard 0. Holders that ask while one is being taken share the next one, so
+ * pauses never overlap, and a commit lies between two of them.
+ *
+ *   probe   only at first and after a failure: the other leaders answer without a pause, so a silent node does not stall the rest
+ *   pause   the other leaders stop stamping and report their newest stamps
+ *   pin     S is the largest of these and of this node's own; every leader logs the pin and goes on above S
+ *
+ * At the instant when S is chosen, every command so far has a stamp of at most S, and every later one gets a larger stamp. Without
+ * the pause, a shard whose clock is behind could give a write a stamp below S after another had acknowledged one above S. This
+ * node's own shards report and pin at that instant, so they never pause. Main thread only.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import { laterStamp, stampOf } from "../../core/stamp-order.ts";
+import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { type Holder, isDurable } from "../../record/pin-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { LEADER_MISSING } from "./barrier.ts";
+import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
+import type { Done, Failure } from "./moments.ts";
+import { renewEverywhere } from "./pin-commands.ts";
+
+/** A pause ends by itself after this time, or after PAUSE_TRIPS round trips if that is longer. */
+const PAUSE_MS = 50;
+const PAUSE_TRIPS = 4;
+const RETRY_MS = 20;
+/** Holders of one moment, which keeps its command small. */
+const HOLDERS_MAX = 512;
+const WAITING_MAX = 65_536;
+
+const TOO_MANY = errorResult(
+  "OVERLOADED",
+  "there are as many snapshots as snapshotsMax allows: release one and try again",
+);
+const CROWDED = errorResult("OVERLOADED", "too many snapshots are being taken");
+
+interface Asker {
+  readonly holder: Holder;
+  readonly deadlineMs: number;
+  readonly answer: Done;
+}
+
+interface Attempt {
+  readonly askers: readonly Asker[];
+  readonly own: Leaders;
+  readonly others: Leaders;
+}
+
+export class Taker {
+  readonly #node: NodeParts;
+  readonly #dispatcher: Dispatcher;
+  readonly #rounds: LeaderRounds;
+  readonly #waiting: Asker[] = [];
+  #isBusy = false;
+  /** Null until a probe has succeeded. */
+  #pauseMs: number | null = null;
+
+  constructor(node: NodeParts, dispatcher: Dispatcher, rounds: LeaderRounds) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    this.#rounds = rounds;
+  }
+
+  /** The answer is `written` with the stamp of the moment. */
+  take(holder: Holder, answer: Done): void {
+    const { time, settings } = this.#node;
+    if (this.#waiting.length >= WAITING_MAX) return answer(CROWDED);
+    this.#waiting.push({ holder, answer, deadlineMs: time.monotonicMs() + settings.requestTimeoutMs });
+    if (!this.#isBusy) this.#next(0);
+  }
+
+  #next(delayMs: number): void {
+    this.#isBusy = this.#waiting.length > 0;
+    if (!this.#isBusy) return;
+    if (delayMs === 0) this.#node.time.soon(() => this.#begin());
+    else this.#node.time.after(delayMs, () => this.#begin());
+  }
+
+  #begin(): void {
+    const { lanes, identity, transport, turns } = this.#node;
+    const own = new Map<NodeId, number[]>();
+    const others = new Map<NodeId, number[]>();
+    for (const [shard, { leader }] of lanes.entries()) {
+      const leaders = leader === identity.nodeId ? own : others;
+      if (!leaders.has(leader)) leaders.set(leader, []);
+      leaders.get(leader)!.push(shard);
+    }
+    const attempt = { askers: this.#waiting.splice(0, HOLDERS_MAX), own, others };
+    if (turns.isStopped || ![...others.keys()].every((node) => transport.connected(node)))
+      this.#fail(attempt, LEADER_MISSING);
+    else if (this.#pauseMs === null) this.#probe(attempt);
+    else this.#pause(attempt, this.#pauseMs);
+  }
+
+  #probe(attempt: Attempt): void {
+    const { time, random } = this.#node;
+    const beganMs = time.monotonicMs();
+    this.#report(attempt, everyLeader(attempt), random.u32(), 0, () => {
+      this.#pauseMs = Math.ceil(Math.max(PAUSE_MS, PAUSE_TRIPS * (time.monotonicMs() - beganMs)));
+      this.#pause(attempt, this.#pauseMs);
+    });
+  }
+
+  #pause(attempt: Attempt, pauseMs: number): void {
+    const round = this.#node.random.u32();
+    this.#report(attempt, attempt.others, round, pauseMs, (theirs) =>
+      this.#report(attempt, attempt.own, round, 0, (own) => this.#pin(attempt, round, laterStamp(theirs, own))),
+    );
+  }
+
+  /** Gets the newest stamp of these leaders. */
+  #report(attempt: Attempt, leaders: Leaders, round: number, pauseMs: number, then: (newest: Stamp) => void): void {
+    const { time, settings } = this.#node;
+    this.#rounds.ask(
+      leaders,
+      { kind: "pause", round, shards: [], pauseMs },
+      time.monotonicMs() + settings.electionMs,
+      (results) => {
+        if ("kind" in results) return this.#fail(attempt, results);
+        then(
+          results
+            .map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP))
+            .reduce(laterStamp, ZERO_STAMP),
+        );
+      },
+    );
+  }
+
+  #pin(attempt: Attempt, paused: number, stamp: Stamp): void {
+    const { askers } = attempt;
+    const moment = { stamp, holders: askers.map(({ holder }) => holder) };
+    const question = { kind: "pin", round: (paused + 1) >>> 0, paused, moment } as const;
+    this.#rounds.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | Failure) => {
+      if ("kind" in results) {
+        this.#unpin(stamp, moment.holders);
+        return this.#fail(attempt, results);
+      }
+      const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
+      if (isOverLimit)
+        this.#unpin(
+          stamp,
+          moment.holders.filter((holder) => !isDurable(holder)),
+        );
+      const taken: Result = { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result: OK };
+      for (const { holder, answer } of askers) answer(isOverLimit && !isDurable(holder) ? TOO_MANY : taken);
+      this.#next(0);
+    });
+  }
+
+  /** Some shards may have the pins. Where this fails too, the leases end them. */
+  #unpin(stamp: Stamp, holders: readonly Holder[]): void {
+    if (this.#node.turns.isStopped) return;
+    renewEverywhere(
+      this.#dispatcher,
+      holders.map(({ holder }) => ({ stamp, holder, leaseMs: 0 })),
+      () => undefined,
+    );
+  }
+
+  #fail({ askers, others }: Attempt, failure: Result): void {
+    const { time, turns, transport } = this.#node;
+    this.#pauseMs = null;
+    for (const node of others.keys())
+      if (transport.connected(node)) this.#rounds.tell(node, { kind: "resume", round: 0 });
+    const isPassing =
+      failure.kind === "error" && (failure.code === "UNAVAILABLE" || failure.code === "UNKNOWN_OUTCOME");
+    const retryMs = isPassing && !turns.isStopped ? time.monotonicMs() + RETRY_MS : Number.POSITIVE_INFINITY;
+    this.#waiting.unshift(...askers.filter(({ deadlineMs }) => deadlineMs > retryMs));
+    for (const { deadlineMs, answer } of askers)
+      if (deadlineMs <= retryMs) answer(isPassing ? LEADER_MISSING : failure);
+    this.#next(RETRY_MS);
+  }
+}
+
+function everyLeader({ own, others }: Attempt): Leaders {
+  return new Map([...others, ...own]);
+}

@@ -1,0 +1,41 @@
+/**
+ * Pins: a pin keeps the versions of one moment readable in a shard, for one holder and until its lease ends.
+ *
+ *   command pinMoment              stamp, u32 count, then for each holder: u64 holder, u64 lease ms, u8 keeps later versions
+ *   command renewPins              u32 count, then for each pin: stamp, u64 holder, u64 lease ms (0 releases it)
+ *   key pin/<stamp>/<holder>       stamp, u64 holder, u64 end of the lease, u8 keeps later versions
+ *
+ * A stamp is u32 high, u32 low. A pin with an odd holder is durable: it has a key in the system bucket. The others are only in the
+ * memory of the replicas. Any thread.
+ */
+import { text, utf8 } from "../core/bytes.ts";
+import { flag, list, record, u64, type ValueOf } from "../core/message-fields.ts";
+import { stampField, stampNumber } from "../core/stamp-order.ts";
+import { decodeWhole } from "../core/whole-message.ts";
+
+const PREFIX = "pin/";
+export const LEASE_MS_MAX = 366 * 86_400_000;
+
+export const HOLDER = record({ holder: u64, leaseMs: u64, keepsLater: flag });
+export const PIN_MOMENT = record({ stamp: stampField, holders: list(HOLDER, 17) });
+const RENEWAL = record({ stamp: stampField, holder: u64, leaseMs: u64 });
+export const RENEW_PINS = list(RENEWAL, 24);
+export const PIN = record({ stamp: stampField, holder: u64, untilMs: u64, keepsLater: flag });
+
+export type Holder = ValueOf<typeof HOLDER>;
+export type PinMoment = ValueOf<typeof PIN_MOMENT>;
+export type Renewal = ValueOf<typeof RENEWAL>;
+export type Pin = ValueOf<typeof PIN>;
+
+export function isDurable({ holder }: { readonly holder: number }): boolean {
+  return holder % 2 === 1;
+}
+
+export function pinKey({ stamp, holder }: Pin): Uint8Array {
+  return utf8(`${PREFIX}${stampNumber(stamp)}/${holder}`);
+}
+
+/** The pin in an entry of the system bucket; null for any other entry. */
+export function pinIn(key: Uint8Array, value: Uint8Array | null): Pin | null {
+  return value !== null && text(key).startsWith(PREFIX) ? decodeWhole(PIN, value) : null;
+}

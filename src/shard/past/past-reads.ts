@@ -1,0 +1,208 @@
+/**
+ * Answers reads at a pinned moment or in the history of a bucket. Each read is one bounded step that first checks that its moment
+ * is kept, and holds nothing afterwards. Keys expire by the time of the moment. Shard thread.
+ */
+import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
+import { unreachable } from "../../core/assert.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import { murmur3 } from "../../core/murmur3.ts";
+import { isAbove, stampMs, stampOf } from "../../core/stamp-order.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { encodeWhole } from "../../core/whole-message.ts";
+import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
+import { isVisible, type VersionCursor } from "../../record/version.ts";
+import { isCutMark } from "../../storage/retention.ts";
+import type { Fences } from "../fences.ts";
+import { keyRange } from "../key-range.ts";
+import type { VersionStore } from "../version-store.ts";
+import { VersionWalk } from "./version-walk.ts";
+
+/** Moves of the cursor after which a step takes no further key: about a millisecond. */
+const STEP_COST = 4096;
+/** Comparing so many bytes of values costs as much as a move. */
+const MOVE_BYTES = 256;
+
+export const MOMENT_GONE = errorResult(
+  "HISTORY_GONE",
+  "the snapshot is no longer kept: it was released, its lease or snapshotAgeMs has passed, or its node was restarted",
+);
+const NO_HISTORY = errorResult("HISTORY_GONE", "the bucket keeps no history; give it the setting `history`");
+const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
+const NOT_REACHED = errorResult("UNAVAILABLE", "the shard's log has not reached that moment");
+
+type Query<Kind> = Extract<PastQuery, { readonly kind: Kind }>;
+
+export interface ReadState {
+  readonly store: VersionStore;
+  readonly fences: Fences;
+  readonly applied: Stamp;
+  /** Not before the applied stamp. */
+  readonly nowMs: number;
+}
+
+/** Throws CORRUPTION, HISTORY_GONE, INVALID_ARGUMENT. */
+export function answerPast(state: ReadState, bucket: number, query: PastQuery): Result {
+  const { store, applied, nowMs } = state;
+  const refusal = refusalOf(state, bucket, query);
+  if (refusal !== null) return refusal;
+  switch (query.kind) {
+    case "reach":
+      return { kind: "written", stampHigh: applied.high, stampLow: applied.low, result: OK };
+    case "get":
+      return query.isPinned ? getPinned(store, bucket, query) : getInHistory(store, bucket, query);
+    case "scan":
+      return pageResult(scan(store, bucket, query));
+    case "count":
+      return pageResult(count(store, bucket, query));
+    case "versions":
+      return pageResult(versions(store, bucket, query, store.settings.historyStart(bucket, nowMs)!));
+    default:
+      return unreachable(query);
+  }
+}
+
+function refusalOf({ store, fences, applied, nowMs }: ReadState, bucket: number, query: PastQuery): Result | null {
+  if ("isPinned" in query && query.isPinned) {
+    const isDropped = fences.has(bucket) && !store.pins.holdsFenced(bucket);
+    return store.pins.has(query.stamp, nowMs) && !isDropped ? null : MOMENT_GONE;
+  }
+  if (fences.has(bucket)) return FENCED;
+  const start = store.settings.historyStart(bucket, nowMs);
+  if (start === null) return NO_HISTORY;
+  if (query.kind === "versions") return null;
+  if (isAbove(start, (query.kind === "scan" ? query.since : null) ?? query.stamp)) {
+    const begin = new Date(stampMs(start)).toISOString();
+    return errorResult("HISTORY_GONE", `that moment is not kept: the history of the bucket begins at ${begin}`);
+  }
+  return query.kind !== "reach" && isAbove(query.stamp, applied) ? NOT_REACHED : null;
+}
+
+function getPinned(store: VersionStore, bucket: number, { key, stamp, metadataOnly }: Query<"get">): Result {
+  const isFound = store.findAsOf(bucket, key, murmur3(key, 0, key.length, bucket), stamp);
+  if (!isFound || !isVisibleAt(store, stamp)) return NIL;
+  const { stampHigh, stampLow, expiryMs, valueStart, valueEnd } = store;
+  const value = metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(valueStart, valueEnd);
+  return { kind: "stamped", stampHigh, stampLow, expiryMs, valueBytes: valueEnd - valueStart, value };
+}
+
+/** A look-up would not notice that versions have been cut off, so this walks. */
+function getInHistory(store: VersionStore, bucket: number, { key, stamp, metadataOnly }: Query<"get">): Result {
+  using walk = walkOfKey(store, bucket, key);
+  if (!walk.nextKey() || !walk.descendTo(stamp, false) || !isVisibleAt(walk.cursor, stamp)) return NIL;
+  const { stampHigh, stampLow, expiryMs, value } = walk.cursor;
+  return {
+    kind: "stamped",
+    stampHigh,
+    stampLow,
+    expiryMs,
+    valueBytes: value.length,
+    value: metadataOnly ? EMPTY_BYTES : value.slice(),
+  };
+}
+
+function scan(store: VersionStore, bucket: number, query: Query<"scan">): PastPage {
+  const { prefix, lower, upper, stamp, since, isPinned, keysOnly } = query;
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse);
+  const page = new FillingPage(query);
+  let passed: Uint8Array | null = null;
+  while (walk.nextKey()) {
+    if (passed !== null && walk.cost > STEP_COST) return page.end(passed);
+    let entry: PastEntry | null = null;
+    if (walk.descendTo(stamp, isPinned)) {
+      if (since !== null) entry = difference(walk, since, stamp, keysOnly);
+      else if (isVisibleAt(walk.cursor, stamp)) entry = entryAt(walk, keysOnly);
+    }
+    if (entry !== null && !page.add(entry)) return page.end(passed);
+    passed = walk.key;
+  }
+  return page.end(null);
+}
+
+/** The walk is at the key's version as of `to`. Null if value and expiry are the same at both moments. */
+function difference(walk: VersionWalk, from: Stamp, to: Stamp, keysOnly: boolean): PastEntry | null {
+  const { cursor } = walk;
+  const isThere = isVisibleAt(cursor, to);
+  if (isThere && !isAbove(stampOf(cursor), from)) return null;
+  const after = isThere ? entryAt(walk, false) : removalAt(walk);
+  const wasThere = walk.descendTo(from, false) && isVisibleAt(cursor, from);
+  if (!isThere) return wasThere ? after : null;
+  walk.cost += after.value.length / MOVE_BYTES;
+  if (wasThere && cursor.expiryMs === after.expiryMs && equalBytes(cursor.value, after.value)) return null;
+  return { ...after, value: keysOnly ? EMPTY_BYTES : after.value, change: wasThere ? "changed" : "added" };
+}
+
+function count(
+  store: VersionStore,
+  bucket: number,
+  { prefix, lower, upper, stamp, isPinned }: Query<"count">,
+): PastPage {
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false);
+  let found = 0;
+  while (walk.nextKey()) {
+    if (walk.descendTo(stamp, isPinned) && isVisibleAt(walk.cursor, stamp)) found += 1;
+    if (walk.cost > STEP_COST) return { entries: [], count: found, next: walk.key };
+  }
+  return { entries: [], count: found, next: null };
+}
+
+/** The versions written after `start`, and the value that the key had then. Older ones may be there, but with gaps. */
+function versions(store: VersionStore, bucket: number, query: Query<"versions">, start: Stamp): PastPage {
+  using walk = walkOfKey(store, bucket, query.key);
+  const { cursor } = walk;
+  const page = new FillingPage(query);
+  if (!walk.nextKey()) return page.end(null);
+  for (; walk.isOnKey && !isCutMark(cursor); cursor.next()) {
+    const stamp = stampOf(cursor);
+    const isLast = !isAbove(stamp, start);
+    const isValue = isVisibleAt(cursor, isLast ? start : stamp);
+    const isWanted = (query.before === null || isAbove(query.before, stamp)) && (isValue || !isLast);
+    if (isWanted && !page.add(isValue ? entryAt(walk, false) : removalAt(walk))) return page.end(walk.key);
+    if (isLast) break;
+  }
+  return page.end(null);
+}
+
+class FillingPage {
+  readonly #entries: PastEntry[] = [];
+  readonly #entriesMax: number;
+  #leftBytes: number;
+
+  constructor({ entriesMax, bytesMax }: Query<"scan" | "versions">) {
+    this.#entriesMax = entriesMax;
+    this.#leftBytes = bytesMax;
+  }
+
+  /** False if the entry does not fit. The first one always does. */
+  add(entry: PastEntry): boolean {
+    const { length } = this.#entries;
+    this.#leftBytes -= entry.key.length + entry.value.length;
+    if (length > 0 && (length >= this.#entriesMax || this.#leftBytes < 0)) return false;
+    this.#entries.push(entry);
+    return true;
+  }
+
+  end(next: Uint8Array | null): PastPage {
+    return { entries: this.#entries, count: this.#entries.length, next };
+  }
+}
+
+function walkOfKey(store: VersionStore, bucket: number, key: Uint8Array): VersionWalk {
+  return new VersionWalk(store, keyRange(bucket, key, null, { key, isInclusive: true }), false);
+}
+
+function isVisibleAt({ kind, expiryMs }: Pick<VersionCursor, "kind" | "expiryMs">, stamp: Stamp): boolean {
+  return isVisible(kind, expiryMs, stampMs(stamp));
+}
+
+function entryAt({ key, cursor }: VersionWalk, keysOnly: boolean): PastEntry {
+  const value = keysOnly ? EMPTY_BYTES : (cursor.copyValue?.() ?? cursor.value.slice());
+  return { key, expiryMs: cursor.expiryMs, value, stamp: stampOf(cursor), change: null };
+}
+
+function removalAt({ key, cursor }: VersionWalk): PastEntry {
+  return { key, expiryMs: 0, value: EMPTY_BYTES, stamp: stampOf(cursor), change: "deleted" };
+}
+
+function pageResult(page: PastPage): Result {
+  return { kind: "bytes", bytes: encodeWhole(PAST_PAGE, page) };
+}

@@ -1,0 +1,92 @@
+/**
+ * Walks over the keys of a range in either direction, and within each key from the newest version to the oldest. It lives for one
+ * step of the shard. Its methods throw CORRUPTION. Shard thread.
+ */
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import type { TwoWayCursor } from "../../record/version.ts";
+import { isCutMark } from "../../storage/retention.ts";
+import { type KeyRange, successorOf } from "../key-range.ts";
+import type { VersionStore } from "../version-store.ts";
+
+/** Versions of one key that are passed one by one before the cursor seeks past them. */
+const NEIGHBOURS_MAX = 8;
+
+export class VersionWalk implements Disposable {
+  readonly cursor: TwoWayCursor & Disposable;
+  /** A copy of the current key. */
+  key: Uint8Array = EMPTY_BYTES;
+  /** Moves of the cursor so far; a seek counts as several. */
+  cost = 0;
+  readonly #range: KeyRange;
+  readonly #isReverse: boolean;
+  #hasBegun = false;
+
+  constructor(store: VersionStore, range: KeyRange, isReverse: boolean) {
+    store.undecided.checkBucket(range.bucket);
+    this.#range = range;
+    this.#isReverse = isReverse;
+    this.cursor = store.cursor(range);
+  }
+
+  /** Whether the cursor is at a version of the current key. */
+  get isOnKey(): boolean {
+    const { cursor } = this;
+    return cursor.valid && cursor.bucket === this.#range.bucket && equalBytes(cursor.key, this.key);
+  }
+
+  /** Moves to the newest version of the next key; false at the end of the range. */
+  nextKey(): boolean {
+    const { cursor } = this;
+    const { bucket, low, high } = this.#range;
+    if (this.#isReverse) {
+      const before = this.#hasBegun ? this.key : high;
+      cursor.seekBefore(before === null ? bucket + 1 : bucket, before ?? EMPTY_BYTES);
+    } else if (this.#hasBegun) this.#passKey();
+    else this.#seek(low);
+    this.#hasBegun = true;
+    if (!cursor.valid || cursor.bucket !== bucket) return false;
+    const { key } = cursor;
+    if (this.#isReverse ? compareBytes(key, low) < 0 : high !== null && compareBytes(key, high) >= 0) return false;
+    this.key = key.slice();
+    if (this.#isReverse) this.#seek(this.key);
+    return true;
+  }
+
+  /**
+   * Moves on to the key's newest version that is not above the stamp; false if there is none. Throws HISTORY_GONE if versions on
+   * the way have been cut off, which never happens to those of a pinned moment.
+   */
+  descendTo({ high, low }: Stamp, isPinned: boolean): boolean {
+    const { cursor } = this;
+    for (; this.isOnKey; this.#next()) {
+      if (!isPinned && isCutMark(cursor)) {
+        throw new EnvelopeError("HISTORY_GONE", "a key has had more versions since then than its history keeps");
+      }
+      if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0) return true;
+    }
+    return false;
+  }
+
+  [Symbol.dispose](): void {
+    this.cursor[Symbol.dispose]();
+  }
+
+  #passKey(): void {
+    for (let passed = 0; this.isOnKey; passed++) {
+      if (passed === NEIGHBOURS_MAX) return this.#seek(successorOf(this.key));
+      this.#next();
+    }
+  }
+
+  #next(): void {
+    this.cost += 1;
+    this.cursor.next();
+  }
+
+  #seek(key: Uint8Array): void {
+    this.cost += NEIGHBOURS_MAX;
+    this.cursor.seek(this.#range.bucket, key);
+  }
+}
