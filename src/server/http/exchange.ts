@@ -19,6 +19,7 @@ const PIECE_BYTES = 64 * 1024;
 /** Estimated memory of a request's objects. */
 const OWN_BYTES = 8 * 1024;
 const GONE = new EnvelopeError("CANCELLED", "the client has gone");
+const HTTP2_NO_ERROR = 0;
 const HTTP2_CANCEL = 8;
 
 /** No browser may run, frame, embed or keep what users have stored. */
@@ -150,10 +151,11 @@ export class Exchange {
     return this.#end();
   }
 
-  /** Ends a body or a reply that has made no progress for too long. */
+  /** Ends a body or a reply that has made no progress for too long, and a body that goes on after its reply. */
   check(nowMs: number): void {
     const { settings, traffic } = this.connection.port;
     const { frameIdleMs, outputIdleMs } = settings;
+    if ("stream" in this.response && this.response.stream.state.localClose === 1) return this.cut(HTTP2_NO_ERROR);
     if (this.#failBody !== null && nowMs - this.#bodyWatch.sinceMs >= frameIdleMs) this.#failBody(tooSlow(frameIdleMs));
     if (this.#write === null || outputIdleMs === 0 || nowMs - this.#write.sinceMs < outputIdleMs) return;
     traffic.slowReaderCount += 1;
@@ -161,8 +163,8 @@ export class Exchange {
   }
 
   /** Ends the reply in a way that the client cannot take for a complete one. */
-  cut(): void {
-    if ("stream" in this.response) this.response.stream.close(HTTP2_CANCEL);
+  cut(code = HTTP2_CANCEL): void {
+    if ("stream" in this.response) this.response.stream.close(code);
     else this.request.socket.destroy();
     this.abandon();
   }
@@ -192,9 +194,15 @@ export class Exchange {
     this.#unsentBytes = 0;
   }
 
+  /** A stream of HTTP/2 lives until both sides have ended and its input has been taken. */
   #end(last?: Uint8Array): Promise<void> {
     this.#unsentBytes = last?.length ?? 0;
-    return this.#written((output, done) => (this.#unsentBytes === 0 ? output.end(done) : output.end(last, done)));
+    this.request.resume();
+    return this.#written((output, done) => {
+      const ended = "stream" in this.response ? undefined : done;
+      if (this.#unsentBytes === 0) output.end(ended);
+      else output.end(last, ended);
+    });
   }
 
   /** Head, framing and content of one step share a write to the socket. */

@@ -41,3 +41,15 @@ function fromBase64(name: string, encoded: string, alphabet: "base64" | "base64u
     throw cause;
   }
 }
+
+export const KEY_ENCODING = z
+  .enum(["text", "base64url"])
+  .default("text")
+  .describe("How keys are written in this URL. In base64url the empty key is `=`.");
+
+/** A key from a path or a query. */
+export function urlKey(given: Uint8Array | string, encoding: z.infer<typeof KEY_ENCODING>): Uint8Array {
+  const bytes = typeof given === "string" ? utf8(given) : given;
+  if (encoding === "text") return bytes;
+  return fromBase64("a key", Buffer.from(bytes).toString().replace(/^=$/, ""), "base64url");
+}

@@ -1,0 +1,37 @@
+/** Routes for several operations at once. */
+import { z } from "zod";
+import { badRequest } from "../http-error.ts";
+import { OPERATION, operationOf, READ, RESULT, resultJson, TIMEOUT } from "../json-operations.ts";
+import { OPERATIONS_MAX, operateAll } from "../key-calls.ts";
+import { type Route, route } from "../route.ts";
+
+const OPERATIONS = z.array(OPERATION).meta({ maxItems: OPERATIONS_MAX });
+const RESULTS = z
+  .object({ results: z.array(RESULT).describe("One for each operation, in order.") })
+  .meta({ id: "Results" });
+
+export const BATCH_ROUTES: readonly Route[] = [
+  route({
+    id: "batch",
+    method: "POST",
+    path: "/v1/buckets/{bucket}/batch",
+    summary: "Runs operations on keys of one bucket",
+    access: "login",
+    query: { ...READ, ...TIMEOUT },
+    body: z.strictObject({
+      operations: OPERATIONS,
+      atomic: z.boolean().optional().describe("Makes it a transaction."),
+    }),
+    carriesValues: true,
+    reply: RESULTS,
+    handle: async ({ params: { bucket }, query, body, caller }) => {
+      if (body.operations.some((operation) => (operation.bucket ?? bucket) !== bucket)) {
+        throw badRequest("a batch stays within its bucket; /v1/transactions takes several");
+      }
+      caller.setDeadline(query.timeoutMs);
+      const operations = body.operations.map(operationOf);
+      const outcomes = await operateAll(caller, { ...query, bucket, operations, isAtomic: body.atomic === true });
+      return { results: outcomes.map(resultJson) };
+    },
+  }),
+];

@@ -1,0 +1,58 @@
+/** The route for scans: one line of JSON for each key. */
+import { z } from "zod";
+import type { Caller } from "../caller.ts";
+import { jsonText } from "../http-reply.ts";
+import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
+import { TIMEOUT } from "../json-operations.ts";
+import { type ScanWish, scanPages } from "../key-calls.ts";
+import { type Route, route } from "../route.ts";
+import { streamedReply } from "../streamed-reply.ts";
+
+const LINES_TYPE = "application/x-ndjson";
+const ENTRY = z
+  .object({ ...bytesFields("key"), ...bytesFields("value"), expiresAtMs: z.int().nullable() })
+  .meta({ id: "Entry" });
+
+export const SCAN_ROUTES: readonly Route[] = [
+  route({
+    id: "scan",
+    method: "GET",
+    path: "/v1/buckets/{bucket}/keys",
+    summary: "Keys in the order of their bytes, as JSON lines; an error on the way is the last line",
+    access: "login",
+    query: {
+      prefix: z.string().default(""),
+      start: z.string().optional().describe("The lowest key."),
+      end: z.string().optional().describe("Only keys below this one."),
+      after: z.string().optional().describe("Continues a scan whose last key was this one."),
+      limit: z.int().min(1).optional(),
+      reverse: z.boolean().default(false),
+      keysOnly: z.boolean().default(false),
+      keyEncoding: KEY_ENCODING,
+      ...TIMEOUT,
+    },
+    replyType: LINES_TYPE,
+    reply: ENTRY,
+    handle: ({ params: { bucket }, query, caller }) => {
+      const { keyEncoding, reverse, keysOnly, limit = 0 } = query;
+      const [start, end, after] = [query.start, query.end, query.after].map((key) =>
+        key === undefined ? undefined : urlKey(key, keyEncoding),
+      );
+      const wish = { bucket, prefix: urlKey(query.prefix, keyEncoding), start, end, after, reverse, keysOnly, limit };
+      caller.setDeadline(query.timeoutMs);
+      return streamedReply(LINES_TYPE, lines(caller, wish), (error) => `${error}\n`);
+    },
+  }),
+];
+
+async function* lines(caller: Caller, wish: ScanWish): AsyncGenerator<string> {
+  for await (const entries of scanPages(caller, wish)) {
+    let page = "";
+    for (const { key, value, expiryMs } of entries) {
+      const content = wish.keysOnly ? {} : bytesJson("value", value);
+      const entry: z.infer<typeof ENTRY> = { ...bytesJson("key", key), ...content, expiresAtMs: expiryMs || null };
+      page += `${jsonText(entry)}\n`;
+    }
+    yield page;
+  }
+}
