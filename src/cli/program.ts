@@ -20,6 +20,7 @@ import type { PromptOptions } from "./prompt.ts";
 import { addAudit, addCerts } from "./security-commands.ts";
 import { byGroup, groupOf } from "./setting-groups.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
+import { addExport } from "./transfer/export-command.ts";
 import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -43,7 +44,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
-  for (const add of [addImport, addCerts, addAudit, addTune]) add(program, finish);
+  for (const add of [addImport, addExport, addCerts, addAudit, addTune]) add(program, finish);
   try {
     checkSubcommand(program, args);
     // -v is common in other programs, and easily mistyped for -V.

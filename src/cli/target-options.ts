@@ -35,11 +35,16 @@ export function targetsOf(flags: TargetFlags): readonly Target[] {
     throw new EnvelopeError("CONFIG", "--tls-certificate and --tls-key are given together or not at all");
   }
   if (tls !== true && tlsAuthority === undefined && tlsKey === undefined) return target;
-  const secured: TargetTls = { authority: read(tlsAuthority), certificate: read(tlsCertificate), key: read(tlsKey) };
+  const secured: TargetTls = {
+    authority: readPem(tlsAuthority),
+    certificate: readPem(tlsCertificate),
+    key: readPem(tlsKey),
+  };
   return target.map((each) => ({ ...each, tls: secured }));
 }
 
-function read(path: string | undefined): string | null {
+/** Null without a path. Throws CONFIG. */
+export function readPem(path: string | undefined): string | null {
   if (path === undefined) return null;
   try {
     return readFileSync(path, "utf8");

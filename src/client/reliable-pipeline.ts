@@ -32,6 +32,7 @@ const RETRY_CODES: ReadonlySet<string> = new Set([
   "MASTERDOWN",
   "NOREPLICAS",
   "BUSY",
+  "RATELIMIT",
   "READONLY",
 ]);
 /** Errors that every record would get. */

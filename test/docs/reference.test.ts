@@ -113,6 +113,7 @@ const OPTION_PAGES: Readonly<Record<string, string>> = {
   certs: "docs/security.md",
   "audit verify": "docs/security.md",
   import: "docs/import.md",
+  export: "docs/import.md",
   sim: "docs/simulation.md",
 };
 

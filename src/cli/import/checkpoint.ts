@@ -27,6 +27,11 @@ export type Checkpoint = z.infer<typeof SCHEMA>;
 
 /** Null if the file does not exist. Throws CORRUPTION if it is no checkpoint. */
 export function readCheckpoint(path: string): Checkpoint | null {
+  return readCheckpointAs(path, SCHEMA);
+}
+
+/** The same for a checkpoint with other fields. */
+export function readCheckpointAs<Fields>(path: string, schema: z.ZodType<Fields>): Fields | null {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
@@ -40,14 +45,14 @@ export function readCheckpoint(path: string): Checkpoint | null {
   } catch (cause) {
     throw new EnvelopeError("CORRUPTION", `${path} is not a checkpoint of an import: ${(cause as Error).message}`);
   }
-  const parsed = SCHEMA.safeParse(document);
+  const parsed = schema.safeParse(document);
   if (parsed.success) return parsed.data;
   const where = parsed.error.issues[0]?.path.join(".") ?? "";
   throw new EnvelopeError("CORRUPTION", `${path} is not a checkpoint of an import (field ${where})`);
 }
 
 /** Throws IO when the file cannot be written. */
-export function writeCheckpoint(path: string, checkpoint: Checkpoint): void {
+export function writeCheckpoint(path: string, checkpoint: { readonly format: string }): void {
   const next = `${path}.next`;
   try {
     writeFileSync(next, `${JSON.stringify(checkpoint)}\n`);

@@ -1,8 +1,10 @@
-/** The subcommand `import`: its options, and their conversion for runImport. */
+/** The subcommand `import`: its options, and their conversion for the import of records or of keys. */
 import { type Command, Option } from "commander";
+import { utf8 } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 import { duration, separator, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
-import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
+import { addTargetOptions, readPem, type TargetFlags, targetsOf } from "../target-options.ts";
 import { FORMATS, type ImportOptions, type InputFormat } from "./options.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -10,7 +12,13 @@ const REPLY_TIMEOUT_MS = 15_000;
 
 interface ImportFlags
   extends TargetFlags,
-    Pick<ImportOptions, "key" | "pipeline" | "resume" | "verify" | "verifyOnly" | "decimalComma"> {
+    Pick<ImportOptions, "pipeline" | "resume" | "verify" | "verifyOnly" | "decimalComma"> {
+  readonly key?: string;
+  readonly prefix?: string;
+  readonly sourceDatabase?: string;
+  readonly sourceAuthority?: string;
+  readonly sourceCertificate?: string;
+  readonly sourceKey?: string;
   readonly bucket?: string;
   readonly format?: InputFormat;
   readonly encoding?: string;
@@ -23,11 +31,14 @@ interface ImportFlags
 
 export function addImport(parent: Command, finish: (code: number) => void): void {
   addTargetOptions(parent.command("import"))
-    .description("load records from JSON lines, a JSON array, or a table (CSV, TSV) with a header; plain, gzip or zstd")
-    .argument("<file>", "the input; - is standard input")
-    .requiredOption(
+    .description("load records from JSON or CSV files, or keys from Redis, etcd, LevelDB, LMDB or an export")
+    .argument(
+      "<source>",
+      "a file, - for standard input, redis://host:port, etcd://host:port, or a database's directory",
+    )
+    .option(
       "--key <path>",
-      "field that is the key (id, address.city), or text with fields in braces (city:{id})",
+      "for records: field that is the key (id, address.city), or text with fields in braces (city:{id})",
     )
     .option("--bucket <name>", "bucket to load into")
     .addOption(
@@ -49,14 +60,43 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     )
     .option("--verify", "afterwards read every record back from every target and compare", false)
     .option("--verify-only", "only read back and compare", false)
+    .option("--prefix <text>", "of a database or an export: only keys that begin with this")
+    .option("--source-database <name>", "a named database of LMDB")
+    .option("--source-authority <file>", "PEM file with the authorities of a source with TLS")
+    .option("--source-certificate <file>", "PEM file with the client certificate for the source")
+    .option("--source-key <file>", "PEM file with its key")
     .action(async (file: string, flags: ImportFlags) => {
-      const { runImport } = await import("./import.ts");
       const interrupted = stopSignals([], (code) => process.exit(code));
-      finish(await runImport(optionsOf(file, flags), interrupted));
+      const { key } = flags;
+      finish(
+        await (key === undefined ? loadKeys(file, flags, interrupted) : loadRecords(file, key, flags, interrupted)),
+      );
     });
 }
 
-function optionsOf(file: string, flags: ImportFlags): ImportOptions {
+async function loadRecords(file: string, key: string, flags: ImportFlags, interrupted: AbortSignal): Promise<number> {
+  const { isDatabase } = await import("../transfer/open-source.ts");
+  if (isDatabase(file) || flags.prefix !== undefined) {
+    throw new EnvelopeError(
+      "INVALID_ARGUMENT",
+      "--key is for files of records, and does not go with a database or --prefix",
+    );
+  }
+  const { runImport } = await import("./import.ts");
+  return runImport({ ...optionsOf(file, flags), key }, interrupted);
+}
+
+async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSignal): Promise<number> {
+  const { prefix = "", sourceDatabase: database = null, sourceAuthority, sourceCertificate, sourceKey } = flags;
+  if ((sourceCertificate === undefined) !== (sourceKey === undefined)) {
+    throw new EnvelopeError("CONFIG", "--source-certificate and --source-key are given together or not at all");
+  }
+  const tls = { authority: readPem(sourceAuthority), certificate: readPem(sourceCertificate), key: readPem(sourceKey) };
+  const { importKeys } = await import("../transfer/import-keys.ts");
+  return importKeys({ ...optionsOf(file, flags), source: { prefix: utf8(prefix), database, tls } }, interrupted);
+}
+
+function optionsOf(file: string, flags: ImportFlags): Omit<ImportOptions, "key"> {
   const { bucket, checkpoint, format, encoding, separator, types, giveUpAfter, ...rest } = flags;
   return {
     ...rest,

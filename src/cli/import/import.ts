@@ -84,7 +84,6 @@ class Import {
   #savedLines = 0;
   /** Never resolves; rejects if the checkpoint file that the user named cannot be written. */
   readonly #saveFailure = Promise.withResolvers<never>();
-  #noticedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: ImportOptions, checkpointPath: string | null) {
     this.#options = options;
@@ -245,10 +244,7 @@ class Import {
 
   #noticeRetry(reason: string): void {
     this.#retries += 1;
-    const now = performance.now();
-    if (now - this.#noticedAt < 1_000) return;
-    this.#noticedAt = now;
-    this.#progress.note(`trying again: ${reason}`);
+    this.#progress.noteRetry(reason);
   }
 
   #cutOff(why: string): number {

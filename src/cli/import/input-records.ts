@@ -27,15 +27,26 @@ export async function openRecords(
   key: KeyTemplate,
   note: (text: string) => void,
 ): Promise<InputReader> {
-  const cells = cellReader(input.types, input.decimalComma);
   const file = await openInput(input.file);
+  const records = recordsOf(file.chunks(), input, key, note);
+  return { fraction: file.fraction, records: () => records };
+}
+
+/** The records of an input that is open already. Throws INVALID_ARGUMENT for invalid types at once. */
+export function recordsOf(
+  source: AsyncGenerator<Uint8Array>,
+  input: ImportInput,
+  key: KeyTemplate,
+  note: (text: string) => void,
+): InputRecords {
+  const cells = cellReader(input.types, input.decimalComma);
   async function* records(): InputRecords {
-    const { head, chunks } = await peek(utf8Chunks(file.chunks(), input.encoding), SNIFFED_BYTES);
+    const { head, chunks } = await peek(utf8Chunks(source, input.encoding), SNIFFED_BYTES);
     const format = input.format ?? formatOf(new TextDecoder().decode(head), input.file);
     if (format === "csv") yield* tableRecords(chunks, { key, separator: input.separator, cells, note });
     else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
   }
-  return { fraction: file.fraction, records };
+  return records();
 }
 
 function formatOf(head: string, path: string): InputFormat {
