@@ -22,7 +22,7 @@ import type { SettingScope } from "../core/node-figures.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { HTTP_SHAPE } from "./config-http.ts";
 import { TLS_SHAPE, tlsFault } from "./config-tls.ts";
-import { type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
+import { defaultShards, type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -30,9 +30,6 @@ const GIB = 1024 * MIB;
 
 /** The longest key the record format can express: 24 bits of length. */
 const KEY_BYTES_FORMAT_MAX = 0xff_ffff;
-
-/** MULTI and batches of Redis clients need all their keys in one shard, because a transaction cannot span shards. */
-const SHARDS_DEFAULT = 1;
 
 const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = ["memtableBytes", "blockCacheBytes", "logTailBytes"];
 
@@ -99,7 +96,9 @@ const SHAPE = {
   cores: count(1, 1024).optional().describe("cores that shards and workers are planned for (default: the machine's)"),
   shards: count(1, 1024)
     .optional()
-    .describe("number of shards, fixed when the cluster is created (default: 1, so that all keys can change together)"),
+    .describe(
+      "number of shards, fixed when the cluster is created (default: for a single node one below the cores, 1 to 4; else 1)",
+    ),
   workers: count(0, 256)
     .optional()
     .describe("threads that host shards; 0: on the main thread (default: shards, but below the cores)"),
@@ -438,7 +437,11 @@ function resolved(find: (key: SettingName) => Found | null, cores: number): Node
 /** Checks the rules between settings and fills in computed defaults. */
 function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, machineCores: number): NodeSettings {
   const wish = resourceWish(written, origins, machineCores);
-  const parsed = { ...written, ...planResources(wish, written.shards ?? SHARDS_DEFAULT) };
+  // The founders of a cluster must choose the same number, whatever their cores.
+  const isAlone = written.peers.length <= 1 && written.join === undefined;
+  const shards =
+    written.shards ?? (isAlone ? defaultShards(wish, leastArenaBytes(written.keyBytesMax, written.valueBytesMax)) : 1);
+  const parsed = { ...written, ...planResources(wish, shards) };
   const origin = (key: SettingName): string =>
     origins.get(key) ?? (PLANNED.some((one) => one === key) ? origins.get("memoryBytes") : undefined) ?? "default";
   const own = parsed.peers.find((peer) => peer.name === parsed.id);

@@ -12,6 +12,8 @@ const LOG_TAILS_SHARE = 1 / 64;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
 /** Direct reads bypass the page cache, so blocks need their own memory. */
 const DIRECT_BLOCKS_SHARE = 1 / 4;
+/** One main thread cannot keep more workers busy, and each shard has memtables and a log of its own. */
+const SHARDS_DEFAULT_MAX = 4;
 const COMPACTORS_DEFAULT_MAX = 4;
 
 const GIB = 1024 ** 3;
@@ -52,6 +54,13 @@ export interface ThreadPlan {
   readonly shards: number;
   readonly workers: number;
   readonly compactors: number;
+}
+
+/** For a single node: one for each worker, as far as the planned memory gives memtables of this size. */
+export function defaultShards(wish: ResourceWish, memtableBytesMin: number): number {
+  let shards = Math.max(1, Math.min(SHARDS_DEFAULT_MAX, wish.workers ?? wish.cores - 1));
+  while (shards > 1 && (planResources(wish, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin) shards -= 1;
+  return shards;
 }
 
 export function planResources(wish: ResourceWish, shards: number): ThreadPlan & Partial<MemoryPlan> {

@@ -54,10 +54,12 @@ describe("settings", () => {
     expect(settings.peers).toEqual([{ name: "n1", address: "127.0.0.1:9101" }]);
   });
 
-  test("a new node has one shard on any number of cores, so that several keys change together", () => {
+  test("a single node has shards as far as its cores and memory go, and a cluster has one", () => {
     expect(resolveSettings({ ...NOTHING, cores: 1 })).toMatchObject({ shards: 1, workers: 0 });
     expect(resolveSettings({ ...NOTHING, cores: 2 })).toMatchObject({ shards: 1, workers: 1 });
-    expect(resolveSettings({ ...NOTHING, cores: 64 })).toMatchObject({ shards: 1, workers: 1, compactors: 4 });
+    expect(resolveSettings({ ...NOTHING, cores: 64 })).toMatchObject({ shards: 4, workers: 4, compactors: 4 });
+    const shardsWith = (flags) => resolveSettings({ ...NOTHING, cores: 64, flags }).shards;
+    expect([{ memoryBytes: "1GiB" }, { workers: "0" }, { peers: "n1=a:1,n2=b:1" }].map(shardsWith)).toEqual([2, 1, 1]);
   });
 
   test("threads and memory follow the shards that a directory turns out to have", () => {

@@ -109,11 +109,13 @@ async function search(
     lastTrialMs = (performance.now() - startMs) / ROUNDS / tried.length;
     const verdict = judge(current, tried.toSpliced(tried.indexOf(current), 1));
     console.log(`${curveOf(tried)}\n  ${verdict.reason}`);
-    if (knob === "shards") {
-      console.log("  shards is not written: it is fixed with the data, and a transaction cannot span shards");
+    if (knob === "shards" && (existsSync(start.data) || start.peers.length > 1 || start.join !== undefined)) {
+      console.log("  shards is not written: it is fixed by the data directory or the cluster");
       continue;
     }
     verdicts.set(knob, verdict);
+    // Its trials ran with the workers that follow from it.
+    if (knob === "shards" && verdict.better !== null) verdicts.delete("workers");
     if (verdict.better !== null) best = withValue(best, knob, verdict.better);
     console.log(`  ${knob} ${verdict.better === null ? "stays" : "becomes"} ${best[knob]}`);
   }
