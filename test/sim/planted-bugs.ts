@@ -3,6 +3,7 @@
  * of them: `plant-bug.ts` changes the text while the module is loaded.
  */
 import type { Weather } from "../../src/sim/weathers.ts";
+import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -19,6 +20,7 @@ export interface PlantedBug {
 }
 
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
+  ...PLANTED_COMMIT_BUGS,
   "acknowledge before the sync": {
     changes: [
       {

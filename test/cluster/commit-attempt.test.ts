@@ -1,0 +1,99 @@
+/** What the coordinator of a two-phase commit does after each answer, and what the leader lets pass a lock. */
+import { expect, test } from "bun:test";
+import { Catalog } from "../../src/cluster/catalog.ts";
+import { Attempt } from "../../src/cluster/commit/attempt.ts";
+import { transactionJob } from "../../src/cluster/commit/job.ts";
+import { LockGate } from "../../src/cluster/commit/lock-gate.ts";
+import { Plan } from "../../src/cluster/commit/plan.ts";
+import { NO_BYTES, Write } from "../../src/cluster/write.ts";
+import { utf8 } from "../../src/core/bytes.ts";
+import { CommandType, rangeOf } from "../../src/record/command-format.ts";
+import { commitKey, decodeFinish, encodeLock, lockAnswerResult, Manner } from "../../src/record/commit-format.ts";
+import { errorResult, integerResult, NIL, OK } from "../../src/record/result.ts";
+
+const LOST = errorResult("UNKNOWN_OUTCOME", "lost");
+const locked = (epoch) => lockAnswerResult({ stamp: { high: 1, low: 1 }, epoch, found: [NIL] });
+const stamped = (result) => ({ kind: "written", stampHigh: 2, stampLow: 2, result });
+
+/** Runs an attempt on the shards 0 and 1 against these answers, round by round. */
+function attemptWith(...rounds) {
+  const node = { catalog: new Catalog(0), tokens: { shardOf: (_, key) => key[0] }, lanes: [], time: { aheadMs: 0 } };
+  const operations = [0, 1].map((shard) => ({
+    kind: "write",
+    type: CommandType.put,
+    modifiers: 0,
+    key: Uint8Array.of(shard),
+    value: utf8("v"),
+    expiryMs: 0,
+  }));
+  const job = transactionJob("0", { conditions: [], operations }, undefined);
+  const plan = new Plan(node);
+  for (const use of job.uses()) plan.add(use);
+  plan.cut([], 4096);
+  const attempt = new Attempt({
+    node,
+    job,
+    plan,
+    id: { stream: 1, sequence: 1 },
+    leaseMs: 1,
+    valueBytesMax: 4096,
+    isPatient: false,
+    epochs: [],
+  });
+  const steps = attempt.run();
+  const { value: ending } = rounds.reduce((_, answers) => steps.next(answers), steps.next());
+  const closing = attempt.closing.map(
+    ({ shard, work }) => `${decodeFinish(work.value.bytes).stamp === null ? "abort" : "commit"} ${shard}`,
+  );
+  return [ending.result?.code ?? ending.kind, ...closing].join(", ");
+}
+
+test("an attempt is repeated only if it certainly did nothing, and keeps its locks while it may have committed", () => {
+  const both = [locked(0), locked(0)];
+  expect(attemptWith(both, [stamped(OK)])).toBe("done, commit 1");
+  expect(attemptWith([locked(0), NIL])).toBe("again, abort 0");
+  expect(attemptWith([locked(0), LOST])).toBe("again, abort 0, abort 1");
+  expect(attemptWith([locked(1), locked(0)])).toBe("again, abort 0, abort 1");
+  expect(attemptWith(both, [stamped(NIL)])).toBe("again, abort 0, abort 1");
+  expect(attemptWith(both, [LOST], [stamped(OK)])).toBe("done, commit 1");
+  expect(attemptWith(both, [LOST], [stamped(integerResult(0))])).toBe("again, abort 0, abort 1");
+  expect(attemptWith(both, [LOST], [stamped(NIL)])).toBe("UNKNOWN_OUTCOME, abort 0, abort 1");
+  expect(attemptWith(both, [LOST], [LOST])).toBe("UNKNOWN_OUTCOME");
+});
+
+test("a lock holds back its key and the rest of that connection, in order; other connections pass", () => {
+  const gate = new LockGate({ term: 1 });
+  const keys = [{ bucket: 1, key: utf8("locked"), isExclusive: true, wanted: 0, addedBytes: 0, mark: null }];
+  const value = encodeLock({
+    stream: 1,
+    sequence: 1,
+    part: 0,
+    home: 0,
+    leaseMs: 1,
+    manner: Manner.sole,
+    keys,
+    ranges: [],
+    staged: [],
+  });
+  gate.learn([{ key: commitKey(1, 0), value }], false);
+  const events = [];
+  const submit = (source, key) => {
+    const work = Object.assign(new Write().set(CommandType.put, rangeOf(utf8(key)), NO_BYTES), { bucket: 1 });
+    const resume = () => events.push(`${source} ${key}`);
+    if (gate.blocks(work, source))
+      gate.park({ work, source, isAbandoned: () => false, resume, answer: ({ code }) => events.push(code) });
+    else resume();
+  };
+  submit(9, "locked");
+  gate.expire(0, 100);
+  submit(1, "locked");
+  submit(1, "behind");
+  submit(2, "free");
+  gate.expire(100, 100);
+  gate.pump(() => false);
+  expect(events.splice(0)).toEqual(["2 free", "UNAVAILABLE"]);
+  gate.learn([{ key: commitKey(1, 0), value: null }], false);
+  gate.pump(() => false);
+  expect(events).toEqual(["1 locked", "1 behind"]);
+  expect(gate.any).toBe(false);
+});

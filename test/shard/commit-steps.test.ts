@@ -1,0 +1,108 @@
+/** The steps of a two-phase commit in one shard, in the orders that lost and late messages cause. */
+import { expect, test } from "bun:test";
+import { utf8 } from "../../src/core/bytes.ts";
+import { EnvelopeError } from "../../src/core/errors.ts";
+import { ZERO_STAMP } from "../../src/core/stamp.ts";
+import { CommandType } from "../../src/record/command-format.ts";
+import {
+  checkCommitStep,
+  commitKey,
+  encodeDecision,
+  encodeFinish,
+  encodeLock,
+  encodeReference,
+  lockAnswerIn,
+  Manner,
+  Wanted,
+} from "../../src/record/commit-format.ts";
+import { integerResult, NIL, OK } from "../../src/record/result.ts";
+import { LARGE_VALUES, separated } from "./separation-kit.ts";
+import { BUCKET, put, ShardHarness } from "./shard-harness.ts";
+
+const STREAM = 7;
+const step = (type, value) => ({ type, bucket: 0, key: commitKey(STREAM, 0), value });
+const writesOf = (value) => [{ position: 0, value: utf8(value), expiryMs: 0 }];
+const keys = [{ bucket: BUCKET, key: utf8("k"), isExclusive: true, wanted: Wanted.value, addedBytes: 0, mark: null }];
+const lockBytes = (sequence) =>
+  encodeLock({
+    stream: STREAM,
+    sequence,
+    part: 0,
+    home: 0,
+    leaseMs: 1,
+    manner: Manner.patient,
+    keys,
+    ranges: [],
+    staged: [],
+  });
+const lock = (sequence) => step(CommandType.lockPart, lockBytes(sequence));
+const finish = (sequence, stamp, value) =>
+  step(CommandType.finishPart, encodeFinish({ sequence, stamp, writes: writesOf(value) }));
+const ask = (sequence) => step(CommandType.resolveCommit, encodeReference(sequence));
+
+function decide(sequence, value) {
+  const parts = [0, 1].map((shard) => ({ shard, writes: writesOf(value) }));
+  return step(CommandType.decideCommit, encodeDecision({ stream: STREAM, sequence, stamp: ZERO_STAMP, parts }, null));
+}
+
+test("a lock and a decision survive flush and restart, and no abort undoes the decision", () => {
+  using shard = new ShardHarness();
+  const restart = () => {
+    shard.maintain("flush");
+    shard.stop();
+    shard.reopen();
+  };
+  shard.run(lock(1));
+  restart();
+  expect(shard.boot.system.map(({ key }) => key)).toContainEqual(commitKey(STREAM, 0));
+  const [committed] = shard.run(decide(1, "new"));
+  restart();
+  expect(committed.kind).toBe("written");
+  expect(shard.run(finish(1, null, ""), ask(1))).toEqual([OK, committed]);
+  expect(shard.get("k")).toBe("new");
+});
+
+test("a question to the home shard rules out a later decision, or raises the epoch if the lock has yet to come", () => {
+  using shard = new ShardHarness();
+  const [first, ...rest] = shard.run(lock(1), ask(1), decide(1, "late"));
+  expect(rest).toEqual([integerResult(0), NIL]);
+  expect(shard.get("k")).toBeNull();
+  const [unrecorded, second] = shard.run(ask(2), lock(2));
+  expect([lockAnswerIn(first).epoch, unrecorded, lockAnswerIn(second).epoch]).toEqual([0, NIL, 1]);
+});
+
+test("a repeated finish changes neither its key nor the next lock of its stream", () => {
+  using shard = new ShardHarness();
+  shard.run(lock(1));
+  const repeated = finish(1, shard.stamps.next(), "first");
+  shard.run(repeated, put("k", "later"), lock(2), repeated);
+  expect(shard.get("k")).toBe("later");
+  shard.run(finish(2, shard.stamps.next(), "second"));
+  expect(shard.get("k")).toBe("second");
+});
+
+test("a separated value is not taken for that of a put with the same stamp", () => {
+  using shard = new ShardHarness({ options: separated(LARGE_VALUES) });
+  shard.run(lock(1), put("other", "o".repeat(500)));
+  const other = shard.read({
+    type: "stamped",
+    bucket: BUCKET,
+    key: utf8("other"),
+    metadataOnly: true,
+    isWatched: false,
+  });
+  shard.run(finish(1, { high: other.stampHigh, low: other.stampLow }, "k".repeat(500)));
+  shard.maintain("flush");
+  shard.stop();
+  shard.reopen();
+  expect(shard.get("k")).toBe("k".repeat(500));
+});
+
+test("a step that is cut short is refused before it reaches a log", () => {
+  for (const { type, key, value } of [lock(1), decide(1, "v"), finish(1, null, "v"), ask(1)]) {
+    checkCommitStep(type, key, value);
+    expect(() => checkCommitStep(type, utf8("bucket/0"), value)).toThrow("invalid key");
+    for (let end = 0; end < value.length; end++)
+      expect(() => checkCommitStep(type, key, value.subarray(0, end))).toThrow(EnvelopeError);
+  }
+});

@@ -1,0 +1,54 @@
+/** The mistakes in a two-phase commit that the simulated bank must find (see `planted-bugs.ts`). */
+
+function bug(file: string, text: string, replacement: string) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 100, weather: "transfers" } as const;
+}
+
+export const PLANTED_COMMIT_BUGS = {
+  "answer before the decision is durable": bug(
+    "cluster/commit/attempt",
+    "null : keptForm(result));",
+    `null : keptForm(result));
+    this.closing = [{ shard: this.#home, work: stepCommand(CommandType.decideCommit, decision.stream, 0, value, this.#once) }];
+    this.#locked = [];
+    this.isClean = false;
+    return done(result);`,
+  ),
+  "a lock is lost with its leader": bug("cluster/commit/lock-table", 'if (held.state !== "applied") this', "this"),
+  "a lock is lost at a flush": bug(
+    "shard/version-store",
+    "if (this.tree.tableCount === 0) return false;",
+    'if (this.tree.tableCount === 0 || String.fromCharCode(...key.subarray(keyStart, keyStart + 7)) === "commit/") return false;',
+  ),
+  "a plain write between lock and finish": bug(
+    "cluster/commit/claims",
+    "if (key === null ||",
+    "if (key === null || (isExclusive && work.type !== CommandType.transaction) ||",
+  ),
+  "write skew: a key that is only read is not locked": bug(
+    "cluster/commit/claims",
+    "claimOn(lock.keys, lock)",
+    "claimOn(lock.keys.filter((key) => key.isExclusive || key.wanted === 2), lock)",
+  ),
+  "write skew: a range is not locked": bug("cluster/commit/claims", "reader.lock?.ranges ?? []", "[]"),
+  "a finish is applied twice": bug(
+    "shard/apply-commit",
+    "sequenceOf(record) === sequenceOf(command.value()) ?",
+    "sequenceOf(record) === sequenceOf(command.value()) || command.type === 40 ?",
+  ),
+  "an abort after a commit": bug(
+    "cluster/commit/recovery",
+    '(verdict === "aborted" || verdict === "unrecorded")',
+    'verdict !== "unanswered"',
+  ),
+  "a decision is forgotten too early": bug(
+    "cluster/commit/recovery",
+    "yield* deliver(finishesOf(decision, decision.stamp))",
+    "true",
+  ),
+  "a follower reads a locked key": bug(
+    "cluster/group-state",
+    "this.locks.any && this.locks.blocksRead(bucket, key, 0)",
+    "false",
+  ),
+};
