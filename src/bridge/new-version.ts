@@ -4,6 +4,7 @@
  */
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
+import { slabBytes, slabCopy } from "../core/slab-bytes.ts";
 import { VersionKind } from "../record/version.ts";
 
 /** A value that is not in one piece. */
@@ -23,6 +24,8 @@ export class NewVersion<Pages extends ValuePages = ValuePages> {
   stampHigh = 0;
   stampLow = 0;
   origin = 0;
+  /** The CommandType of the operation that has made it, for observers. It is not stored. */
+  cause = 0;
   kind: VersionKind = VersionKind.value;
   expiryMs = 0;
   valueBytes: Uint8Array = EMPTY_BYTES;
@@ -39,6 +42,18 @@ export class NewVersion<Pages extends ValuePages = ValuePages> {
   /** A view of the key. */
   key(): Uint8Array {
     return this.keyBytes.subarray(this.keyStart, this.keyEnd);
+  }
+
+  /** A copy whose `keyBytes` and `valueBytes` are exactly its key and value. */
+  detached(): NewVersion<Pages> {
+    const key = slabCopy(this.key());
+    const value = slabBytes(this.valueEnd - this.valueStart);
+    this.copyValueTo(value, 0);
+    const copy = new NewVersion<Pages>().setKey(this.bucket, key, 0, key.length, this.keyHash);
+    copy.setStamp(this.stampHigh, this.stampLow, this.origin).setValue(value, 0, value.length, this.expiryMs);
+    copy.kind = this.kind;
+    copy.cause = this.cause;
+    return copy;
   }
 
   /** A copy of the value; null for a tombstone. */

@@ -10,18 +10,21 @@
  *             5 stamped u32 bucket, blob key, u8 metadata only
  *             6 stamped, watched: the same (Feature.watchedKeys)
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
+ *            30 feed    the fields of FEED (Feature.changes)
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
+import { blob, flag, nullable, record, u32, u64 } from "../core/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
 
-const READ = { get: 1, page: 2, sample: 3, scan: 4, stamped: 5, past: 20 } as const satisfies Record<
+const READ = { get: 1, page: 2, sample: 3, scan: 4, stamped: 5, past: 20, feed: 30 } as const satisfies Record<
   ReadRequest["type"],
   number
 >;
 const READ_WATCHED = 6;
+const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
 
 export function encodeRead(read: ReadRequest, into: ByteWriter): void {
   into.u8(read.type === "stamped" && read.isWatched ? READ_WATCHED : READ[read.type]);
@@ -43,6 +46,9 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
     case "past":
       into.u32(read.bucket);
       PAST_QUERY.write(read.query, into);
+      break;
+    case "feed":
+      FEED.write(read, into);
       break;
     case "sample":
       into.u32(read.bucket);
@@ -79,6 +85,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
       };
     case READ.past:
       return { type: "past", bucket: from.u32(), query: PAST_QUERY.read(from) };
+    case READ.feed:
+      return { type: "feed", ...FEED.read(from) };
     case READ.sample:
       return { type: "sample", bucket: from.u32(), random: from.u32() };
     case READ.scan:

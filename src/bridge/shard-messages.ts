@@ -19,6 +19,7 @@ import {
   variants,
   words,
 } from "../core/message-fields.ts";
+import { INTEREST } from "../record/notice-format.ts";
 import type { Result } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 
@@ -159,6 +160,11 @@ export const RARE_REQUESTS = variants(
     /** Like `read`, for many single keys (gets-format.ts). Answered by one or more `values`. */
     gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
 
+    /** From `done` on the shard sends these `notices`, and no others. */
+    listen: [90, { requestId: u64, interest: INTEREST, nowMs: u64 }],
+    /** Looks for keys that have expired: `swept`. */
+    sweep: [91, { requestId: u64, nowMs: u64 }],
+
     /** Flushes, and creates hard links to the tables; `snapshotMade` when they can be read, or `done` with an error. */
     snapshot: [20, { requestId: u64 }],
     /**
@@ -233,6 +239,11 @@ export const RARE_REPLIES = variants(
     stopped: [18, {}],
     /** The next answers to `gets`. */
     values: [19, { requestId: u64, isLast: flag, bytes: blob }],
+
+    /** See record/notice-format.ts. */
+    notices: [90, { batch: blob }],
+    /** Expired keys of a bucket whose feed does not say so yet. */
+    swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
 
     /**
      * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force there (empty:

@@ -50,7 +50,21 @@ export type ReadRequest =
   | { readonly type: "past"; readonly bucket: number; readonly query: PastQuery }
   /** Result: bytes (a visible key of the bucket, selected by `random`, a u32), or nil if there is none. */
   | { readonly type: "sample"; readonly bucket: number; readonly random: number }
+  | FeedRequest
   | ScanRequest;
+
+/**
+ * Result: bytes, a page of the bucket's change feed (record/feed-format.ts) with the matching changes after a sequence (null: after
+ * the last one). HISTORY_GONE if they are not kept; INVALID_ARGUMENT if the bucket has no feed.
+ */
+export interface FeedRequest {
+  readonly type: "feed";
+  readonly bucket: number;
+  readonly after: number | null;
+  readonly prefix: Uint8Array;
+  readonly isExact: boolean;
+  readonly withPrevious: boolean;
+}
 
 /** An end of a range of keys. */
 export interface KeyBound {

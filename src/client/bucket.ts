@@ -19,6 +19,9 @@ import type {
   ToldVersion,
   Versioned,
   VersionedEntry,
+  Watcher,
+  WatchOptions,
+  WatchTarget,
   Written,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -41,6 +44,7 @@ import { checkOptions } from "./known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
 import { scanPages, wireScan } from "./scan.ts";
 import type { Values } from "./values.ts";
+import { BucketWatcher } from "./watcher.ts";
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;
 
@@ -209,6 +213,10 @@ export class TypedBucket<T> implements Bucket<T> {
   async persist(key: Key, options: CallOptions = {}): Promise<boolean> {
     checkOptions("call", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
+  }
+
+  watch(target: WatchTarget, options: WatchOptions = {}): Watcher<T> {
+    return new BucketWatcher(this.calls, this.values, target, options);
   }
 
   batch(): Batch<T> {

@@ -200,6 +200,11 @@ export interface Bucket<T> {
   increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
   increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
   batch(): Batch<T>;
+  /**
+   * Every committed change of a key or prefix, once and in the order of each key, over failovers and lost connections. The bucket
+   * needs the setting `changes`.
+   */
+  watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
 
   /** Sets the expiry, in milliseconds from now or as a date. False if the key does not exist. */
   expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
@@ -216,6 +221,32 @@ export interface Bucket<T> {
   scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
   scan(options: ScanOptions & { readonly versions: true }): AsyncIterableIterator<VersionedEntry<T>>;
   scan(options?: ScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T>>;
+}
+
+export type WatchTarget = Key | { readonly prefix: Key };
+
+/** `timeoutMs` is for the start only. `signal` ends the loop with CancelledError. */
+export interface WatchOptions extends CallOptions {
+  /** The token after which the watch begins (default: now). */
+  readonly since?: string | undefined;
+  /** Whether events have the value that the key had before (default: false). */
+  readonly previous?: boolean;
+}
+
+export type WatchEvent<T> = KeyEntry & {
+  readonly previous: T | undefined;
+  readonly version: bigint;
+  /** As `since`, it resumes after this event. */
+  readonly token: string;
+} & ({ readonly type: "put"; readonly value: T } | { readonly type: "delete" | "expire"; readonly value: undefined });
+
+export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
+  /** Resolves to the first token when the watch has begun: it misses no write that is sent afterwards. */
+  readonly ready: Promise<string>;
+  /** Resumes after the last event that was returned. It also advances while a loop waits. */
+  readonly token: string | undefined;
+  /** Ends the watch and its loop. Leaving the loop or closing the database does the same. */
+  close(): void;
 }
 
 export interface BucketInfo {

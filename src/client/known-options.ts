@@ -13,6 +13,7 @@ import type {
   PutOptions,
   ReadOptions,
   ScanOptions,
+  WatchOptions,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import type { ConnectOptions, TlsOptions } from "./settings.ts";
@@ -56,6 +57,7 @@ const OPTIONS = {
   delete: { ...CALL, ...CONDITION },
   scan: SCAN,
   scanSync: RANGE,
+  watch: { ...CALL, since: true, previous: true } satisfies Names<WatchOptions>,
   "batch.put": { ...CONDITION, ...EXPIRY },
   "batch.delete": CONDITION,
   "batch.check": CONDITION,

@@ -21,7 +21,13 @@ import {
   replaceBody,
   RequestType,
 } from "../wire/binary-format.ts";
-import type { BinaryLimits, BinaryReply, BinaryRequest, Credentials } from "../wire/binary-messages.ts";
+import {
+  type BinaryLimits,
+  type BinaryReply,
+  type BinaryRequest,
+  type Credentials,
+  isLastReply,
+} from "../wire/binary-messages.ts";
 import { decodeReply } from "../wire/binary-reply-format.ts";
 import { encodeRequest } from "../wire/binary-request-format.ts";
 import { COMPRESSIONS, compressedBody, expand } from "../wire/body-compression.ts";
@@ -66,6 +72,8 @@ export class SocketChannel implements Channel {
   #welcome: Welcome | null = null;
   /** Sent requests without their (last) reply, by number. */
   readonly #sent = new Map<number, ReplySink>();
+  /** The sent requests that are watches. They do not count towards the limit of open requests. */
+  readonly #watches = new Set<number>();
   /** Requests that wait because the node's limit is reached, in order. */
   readonly #held = new Map<number, Waiting>();
   #lastId = 0;
@@ -112,7 +120,7 @@ export class SocketChannel implements Channel {
   send(request: BinaryRequest, sink: ReplySink): number {
     const id = this.#freeId();
     if (this.#isClosed) queueMicrotask(() => sink.lost("the connection is closed", false));
-    else if (this.#sent.size >= this.limits.requestsInflightMax) this.#held.set(id, { request, sink });
+    else if (this.#isFull) this.#held.set(id, { request, sink });
     else this.#sendNow(id, request, sink);
     return id;
   }
@@ -124,6 +132,7 @@ export class SocketChannel implements Channel {
   drop(id: number): boolean {
     if (this.#held.delete(id)) return false;
     if (!this.#sent.delete(id)) return true;
+    this.#watches.delete(id);
     this.#encode(this.#freeId(), { type: "cancel", target: id });
     this.#sendHeld();
     return true;
@@ -132,6 +141,10 @@ export class SocketChannel implements Channel {
   close(reason: string): void {
     this.#flush();
     this.#end(reason);
+  }
+
+  get #isFull(): boolean {
+    return this.#sent.size - this.#watches.size >= this.limits.requestsInflightMax;
   }
 
   get #greeted(): Welcome {
@@ -155,11 +168,12 @@ export class SocketChannel implements Channel {
       return;
     }
     this.#sent.set(id, sink);
+    if (request.type === "watch") this.#watches.add(id);
   }
 
   #sendHeld(): void {
     for (const [id, { request, sink }] of this.#held) {
-      if (this.#sent.size >= this.limits.requestsInflightMax) return;
+      if (this.#isFull) return;
       this.#held.delete(id);
       this.#sendNow(id, request, sink);
     }
@@ -254,8 +268,9 @@ export class SocketChannel implements Channel {
     const sink = this.#sent.get(id);
     // The request has been cancelled.
     if (sink === undefined) return;
-    if (reply.type !== "page" || reply.isLast) {
+    if (isLastReply(reply)) {
       this.#sent.delete(id);
+      this.#watches.delete(id);
       this.#sendHeld();
     }
     sink.replied(reply);

@@ -158,6 +158,10 @@ export class ClusterNode implements NodeParts {
     this.coordinator.onRelief(run);
   }
 
+  get changes(): NodeParts["changes"] {
+    return this.coordinator.changes;
+  }
+
   get memberAdmin(): MemberAdmin {
     return this.membership.admin;
   }

@@ -3,6 +3,10 @@
  * at the leader or forwards it there, and resolves each operation exactly once: during the call (a read from memory) or later.
  * Main thread only.
  */
+import type { Interest } from "../record/notice-format.ts";
+import type { Publication } from "./changes/changes-frame-format.ts";
+import type { NoticeListener } from "./changes/notice-streams.ts";
+import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
 import type { LockedWork } from "./commit/job.ts";
 import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
@@ -123,6 +127,18 @@ export interface MemberStatus {
   readonly report: NodeReport | null;
 }
 
+/** News from the whole cluster (changes/node-changes.ts). The caller checks rights. */
+export interface Changes {
+  /** Every committed change of some keys, once and in the order of each key. */
+  watch(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch;
+  /** Sets the notices of writes that a listener gets; null removes it. */
+  listen(listener: NoticeListener, interest: Interest | null): void;
+  /** Sends a message to all other nodes, at most once. */
+  publish(message: Publication): void;
+  /** Gets the messages of other nodes. Their bytes are valid during the call. */
+  onPublished: (message: Publication) => void;
+}
+
 export interface Coordinator {
   newOrdering(): Ordering;
   /**
@@ -229,6 +245,7 @@ export interface Coordinator {
   /** Of each shard, on the ring that places keys. */
   readonly pointsPerShard: number;
   readonly nodeName: string;
+  readonly changes: Changes;
   /** What every member understands, so that it may be proposed. */
   readonly features: Features;
   /** Whether clients that write must be paused now; `onRelief` callbacks are called once when that ends. */

@@ -30,6 +30,8 @@ export const Feature = {
   twoPhaseCommit: 9,
   /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
   moments: 11,
+  /** Change feeds, notices of writes for other nodes, and published messages. */
+  changes: 13,
   /** A node answers questions about itself (node-questions.ts). */
   questions: 16,
   /** Settings that concern the whole cluster are an entry of the catalog. */

@@ -3,6 +3,7 @@
  * to the parts that serve them: sessions, buckets, members and status. Main thread only.
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
+import { NodeChanges } from "./changes/node-changes.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
 import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
@@ -20,6 +21,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   readonly pointsPerShard: number;
   readonly moments: NodeMoments;
   readonly features: Features;
+  readonly changes: NodeChanges;
   readonly nodeName: string;
   readonly #node: NodeParts;
   readonly #sessions: SessionAdmin;
@@ -31,6 +33,7 @@ export class NodeCoordinator extends Router implements Coordinator {
     this.pointsPerShard = node.tokens.pointsPerShard;
     this.moments = new NodeMoments(node, this.dispatcher);
     this.features = node.features;
+    this.changes = new NodeChanges(node, this.dispatcher);
     this.nodeName = node.identity.nodeName;
     this.#sessions = new SessionAdmin(this.shardCount, node.random, (...command) =>
       this.dispatcher.submitOwn(...command),

@@ -1,4 +1,5 @@
 /** The parts of a node, for the classes that work across them. cluster-node.ts makes them. Main thread only. */
+import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import type { RoutingParts } from "./dispatcher.ts";
@@ -27,6 +28,7 @@ export interface NodeParts extends RoutingParts {
   readonly turns: Turns;
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
+  readonly changes: { received(from: NodeId, shard: number, body: Uint8Array): void; tick(nowMs: number): void };
   readonly calls: LeaderCalls;
   readonly servers: ForwardServers;
   readonly members: Members;

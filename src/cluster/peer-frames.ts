@@ -16,6 +16,7 @@ type ShardFrameType = Exclude<
   FrameType,
   | typeof FrameType.report
   | typeof FrameType.members
+  | typeof FrameType.changes
   | typeof FrameType.question
   | typeof FrameType.answer
   | typeof FrameType.heartbeats
@@ -53,6 +54,8 @@ export class PeerFrames {
         return this.#to.questions.asked(from, frame.body);
       case FrameType.answer:
         return this.#to.questions.answered(from, frame.body);
+      case FrameType.changes:
+        return this.#to.changes.received(from, frame.shard, frame.body);
       case FrameType.heartbeats:
       case FrameType.heartbeatReplies:
         return heartbeats.received(from, frame.type, frame.body);

@@ -75,9 +75,13 @@ export class PeerOutbox {
     return this.#welcomed;
   }
 
+  get backlogBytes(): number {
+    return this.#pending.length - this.#sent;
+  }
+
   /** Adds a frame whose body `write` appends; false if the peer is unreachable or too far behind. */
   frame(type: FrameType, shard: number, write: (writer: ByteWriter) => void): boolean {
-    if (!this.#welcomed || this.#pending.length - this.#sent > BACKLOG_BYTES_MAX) return false;
+    if (!this.#welcomed || this.backlogBytes > BACKLOG_BYTES_MAX) return false;
     const start = beginFrame(this.#pending, type, shard);
     write(this.#pending);
     endFrame(this.#pending, start);

@@ -161,6 +161,10 @@ export class PeerTransport {
     return this.#outboxes.get(to)?.frame(type, shard, write) ?? false;
   }
 
+  backlogBytes(to: NodeId): number {
+    return this.#outboxes.get(to)?.backlogBytes ?? 0;
+  }
+
   /** Sends all frames, with one write for each peer. */
   flush(): void {
     for (const outbox of this.#outboxes.values()) outbox.flush();

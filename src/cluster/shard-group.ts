@@ -10,6 +10,7 @@ import type { ShardBoot, ShardReply, ShardStats, SystemChange } from "../bridge/
 import { assert, unreachable } from "../core/assert.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import type { RaftMessage } from "../raft/messages.ts";
+import { settingsIn } from "../record/bucket-settings-format.ts";
 import type { Result } from "../record/result.ts";
 import { Admission } from "./admission.ts";
 import type { Waiter } from "./coordinator.ts";
@@ -24,13 +25,16 @@ import { raftEntry } from "./raft-message-format.ts";
 import type { KeyRead } from "./read-batch.ts";
 import type { Aim } from "./reconciler.ts";
 import type { OpenShard, ShardPort, ShardSteps } from "./shard-port.ts";
-import { ShardQuestions } from "./shard-questions.ts";
+import { type Answer, type Question, ShardQuestions } from "./shard-questions.ts";
 import { Succession } from "./succession.ts";
 
 export class ShardGroup extends GroupState {
   readonly port: ShardPort;
   /** Runs when more has been applied. */
   onApplied: (() => void) | null = null;
+  onNotices: (batch: Uint8Array) => void = () => undefined;
+  /** Whether a bucket may have a change feed here. The sweep clears it. */
+  hasFeeds = false;
   /** The parts are null until the shard has recovered. */
   snapshots: GroupSnapshots | null = null;
   repair: GroupRepair | null = null;
@@ -75,6 +79,10 @@ export class ShardGroup extends GroupState {
     assert(this.core !== null, "only a whole replica is read");
     if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index" }, waiter, tag)) this.#events.touched();
     else this.#events.wake();
+  }
+
+  ask(question: Question, done: (answer: Answer) => void): void {
+    this.#questions.ask(question, done);
   }
 
   /** Has everything flushed or compacted. */
@@ -246,6 +254,7 @@ export class ShardGroup extends GroupState {
         break;
       case "done":
       case "stats":
+      case "swept":
       case "snapshotMade":
       case "snapshotPiece":
       case "installBegun":
@@ -257,6 +266,9 @@ export class ShardGroup extends GroupState {
       case "emptied":
         this.#questions.answered(reply);
         break;
+      case "notices":
+        // The reply that comes with it wakes the node.
+        return this.onNotices(reply.batch);
       case "arenaRetired":
         this.port.memtables.noteFlushed(reply.arena);
         this.#returnArenas();
@@ -368,6 +380,7 @@ export class ShardGroup extends GroupState {
     if (changes.length === 0 && !isWhole) return;
     for (const change of changes) this.fences.learn(change);
     this.#events.wake();
+    this.hasFeeds ||= changes.some(({ key, value }) => settingsIn(key, value) !== null);
     this.#events.systemChanged(this.shard, changes, isWhole);
   }
 }

@@ -50,6 +50,7 @@ export class Ticks {
     endAnswers();
     servers.expire(nowMs, nowMs - settings.requestTimeoutMs);
     health.lookAtRoom();
+    this.#node.changes.tick(nowMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
     const next = this.#isDue(BALANCE_MS) ? health.nextHandOver : null;
     if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);

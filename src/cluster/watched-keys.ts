@@ -135,6 +135,7 @@ function mayMake(type: CommandType, modifiers: number, valueBytes: number): bool
     case CommandType.delete:
     case CommandType.expire:
     case CommandType.persist:
+    case CommandType.noteExpiry:
     case CommandType.getDelete:
     case CommandType.getExpire:
       return false;

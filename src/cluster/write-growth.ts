@@ -77,6 +77,7 @@ export class WriteGrowth {
       case CommandType.rollback:
       case CommandType.expire:
       case CommandType.persist:
+      case CommandType.noteExpiry:
       case CommandType.getDelete:
       case CommandType.getExpire:
       case CommandType.lockPart:

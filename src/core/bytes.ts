@@ -25,6 +25,13 @@ export function byteString(bytes: Uint8Array): string {
   return byteString(bytes.subarray(0, half)) + byteString(bytes.subarray(half));
 }
 
+/** The reverse of `byteString`. */
+export function bytesOfString(characters: string): Uint8Array {
+  const bytes = new Uint8Array(characters.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
+  return bytes;
+}
+
 /** The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. */
 export function plainBytes(bytes: Uint8Array): Uint8Array {
   const { buffer, byteOffset, byteLength } = bytes;

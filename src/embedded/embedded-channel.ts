@@ -18,7 +18,14 @@ import type { ReplySink as SessionSink } from "../server/binary/reply-sink.ts";
 import { BinarySession } from "../server/binary/binary-session.ts";
 import { OWN_PROCESS } from "../server/binary/guard.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts";
-import type { BinaryLimits, BinaryReply, BinaryRequest, OperationReply } from "../wire/binary-messages.ts";
+import {
+  type BinaryLimits,
+  type BinaryReply,
+  type BinaryRequest,
+  isLastReply,
+  type OperationReply,
+  type WatchReplyChange,
+} from "../wire/binary-messages.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
 
@@ -120,7 +127,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     if (open === undefined) return;
     const { sink, slot } = open;
     if (!this.#gate.isOpen) return realQueueMicrotask(() => this.close(GATE_CLOSED));
-    if (reply.type !== "page" || reply.isLast) this.#begun.delete(id);
+    if (isLastReply(reply)) this.#begun.delete(id);
     this.#writes.remove(slot);
     const kept = detached(reply);
     // The caller must get the number of its request before it gets the reply.
@@ -215,8 +222,14 @@ export class EmbeddedChannel implements Channel, SessionSink {
 
 /** A reply that may be kept. Entries of pages have their own memory already. */
 function detached(reply: BinaryReply): BinaryReply {
+  if (reply.type === "changes") return { ...reply, changes: reply.changes.map(detachedChange) };
   if (reply.type === "results") return { type: "results", results: reply.results.map(detachedResult) };
   return reply.type === "value" ? detachedResult(reply) : reply;
+}
+
+function detachedChange(change: WatchReplyChange): WatchReplyChange {
+  const { key, value, previous } = change;
+  return { ...change, key: key.slice(), value: value?.slice() ?? null, previous: previous?.slice() ?? null };
 }
 
 export function detachedResult(reply: OperationReply): OperationReply {

@@ -175,6 +175,10 @@ export interface ServeOptions {
   readonly auditFilesKept?: number;
   /** USE of an unknown bucket creates it (default: true). */
   readonly bucketsCreateByUse?: boolean;
+  /** The classes of keyspace notifications, as in Redis (default: none). */
+  readonly notifyKeyspaceEvents?: string;
+  /** Keys that CLIENT TRACKING remembers (default: 1,000,000). */
+  readonly trackedKeysMax?: number;
   /** Enables DEBUG (default: false). */
   readonly debugCommands?: boolean;
 }

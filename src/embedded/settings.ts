@@ -86,6 +86,8 @@ const SERVE_SETTINGS = [
   "auditFileBytes",
   "auditFilesKept",
   "bucketsCreateByUse",
+  "notifyKeyspaceEvents",
+  "trackedKeysMax",
   "debugCommands",
 ] as const satisfies readonly (SettingName & keyof ServeOptions)[];
 

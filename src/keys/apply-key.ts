@@ -44,6 +44,7 @@ export function applyKeyCommand(context: KeyContext): Result | null {
       return applyGetExpire(context);
     case CommandType.commit:
     case CommandType.rollback:
+    case CommandType.noteExpiry:
     case CommandType.lockPart:
     case CommandType.stagePart:
     case CommandType.decideCommit:

@@ -30,6 +30,8 @@ interface PendingVersion {
   readonly value: ChangingValue | null;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
+  /** The CommandType that names the write in keyspace notifications. */
+  readonly cause: number;
   /** Bytes counted towards the limit. The value may have been changed since, for the next version. */
   readonly byteCount: number;
 }
@@ -127,7 +129,7 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   rewrite(expiryMs: number): boolean {
-    this.#change(this.command.key(), this.#foundValue(), expiryMs);
+    this.#change(this.command.key(), this.#foundValue(), expiryMs, this.#found?.cause);
     return true;
   }
 
@@ -148,10 +150,10 @@ export class TransactionContext implements KeyContext, FoundValue {
     return this.#found?.value ?? this.#outer.store.changingValue().share();
   }
 
-  #change(key: Uint8Array, value: ChangingValue | null, expiryMs: number): void {
+  #change(key: Uint8Array, value: ChangingValue | null, expiryMs: number, cause: number = this.command.type): void {
     const name = byteString(key);
     const byteCount = key.length + (value?.byteCount ?? 0) + KEY_OVERHEAD_BYTES;
     this.byteCount += byteCount - (this.versions.get(name)?.byteCount ?? 0);
-    this.versions.set(name, { key, value, expiryMs, byteCount });
+    this.versions.set(name, { key, value, expiryMs, cause, byteCount });
   }
 }

@@ -69,10 +69,10 @@ export class Workspace {
     return null;
   }
 
-  *writes(): Generator<PlainWrite> {
+  *writes(): Generator<PlainWrite & { readonly cause: number }> {
     for (const [bucket, { evaluation }] of this.#buckets) {
-      for (const { key, value, expiryMs } of evaluation.changes.versions.values())
-        yield { bucket, key, value: value?.toBytes() ?? null, expiryMs };
+      for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())
+        yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
     }
   }
 

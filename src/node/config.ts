@@ -20,6 +20,7 @@ import { parseByteSize } from "../core/byte-size.ts";
 import { LOG_MODULES, parseModuleLevels } from "../core/log-levels.ts";
 import type { SettingScope } from "../core/node-figures.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { KEYSPACE_FLAGS } from "../server/messages/keyspace-flags.ts";
 import { HTTP_SHAPE } from "./config-http.ts";
 import { TLS_SHAPE, tlsFault } from "./config-tls.ts";
 import { defaultShards, type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
@@ -243,6 +244,16 @@ const SHAPE = {
     .default("sync")
     .describe("of acknowledged writes on a node without others, in buckets without their own durability"),
   bucketsCreateByUse: flag.default(true).describe("USE of an unknown bucket creates it").register(LIVE, IN_CLUSTER),
+  notifyKeyspaceEvents: z
+    .string()
+    .regex(KEYSPACE_FLAGS, "must be letters of Ag$lshzxetdnKEm")
+    .default("")
+    .describe("classes of keyspace notifications, as in Redis; KEA is all")
+    .register(LIVE, IN_CLUSTER),
+  trackedKeysMax: count(0, 1_000_000_000)
+    .default(1_000_000)
+    .describe("keys that CLIENT TRACKING remembers; 0: as many as fit into 64 MiB")
+    .register(LIVE, ON_NODE),
   logLevel: z
     .enum(["debug", "info", "warn", "error", "silent"], { error: "must be debug, info, warn, error or silent" })
     .default("info")

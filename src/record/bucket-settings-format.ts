@@ -7,13 +7,15 @@
  *
  * Any thread.
  */
-import { text, utf8 } from "../core/bytes.ts";
+import { utf8 } from "../core/bytes.ts";
+import { hasPrefix } from "../core/prefix-index.ts";
 import { decodeWhole, encodeWhole } from "../core/whole-message.ts";
 import { record, u32, u64, type ValueOf } from "../core/message-fields.ts";
 import { stampField } from "../core/stamp-order.ts";
 import type { Stamp } from "../core/stamp.ts";
 
 const PREFIX = "settings/";
+const PREFIX_BYTES = utf8(PREFIX);
 const CHOSEN = { bucket: u32, revision: u32, historyMs: u64, changesMs: u64 };
 const STORED = record({ ...CHOSEN, historySince: stampField, changesSince: stampField });
 
@@ -34,5 +36,5 @@ export function encodeSettings(settings: BucketSettings): Uint8Array {
 
 /** The settings in an entry of the system bucket; null for any other entry. */
 export function settingsIn(key: Uint8Array, value: Uint8Array | null): BucketSettings | null {
-  return value !== null && text(key).startsWith(PREFIX) ? decodeWhole(STORED, value) : null;
+  return value !== null && hasPrefix(key, PREFIX_BYTES) ? decodeWhole(STORED, value) : null;
 }

@@ -135,6 +135,8 @@ export const CommandType = {
   renewPins: 45,
   /** Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or TOO_LARGE. */
   changeSettings: 56,
+  /** Records in the bucket's change feed that the key has expired, if it has and that is not recorded yet. Result: ok. */
+  noteExpiry: 48,
 } as const;
 export type CommandType = (typeof CommandType)[keyof typeof CommandType];
 

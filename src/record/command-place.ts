@@ -18,6 +18,7 @@ const PLACES: Record<keyof typeof CommandType, Place> = {
   append: "keys",
   expire: "keys",
   persist: "keys",
+  noteExpiry: "keys",
   getDelete: "keys",
   getExpire: "keys",
   fence: "system",

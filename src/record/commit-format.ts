@@ -13,7 +13,7 @@
  *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
  *              writes: the staged ones
  *   decision   u8 2, u32 sequence, u64 stream, u32 high, u32 low, u32 count, parts: u16 shard, writes
- *   writes     u32 count, each: u32 position of the key in the lock, u64 expiry, optional blob value (none: remove)
+ *   writes     u32 count, each: u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value (none: remove)
  *
  *   command         value                                                        result
  *   lockPart        lock                                                         a LockAnswer
@@ -88,6 +88,8 @@ export interface PartWrite {
   readonly position: number;
   readonly value: Uint8Array | null;
   readonly expiryMs: number;
+  /** The CommandType that names the write in keyspace notifications. */
+  readonly cause: number;
 }
 
 export interface AttemptId {
@@ -327,12 +329,13 @@ function readRange(): LockedRange {
   return { bucket: READER.u32(), low: READER.blob(), high: READER.optionalBlob(), count: READER.u32() };
 }
 
-function writeWrite({ position, value, expiryMs }: PartWrite): void {
+function writeWrite({ position, cause, value, expiryMs }: PartWrite): void {
   WRITER.u32(position);
+  WRITER.u8(cause);
   WRITER.u64(expiryMs);
   WRITER.optionalBlob(value);
 }
 
 function readWrite(): PartWrite {
-  return { position: READER.u32(), expiryMs: READER.u64(), value: READER.optionalBlob() };
+  return { position: READER.u32(), cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
 }

@@ -16,6 +16,9 @@ import { BinaryConnection, type BinaryPort } from "./binary/binary-connection.ts
 import { binaryServices } from "./binary/binary-services.ts";
 import type { BinaryServices } from "./binary/binary-session.ts";
 import { WriterPool } from "./binary/frame-output.ts";
+import { Channels } from "./messages/channels.ts";
+import { KeyspaceNotifications } from "./messages/keyspace-notifications.ts";
+import { Tracking } from "./messages/tracking.ts";
 import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
 import { ClientMemory } from "./client-memory.ts";
@@ -51,6 +54,9 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly operations: Operations;
   readonly commands: CommandTable = commandTable();
   readonly cursors = new ScanCursors();
+  readonly channels: Channels;
+  readonly tracking: Tracking;
+  readonly #notifications: KeyspaceNotifications;
   readonly pool = new BufferPool();
   readonly memory: ClientMemory;
   readonly shares: TurnShares;
@@ -120,6 +126,10 @@ export class ClientPort implements BinaryPort, RespPort {
       rateOf: (name) => this.#rateOf(name),
     });
     this.memory = new ClientMemory(settings.clientMemoryBytes, () => this.#connections.values(), clock);
+    this.channels = new Channels(coordinator.changes);
+    this.tracking = new Tracking(coordinator, clock);
+    this.#notifications = new KeyspaceNotifications(coordinator, this.channels);
+    this.#configureMessages();
     this.startedMs = clock.monotonicMs();
   }
 
@@ -137,7 +147,18 @@ export class ClientPort implements BinaryPort, RespPort {
     this.outputPauseBytes = outputPauseBytes(this.settings);
     this.memory.bytesMax = this.settings.clientMemoryBytes;
     this.shares.delayMsMax = this.settings.rateDelayMs;
+    this.#configureMessages();
     this.shares.ratesChanged();
+  }
+
+  #configureMessages(): void {
+    this.#notifications.configure(this.settings.notifyKeyspaceEvents);
+    this.tracking.keys.limit(this.settings.trackedKeysMax);
+  }
+
+  receiver(id: number): RespConnection | null {
+    const connection = this.#connections.get(id);
+    return connection instanceof RespConnection ? connection : null;
   }
 
   resetCounters(): void {
@@ -175,6 +196,7 @@ export class ClientPort implements BinaryPort, RespPort {
   /** Stops accepting. Each connection closes when its requests are answered and sent. */
   close(): void {
     this.#closed = true;
+    this.#notifications.configure("");
     for (const listener of this.#listeners) listener.close();
     this.#listeners.length = 0;
     for (const connection of [...this.#connections.values()]) connection.finish();

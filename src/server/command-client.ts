@@ -17,6 +17,10 @@ import type { RequestArguments } from "../wire/request-arguments.ts";
 import type { RespWriter } from "../wire/resp-writer.ts";
 import type { Access } from "./access/access.ts";
 import type { ConnectionLogin } from "./access/connection-login.ts";
+import type { Channels, Subscriptions } from "./messages/channels.ts";
+import type { Receiver } from "./messages/push.ts";
+import type { Tracker } from "./messages/tracker.ts";
+import type { Tracking } from "./messages/tracking.ts";
 import type { Operations } from "./monitor/operations.ts";
 import type { CommandList } from "./command-info.ts";
 import type { WatchList } from "./commands/kit/watch-list.ts";
@@ -110,6 +114,8 @@ export interface TransactionState {
   endQueue(): QueuedCommands | null;
   /** Carries out what was queued under these conditions, and answers EXEC. */
   run(queue: QueuedCommands, conditions: readonly Condition[]): void;
+  /** Within EXEC, runs this if and when the transaction has committed; otherwise now. */
+  afterCommit(run: () => void): void;
   /** Forgets what is queued and watched. */
   drop(): void;
 }
@@ -130,6 +136,9 @@ export interface ListedClient {
   readonly lastInputMs: number;
   readonly login: ConnectionLogin;
   readonly shown: ShownClient;
+  /** Only a RESP connection has these. */
+  readonly subscriptions?: Subscriptions | null;
+  readonly tracker?: Tracker | null;
   /** Memory of requests and replies. */
   readonly heldBytes: number;
   readonly unsentBytes: number;
@@ -153,13 +162,17 @@ export interface ShownClient {
   readonly queuedBytes: number;
 }
 
-export interface ConnectedClient extends CommandClient, ListedClient {
+export interface ConnectedClient extends CommandClient, ListedClient, Pick<Receiver, "isSubscribed" | "push"> {
   readonly coordinator: Coordinator;
   readonly session: Session;
   readonly transactions: TransactionState;
   readonly share: ConnectionShare;
   readonly port: CommandPort;
   readonly isGone: boolean;
+  subscriptions: Subscriptions | null;
+  readonly tracker: Tracker | null;
+  /** Null switches tracking off. */
+  setTracker(tracker: Tracker | null): void;
   useBucket(bucket: BucketRef): void;
   setReadMode(choice: ReadChoice): void;
   /** Runs a command that another one contains, in its place. */
@@ -175,6 +188,8 @@ export interface CommandPort {
   readonly control: NodeControl;
   readonly clock: Clock;
   readonly cursors: ScanCursors;
+  readonly channels: Channels;
+  readonly tracking: Tracking;
   readonly traffic: Traffic;
   readonly memory: { readonly bytes: number; readonly cutOffCount: number };
   /** Where it listens. */
@@ -190,5 +205,7 @@ export interface CommandPort {
   /** RANDOMKEYs so far. */
   samplesAsked: number;
   connections(): readonly ListedClient[];
+  /** The RESP connection with this id, or null. */
+  receiver(id: number): Receiver | null;
   resetCounters(): void;
 }

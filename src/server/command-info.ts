@@ -31,6 +31,8 @@ export interface CommandInfo {
    * for which the order per shard is not sufficient.
    */
   readonly exclusive: boolean;
+  /** It waits until everything before it is answered. Unlike an exclusive command it may be queued. */
+  readonly ordered?: boolean;
   /** It is executed at once between MULTI and EXEC instead of being queued. */
   readonly immediate: boolean;
   readonly subcommands: readonly SubcommandInfo[];

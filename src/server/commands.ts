@@ -18,6 +18,7 @@ import { KEY_COMMANDS } from "./commands/keys.ts";
 import { LCS_COMMANDS } from "./commands/lcs.ts";
 import { PART_COMMANDS } from "./commands/parts.ts";
 import { LOGIN_COMMANDS } from "./commands/login.ts";
+import { PUBSUB_COMMANDS } from "./commands/pubsub.ts";
 import { READ_COMMANDS } from "./commands/read.ts";
 import { RENAMING_COMMANDS } from "./commands/renaming.ts";
 import { REPORT_COMMANDS } from "./commands/reports.ts";
@@ -56,6 +57,7 @@ const ALL: readonly CommandEntry[] = [
   ...LOGIN_COMMANDS,
   ...READ_COMMANDS,
   ...CLIENT_COMMANDS,
+  ...PUBSUB_COMMANDS,
   ...COMMAND_COMMANDS,
   ...CONFIG_COMMANDS,
   ...OBJECT_COMMANDS,

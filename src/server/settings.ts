@@ -27,6 +27,10 @@ export interface ClientPortSettings {
   readonly loginTimeoutMs: number;
   /** Whether USE of an unknown bucket creates it. */
   readonly bucketsCreateByUse: boolean;
+  /** The classes of keyspace notifications (messages/keyspace-flags.ts). */
+  readonly notifyKeyspaceEvents: string;
+  /** Keys that CLIENT TRACKING remembers; 0: only their memory is limited. */
+  readonly trackedKeysMax: number;
   /** Whether DEBUG is enabled. */
   readonly debugCommands: boolean;
   /** The version of EnvelopeDB in INFO and HELLO. */

@@ -33,10 +33,14 @@ export function unknownCommand(request: RequestArguments): string {
 }
 
 /** `what`: whether the command, or a key or bucket of it, is not permitted. */
-export function noPermission(what: "command" | "key", name: string): string {
+export function noPermission(what: "command" | "key" | "channel", name: string): string {
   return what === "command"
     ? `NOPERM this user has no permissions to run the '${name}' command`
-    : "NOPERM this user has no permissions to access one of the keys used as arguments";
+    : `NOPERM this user has no permissions to access one of the ${what}s used as arguments`;
+}
+
+export function notWhileSubscribed(name: string): string {
+  return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 }
 
 export function wrongArity(name: string): string {

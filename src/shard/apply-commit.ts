@@ -108,9 +108,9 @@ function writePart(
   let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
   for (const { position, value } of writes) byteCount += lock.keys[position]!.key.length + (value?.length ?? 0);
   if (!context.hasRoom(byteCount, writes.length + 1 + OUTCOME_VERSIONS_MAX)) return false;
-  for (const { position, value, expiryMs } of writes) {
-    const { bucket, key } = lock.keys[position]!;
-    context.setAt(stamp, bucket, key, value, expiryMs);
+  for (const write of writes) {
+    const { bucket, key } = lock.keys[write.position]!;
+    context.setAt(stamp, bucket, key, write);
   }
   context.setSystem(recordKey, record);
   return true;

@@ -24,7 +24,7 @@ export function applyTransaction(context: CommandContext): Result | null {
   const byteCount = run.changes.byteCount - versions.size * KEY_OVERHEAD_BYTES + (isOnce ? OUTCOME_BYTES_MAX : 0);
   if (!context.hasRoom(byteCount, versions.size + (isOnce ? OUTCOME_VERSIONS_MAX : 0))) return null;
   const writeAll = (): void => {
-    for (const { key, value, expiryMs } of versions.values()) context.set(bucket, key, value, expiryMs);
+    for (const { key, value, expiryMs, cause } of versions.values()) context.set(bucket, key, value, expiryMs, cause);
   };
   if (versions.size > 1) context.store.insertTogether(writeAll);
   else writeAll();

@@ -23,7 +23,7 @@ import {
   entryTerm,
 } from "../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../record/logged-configuration.ts";
-import { errorResult, type Result } from "../record/result.ts";
+import { errorResult, OK, type Result } from "../record/result.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import { encodedKeys } from "../record/transaction-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
@@ -56,6 +56,7 @@ import {
 } from "./apply-commit.ts";
 import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
+import { ShardChanges } from "./changes/shard-changes.ts";
 import type { CommandContext } from "./command-context.ts";
 import { applyPinMoment, applyRenewPins } from "./past/apply-pins.ts";
 
@@ -65,6 +66,7 @@ const YES = (): boolean => true;
 
 export class Applier {
   readonly #context: CommandContext;
+  readonly changes: ShardChanges;
   /** Term of the entry begun last. */
   entryTerm = 0 as Term;
   /** Results since they were last taken, in order. */
@@ -96,6 +98,7 @@ export class Applier {
 
   constructor(context: CommandContext) {
     this.#context = context;
+    this.changes = new ShardChanges(context, this);
   }
 
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
@@ -137,7 +140,9 @@ export class Applier {
         const isPut =
           command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
         const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
-        const isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+        let isDone: boolean;
+        if (this.changes.recordsCommand) isDone = this.changes.writer.apply(this.#applyStaged);
+        else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
         if (!isDone) return false;
         if (isPut) store.places?.note(command, this.#offset, next - this.#offset);
         this.stampHigh = command.stampHigh;
@@ -172,6 +177,8 @@ export class Applier {
     const { stampHigh, stampLow } = this.#context.command;
     return compareStamps(stampHigh, stampLow, this.#flushedStamp.high, this.#flushedStamp.low) > 0;
   }
+
+  readonly #applyStaged = (): boolean => this.#applyOne();
 
   #applyOne(): boolean {
     const context = this.#context;
@@ -222,6 +229,7 @@ export class Applier {
       const { command } = this.#context;
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
+      this.changes.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }
   }
@@ -283,6 +291,9 @@ function applyCommand(context: CommandContext): Result | null {
       return applyResolveCommit(context);
     case CommandType.forgetCommit:
       return applyForgetCommit(context);
+    case CommandType.noteExpiry:
+      // It changes only the feed (changes/feed-writer.ts).
+      return OK;
     case CommandType.transaction:
       return applyTransaction(context);
     default:

@@ -3,7 +3,8 @@
  * applying is deterministic.
  *
  * Writes return false if the arena is full. Then nothing was written, and the command runs again after a rotation. A command
- * that writes more than once checks `hasRoom` first. Shard thread.
+ * that writes more than once checks `hasRoom` first. A command must not read what it has written, because its writes may be
+ * staged (changes/feed-writer.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
@@ -14,6 +15,7 @@ import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
+import type { PartWrite } from "../record/commit-format.ts";
 import { FOREIGN_ORIGIN, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./fences.ts";
@@ -134,8 +136,15 @@ export class CommandContext implements KeyContext {
   }
 
   /** Sets a key of any bucket; null removes it. The caller has asked `hasRoom`. */
-  set(bucket: number, key: Uint8Array, value: Uint8Array | ChangingValue | null, expiryMs: number): void {
+  set(
+    bucket: number,
+    key: Uint8Array,
+    value: Uint8Array | ChangingValue | null,
+    expiryMs: number,
+    cause: number = this.command.type,
+  ): void {
     const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
+    version.cause = cause;
     if (value === null) version.setTombstone();
     else if (value instanceof ChangingValue) version.setPages(value, expiryMs);
     else version.setValue(value, 0, value.length, expiryMs);
@@ -143,9 +152,10 @@ export class CommandContext implements KeyContext {
   }
 
   /** Like `set`, with the stamp that another shard has given to a transaction. */
-  setAt({ high, low }: Stamp, bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): void {
+  setAt({ high, low }: Stamp, bucket: number, key: Uint8Array, { value, expiryMs, cause }: PartWrite): void {
     const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
     version.setStamp(high, low, FOREIGN_ORIGIN);
+    version.cause = cause;
     if (value === null) version.setTombstone();
     else version.setValue(value, 0, value.length, expiryMs);
     assert(this.store.write(version), "the caller has checked that there is room");
@@ -164,7 +174,8 @@ export class CommandContext implements KeyContext {
 
   /** The reused version, with this key and the command's stamp. */
   #versionOf(bucket: number, key: Uint8Array, start: number, end: number, keyHash: number): ShardVersion {
-    const { stampHigh, stampLow, origin } = this.command;
+    const { stampHigh, stampLow, origin, type } = this.command;
+    this.#version.cause = type;
     return this.#version.setKey(bucket, key, start, end, keyHash).setStamp(stampHigh, stampLow, origin);
   }
 }

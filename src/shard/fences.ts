@@ -10,6 +10,7 @@ export class Fences {
   readonly #buckets = new Set<number>();
   #inTables = 0;
   #takenCount = 0;
+  onAdded: (bucket: number) => void = () => undefined;
 
   get size(): number {
     return this.#buckets.size;
@@ -21,6 +22,7 @@ export class Fences {
 
   add(bucket: number): void {
     this.#buckets.add(bucket);
+    this.onAdded(bucket);
   }
 
   /** So many of the first are in tables. */

@@ -12,6 +12,7 @@ import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NIL, type Result } from "../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../record/version.ts";
 import { ValuePointer } from "../storage/value-pointer-format.ts";
+import { readFeed } from "./changes/feed-reads.ts";
 import { successorOf } from "./key-range.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -45,6 +46,8 @@ export function answerRead(
       using cursor = store.cursor();
       return page(cursor, read, nowMs);
     }
+    case "feed":
+      return readFeed(store, read, nowMs);
     case "sample": {
       store.undecided.checkBucket(read.bucket);
       return sample(store, read.bucket, new Random(read.random), nowMs);

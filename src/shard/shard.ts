@@ -16,6 +16,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
+import { OK } from "../record/result.ts";
 import { dataDirectory, rootDataFiles, switchGeneration } from "../storage/shard-directories.ts";
 import { FileClearing } from "./file-clearing.ts";
 import { Generation, type GenerationHost } from "./generation.ts";
@@ -226,6 +227,14 @@ export class Shard {
           requestId: request.requestId,
           stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex),
         });
+      case "listen":
+        this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
+      case "sweep": {
+        const { changes } = this.#data.parts.applier;
+        this.#reply({ type: "swept", requestId: request.requestId, ...changes.sweep(request.nowMs) });
+        return changes.sendNotices(this.#reply);
+      }
       case "returnArena":
         return this.#data.parts.store.arenas.returned(request.arena);
       case "stop":

@@ -115,6 +115,7 @@ export class StateMachine {
     if (this.#appliedIndex === before) return;
     log.noteApplied(this.#appliedIndex);
     this.publish();
+    applier.changes.sendNotices(this.#reply);
     this.#replyApplied();
   }
 

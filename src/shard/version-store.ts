@@ -14,6 +14,7 @@ import type { SharedState } from "../bridge/shared-state.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { isUserBucket } from "../core/ids.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import { type FoundVersion, type TwoWayCursor, VersionKind } from "../record/version.ts";
@@ -78,6 +79,8 @@ export class VersionStore implements FoundValue {
   readonly #observers = new Map<number, WriteObserver[]>();
   /** Bit `bucket % 32` is set for each observed bucket, so that other writes skip the map. */
   #observedBits = 0;
+  #observerOfAll: readonly WriteObserver[] | undefined;
+  #staged: ShardVersion[] | null = null;
 
   constructor(
     tree: Tree,
@@ -149,19 +152,48 @@ export class VersionStore implements FoundValue {
     this.#observedBits |= 1 << bucket;
   }
 
+  /** Sets the one observer of all users' buckets; null removes it. */
+  observeAll(observer: WriteObserver | null): void {
+    this.writeOpen();
+    this.#observerOfAll = observer === null ? undefined : [observer];
+    this.#observedBits = observer === null ? 0 : -1;
+    for (const bucket of this.#observers.keys()) this.#observedBits |= 1 << bucket;
+  }
+
+  /** Returns copies of the versions that `execute` writes, and inserts none of them. Null if `execute` returns false. */
+  stage(execute: () => boolean): readonly ShardVersion[] | null {
+    this.writeOpen();
+    this.#staged = [];
+    try {
+      return execute() ? this.#staged : null;
+    } finally {
+      this.#staged = null;
+    }
+  }
+
   /**
    * Writes a version. False if the active arena is full; then nothing was written. For a value in pages the caller has checked
    * `hasRoom`. The result of the last `find` is invalid afterwards.
    */
   write(version: ShardVersion): boolean {
+    if (this.#staged !== null) {
+      this.#staged.push(version.detached());
+      return true;
+    }
     if (this.#open.count > 0) {
       if (version.pages === null && !this.hasRoom(version.byteCount, 1)) return false;
       this.#open.dropReplaced(version);
     }
     const observers =
-      (this.#observedBits & (1 << version.bucket)) === 0 ? undefined : this.#observers.get(version.bucket);
+      (this.#observedBits & (1 << version.bucket)) === 0 ? undefined : this.#observersOf(version.bucket);
     if (observers !== undefined) return this.#writeObserved(version, observers);
     return (version.pages !== null && this.#keepOpen(version)) || this.#active.insert(version);
+  }
+
+  #observersOf(bucket: number): readonly WriteObserver[] | undefined {
+    const own = this.#observers.get(bucket);
+    const ofAll = isUserBucket(bucket) ? this.#observerOfAll : undefined;
+    return own === undefined || ofAll === undefined ? (own ?? ofAll) : [...own, ...ofAll];
   }
 
   /** An observed version never stays open, because the next command would change its value in place. */

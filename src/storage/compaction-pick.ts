@@ -3,12 +3,13 @@
  *
  *   1  tables whose keys all belong to fenced buckets are removed without being read
  *   2  what the tree's style finds due: compaction-leveled.ts, compaction-tiered.ts
- *   3  tables with some versions of a fenced bucket are rewritten in place
+ *   3  tables with some versions of a fenced bucket, and those with only expired changes of a feed, are rewritten in place
  *   4  tables with many tombstones are compacted with the tables that these cover, if that is not too much for so few
  *      tombstones, or are rewritten in place if there is nothing left to cover
  *
- * Tables claimed by running compactions are left out. Pure functions over a layout.
+ * Tables claimed by running compactions are left out.
  */
+import { agedFeedTable } from "./aged-feeds.ts";
 import type { Pick, PickState } from "./compaction-choice.ts";
 import type { Claims } from "./compaction-claims.ts";
 import { leveledDebt, pickLeveled, pickTombstonesLeveled } from "./compaction-leveled.ts";
@@ -31,6 +32,7 @@ export function pickCompaction(state: PickState, rule: DropRule): Pick | null {
     removeFenced(layout, rule, claims) ??
     (options.compaction === "leveled" ? pickLeveled(layout, options, claims) : pickTiered(layout, options, claims)) ??
     purgeFenced(state) ??
+    purgeAged(state, rule) ??
     pickTombstones(state)
   );
 }
@@ -73,6 +75,11 @@ function removeFenced(layout: Layout, rule: DropRule, claims: Claims): Pick | nu
 function purgeFenced({ layout, claims, impure }: PickState): Pick | null {
   for (const table of layout.tables) if (impure.has(table) && !claims.has(table)) return rewriteInPlace(layout, table);
   return null;
+}
+
+function purgeAged(state: PickState, rule: DropRule): Pick | null {
+  const table = agedFeedTable(state, rule.expireBeforeMs);
+  return table === null ? null : rewriteInPlace(state.layout, table);
 }
 
 function pickTombstones(state: PickState): Pick | null {

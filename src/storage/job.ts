@@ -2,6 +2,7 @@
  * A long task of a tree, divided into bounded steps that its thread runs between batches. A job reads immutable files or a frozen
  * memtable and writes new files, which are invisible until its last step has published them.
  */
+import { owningBucket } from "../core/ids.ts";
 import type { Retention } from "./retention.ts";
 
 export interface Job {
@@ -34,5 +35,5 @@ export interface FrozenRule {
 }
 
 export function dropRule({ fences, expireBeforeMs, retention }: FrozenRule): DropRule {
-  return { fenced: (bucket) => fences.has(bucket), expireBeforeMs, retention };
+  return { fenced: (bucket) => fences.has(owningBucket(bucket)), expireBeforeMs, retention };
 }

@@ -5,7 +5,7 @@
  * one thread.
  */
 import { crc32 } from "../core/crc32.ts";
-import { SYSTEM_BUCKET } from "../core/ids.ts";
+import { isFeedBucket, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { FOREIGN_ORIGIN, type VersionCursor, VersionKind } from "../record/version.ts";
 import type { KeyHashes } from "./hot-reads.ts";
@@ -57,6 +57,7 @@ export class SeparatingCursor extends PassingCursor {
     this.#isSeparate =
       source.kind === VersionKind.value &&
       source.bucket !== SYSTEM_BUCKET &&
+      !isFeedBucket(source.bucket) &&
       source.value.length >= this.#thresholdBytes &&
       source.origin !== FOREIGN_ORIGIN &&
       this.#locator.find(source.stampHigh, source.stampLow);

@@ -59,6 +59,7 @@ export const RequestType = {
   closeSession: 14,
   topology: 15,
   status: 16,
+  watch: 33,
   configureBucket: 25,
   trace: 39,
 } as const;
@@ -78,6 +79,7 @@ export const ReplyType = {
   session: 140,
   topology: 141,
   status: 142,
+  changes: 153,
   error: 255,
 } as const;
 

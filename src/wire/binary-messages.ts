@@ -4,7 +4,8 @@
  * clients. No part of Bun is used here, because clients on other runtimes share these files.
  *
  * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to one marked as the last,
- * or an error. Replies arrive in any order. Requests of one connection take effect in the order of sending, per shard.
+ * or an error; a watch gets changes until an error. Replies arrive in any order.
+ * Requests of one connection take effect in the order of sending, per shard.
  */
 import type { ErrorCode, Retry } from "../core/errors.ts";
 
@@ -155,6 +156,45 @@ export interface ScanRequest {
   readonly credits: number;
 }
 
+/** The changes of a key or prefix: `changes`, as long as the client has granted credits, until an error or `cancel`. */
+export interface WatchRequest {
+  readonly type: "watch";
+  readonly deadlineMs: number;
+  readonly bucket: string;
+  readonly key: Uint8Array;
+  readonly isPrefix: boolean;
+  /** The token after which it begins; null: now. */
+  readonly since: string | null;
+  readonly withPrevious: boolean;
+  readonly credits: number;
+}
+
+export interface WatchReplyChange {
+  readonly type: "put" | "delete" | "expire";
+  readonly key: Uint8Array;
+  /** Null unless it is a put. */
+  readonly value: Uint8Array | null;
+  /** Null if the key had no value, or if it was not requested. */
+  readonly previous: Uint8Array | null;
+  /** Milliseconds since 1970, 0: never. */
+  readonly expiryMs: number;
+  readonly version: bigint;
+  /** Resumes after this change. */
+  readonly token: string;
+}
+
+/** The first one is empty and tells that the watch has begun; later empty ones bring a newer token. */
+export interface ChangesReply {
+  readonly type: "changes";
+  readonly token: string;
+  readonly changes: readonly WatchReplyChange[];
+}
+
+/** Whether no further reply to the same request follows. */
+export function isLastReply(reply: BinaryReply): boolean {
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
+}
+
 export type BinaryRequest =
   /** The first request of a connection: `welcome`. */
   | HelloRequest
@@ -163,7 +203,8 @@ export type BinaryRequest =
   | OperationRequest
   | BatchRequest
   | ScanRequest
-  /** Allows this many more pages of the scan with this id. No reply. */
+  | WatchRequest
+  /** Allows this many more pages of the scan or watch with this id. No reply. */
   | { readonly type: "credit"; readonly target: number; readonly credits: number }
   /** Cancels the request with this id, which is answered CANCELLED unless its reply has been sent. No reply of its own. */
   | { readonly type: "cancel"; readonly target: number }
@@ -288,6 +329,7 @@ export type BinaryReply =
       readonly topology: Topology;
     }
   | { readonly type: "pong" }
+  | ChangesReply
   | OperationReply
   | { readonly type: "results"; readonly results: readonly OperationReply[] }
   | { readonly type: "page"; readonly entries: readonly ScanReplyEntry[]; readonly isLast: boolean }

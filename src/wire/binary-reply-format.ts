@@ -38,6 +38,7 @@ import type {
   TopologyMember,
 } from "./binary-messages.ts";
 import { closeFields, openFields, placeIn } from "./binary-operation-format.ts";
+import { decodeChanges, encodeChanges } from "./binary-watch-format.ts";
 import {
   type PackReader,
   packArray,
@@ -68,6 +69,8 @@ export function encodeReply(reply: BinaryReply, into: ByteWriter): void {
     case "welcome":
       encodeWelcome(reply, into);
       return;
+    case "changes":
+      return encodeChanges(reply, into);
     case "pong":
       packArray(into, 0);
       return;
@@ -167,6 +170,7 @@ export function decodeReply(type: number, from: PackReader): BinaryReply | null 
 const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [ReplyType.welcome, 6],
   [ReplyType.pong, 0],
+  [ReplyType.changes, 2],
   [ReplyType.done, 1],
   [ReplyType.absent, 0],
   [ReplyType.value, 3],
@@ -199,6 +203,8 @@ function decodeFields(type: number, from: PackReader): BinaryReply {
   switch (type) {
     case ReplyType.welcome:
       return decodeWelcome(from);
+    case ReplyType.changes:
+      return decodeChanges(from);
     case ReplyType.pong:
       return { type: "pong" };
     case ReplyType.results:

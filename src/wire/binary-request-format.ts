@@ -49,6 +49,7 @@ import {
   openFields,
   placeIn,
 } from "./binary-operation-format.ts";
+import { decodeWatch, encodeWatch } from "./binary-watch-format.ts";
 import { type PackReader, packArray, packBoolean, packBytes, packInteger, packNil, packText } from "./message-pack.ts";
 
 const U32_MAX = 0xffff_ffff;
@@ -81,6 +82,8 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
     case "scan":
       encodeScan(request, into);
       return;
+    case "watch":
+      return encodeWatch(request, into);
     case "credit":
       packIntegers(into, request.target, request.credits);
       return;
@@ -138,6 +141,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [RequestType.batch, 7],
   [RequestType.scan, 10],
   [RequestType.credit, 2],
+  [RequestType.watch, 7],
   [RequestType.cancel, 1],
   [RequestType.trace, 3],
   [RequestType.createBucket, 3],
@@ -185,6 +189,8 @@ function decodeTimed(type: number, deadlineMs: number, from: PackReader, operati
         once: decodeOnce(from),
         operation: decodeOperation(from),
       };
+    case RequestType.watch:
+      return decodeWatch(deadlineMs, from);
     case RequestType.batch:
       return decodeBatch(deadlineMs, from, operationsMax);
     case RequestType.scan:

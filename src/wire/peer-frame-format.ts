@@ -57,6 +57,8 @@ export const FrameType = {
   /** Asks whether the sender is still a member of the shard's group. Only the leader answers, and only if it is not. */
   membershipAsk: 19,
   farewell: 20,
+  /** Notices of writes, and published messages. */
+  changes: 21,
   /** About the receiver itself, for reports on the whole cluster. */
   question: 24,
   answer: 25,

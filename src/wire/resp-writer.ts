@@ -23,6 +23,7 @@ const DOLLAR = 0x24;
 const STAR = 0x2a;
 const PERCENT = 0x25;
 const TILDE = 0x7e;
+const GREATER = 0x3e;
 const ZERO = 0x30;
 
 /** A type byte, 20 characters of number, CRLF. */
@@ -169,6 +170,11 @@ export class RespWriter {
   map(count: number): void {
     if (this.version === 2) this.#number(STAR, count * 2);
     else this.#number(PERCENT, count);
+  }
+
+  /** A message that answers no request. */
+  push(count: number): void {
+    this.#number(this.version === 2 ? STAR : GREATER, count);
   }
 
   set(count: number): void {

@@ -135,6 +135,7 @@ test("kinds of results and types of reads", () => {
     { type: "stamped", ...key, isWatched: false },
     { type: "stamped", ...key, isWatched: true },
     { type: "past", bucket: 1, query: { kind: "reach", stamp: { high: 1, low: 1 } } },
+    { type: "feed", bucket: 1, after: null, prefix: NONE, isExact: false, withPrevious: false },
   ];
   const types = reads.map((read) => [String(firstByte((into) => encodeRead(read, into))), read.type]);
   const documented = rowsIn(sectionOf(PEER, "Forwarding")).map(([number, name]) => [number, name.split(" ")[0]]);

@@ -57,6 +57,8 @@ export class FakeCoordinator implements Coordinator {
   readonly shardCount: number;
   readonly nodeName = "n1";
   readonly features = ALL_FEATURES;
+  /** Reports nothing: test/changes uses real nodes. */
+  readonly changes = { listen() {}, publish() {} };
   congested = false;
   isTurnAhead = false;
   /** The names that were looked up in the catalog, and "all buckets". */

@@ -27,6 +27,8 @@ export const SETTINGS: ClientPortSettings = {
   rateDelayMs: 1_000,
   loginTimeoutMs: 30_000,
   bucketsCreateByUse: true,
+  notifyKeyspaceEvents: "",
+  trackedKeysMax: 0,
   debugCommands: false,
   version: "0.0.0",
 };

@@ -153,6 +153,26 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   { type: "closeSession", deadlineMs: 0, session: 2 ** 52 + 1 },
   { type: "topology", deadlineMs: 0 },
   { type: "status", deadlineMs: 1000 },
+  {
+    type: "watch",
+    deadlineMs: 0,
+    bucket: "b",
+    key: utf8("t/"),
+    isPrefix: true,
+    since: null,
+    withPrevious: false,
+    credits: 32,
+  },
+  {
+    type: "watch",
+    deadlineMs: 0,
+    bucket: "b",
+    key: utf8("t/1"),
+    isPrefix: false,
+    since: "w1-a-h-b-0",
+    withPrevious: true,
+    credits: 1,
+  },
 ];
 
 const TOPOLOGY: Topology = {
@@ -218,6 +238,31 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   ...PAST_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },
+  { type: "changes", token: "w1-a-h-b-0", changes: [] },
+  {
+    type: "changes",
+    token: "w1-a-h-b-2",
+    changes: [
+      {
+        type: "put",
+        key: utf8("t/1"),
+        value: utf8("v"),
+        previous: null,
+        expiryMs: 5000,
+        version: 2n ** 56n,
+        token: "w1-a-h-b-1",
+      },
+      {
+        type: "expire",
+        key: utf8("t/1"),
+        value: null,
+        previous: utf8("v"),
+        expiryMs: 5000,
+        version: 2n ** 57n,
+        token: "w1-a-h-b-2",
+      },
+    ],
+  },
   {
     type: "status",
     node: "n1",

@@ -279,10 +279,10 @@ export class Attempt {
     const evaluation = job.evaluate(workspace);
     let step = evaluation.next();
     for (; step.done !== true; step = evaluation.next()) if (++count % KEYS_PER_TURN === 0) yield nextTurn;
-    for (const { bucket, key, value, expiryMs } of step.value.kind === "error" ? [] : workspace.writes()) {
+    for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
       const planned = plan.find(bucket, key);
       assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
-      writes[planned.part]!.push({ position: planned.position, expiryMs: expiryBy(expiryMs, aheadMs), value });
+      writes[planned.part]!.push({ position: planned.position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
       if (++count % KEYS_PER_TURN === 0) yield nextTurn;
     }
     return { result: step.value, writes };

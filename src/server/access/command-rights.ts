@@ -9,6 +9,7 @@ import { Right } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../argument-range.ts";
 import type { CommandInfo } from "../command-info.ts";
+import { maySubscribe } from "./channel-rights.ts";
 import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
 import type { Principal } from "./principal.ts";
 
@@ -20,6 +21,8 @@ type Need =
   | { readonly kind: "keys"; readonly rights: number }
   /** As `keys`, and on the first of them in the bucket that an option DB names. */
   | { readonly kind: "copy" }
+  /** On the names of channels as keys of the selected bucket: write to publish, read to subscribe. */
+  | { readonly kind: "publish" | "subscribe" | "psubscribe" }
   /** On the selected bucket as a whole. */
   | { readonly kind: "bucket"; readonly rights: number }
   /** Read, on everything that the glob at this argument (or after MATCH) can match. */
@@ -82,6 +85,15 @@ const NEEDS: Readonly<Record<string, Need>> = {
   exec: LOGIN,
   discard: LOGIN,
   unwatch: LOGIN,
+  publish: { kind: "publish" },
+  spublish: { kind: "publish" },
+  subscribe: { kind: "subscribe" },
+  ssubscribe: { kind: "subscribe" },
+  psubscribe: { kind: "psubscribe" },
+  unsubscribe: LOGIN,
+  sunsubscribe: LOGIN,
+  punsubscribe: LOGIN,
+  pubsub: LOGIN,
   client: LOGIN,
   "client list": CLUSTER,
   "client kill": CLUSTER,
@@ -209,7 +221,7 @@ const WITH_SUBCOMMANDS: ReadonlySet<string> = new Set(
   [...Object.keys(NEEDS), ...ACTS].filter((name) => name.includes(" ")).map((name) => name.slice(0, name.indexOf(" "))),
 );
 
-export type Verdict = "allowed" | "command" | "key";
+export type Verdict = "allowed" | "command" | "key" | "channel";
 
 const KEY = new ArgumentRange();
 
@@ -225,6 +237,11 @@ export function judge(principal: Principal, bucket: string, entry: CommandInfo, 
       return mayKeys(principal, need.rights, bucket, entry, request) ? "allowed" : "key";
     case "copy":
       return mayCopy(principal, bucket, request) ? "allowed" : "key";
+    case "publish":
+      return principal.may(Right.write, bucket, KEY.point(request, 1)) ? "allowed" : "channel";
+    case "subscribe":
+    case "psubscribe":
+      return maySubscribe(principal, bucket, request, need.kind === "psubscribe") ? "allowed" : "channel";
     case "bucket":
       return principal.may(need.rights, bucket, null) ? "allowed" : "key";
     case "pattern":

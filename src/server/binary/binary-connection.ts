@@ -101,6 +101,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   override finish(): void {
     if (!this.isGone) this.session.scans.stop();
+    this.session.watches.stop();
     super.finish();
   }
 
@@ -139,7 +140,9 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   protected repliesLeft(): void {
     this.#timer.sent();
-    if (!this.isFull) this.session.scans.resume();
+    if (this.isFull) return;
+    this.session.scans.resume();
+    this.session.watches.resume();
   }
 
   protected inputEnded(): void {

@@ -19,6 +19,7 @@ import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/b
 import type { BinaryLimits, BinaryReply, BinaryRequest, HelloRequest, Topology } from "../../wire/binary-messages.ts";
 import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { ClientScans } from "./client-scans.ts";
+import { ClientWatches } from "./client-watches.ts";
 import { KeyRequests } from "./key-requests.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import type { Guard } from "./guard.ts";
@@ -54,6 +55,7 @@ export class BinarySession {
   readonly #pending: PendingRequests;
   readonly keys: KeyRequests;
   readonly scans: ClientScans;
+  readonly watches: ClientWatches;
   readonly #tellTopology = (topology: Topology): void => this.#sink.reply(NO_REQUEST, { type: "topology", topology });
   #greeting: "due" | "under way" | "done" = "due";
 
@@ -63,6 +65,7 @@ export class BinarySession {
     this.#coordinator = services.coordinator;
     this.#sink = sink;
     this.#pending = new PendingRequests(services.clock, (pending) => this.#expire(pending));
+    this.watches = new ClientWatches(services.coordinator, this.#pending, sink, guard);
     this.keys = new KeyRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.scans = new ClientScans(services.coordinator, this.#pending, sink);
   }
@@ -93,7 +96,10 @@ export class BinarySession {
    */
   handle(id: number, request: BinaryRequest, receivedMs: number): void {
     this.lastRequest = request.type === "operation" ? request.operation.type : request.type;
-    if (request.type === "credit") return this.scans.grant(request.target, request.credits);
+    if (request.type === "credit") {
+      this.watches.grant(request.target, request.credits);
+      return this.scans.grant(request.target, request.credits);
+    }
     if (request.type === "cancel") return this.#cancel(request.target);
     if (request.type === "trace") return;
     if (id === NO_REQUEST) throw new EnvelopeError("PROTOCOL", "a request with the id 0");
@@ -185,6 +191,8 @@ export class BinarySession {
         return this.keys.batch(id, request, deadlineMs);
       case "scan":
         return this.scans.start(id, request, deadlineMs);
+      case "watch":
+        return this.watches.start(id, request, deadlineMs);
       case "ping":
         return this.#sink.reply(id, { type: "pong" });
       case "topology":

@@ -16,6 +16,8 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
   switch (request.type) {
     case "operation":
       return ask(rightsOf(request.operation), request.bucket, request.operation.key);
+    case "watch":
+      return ask(bucketRights("scan"), request.bucket, request.key);
     case "batch":
       return request.operations.every((operation) => ask(rightsOf(operation), request.bucket, operation.key));
     case "scan":

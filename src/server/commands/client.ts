@@ -6,10 +6,9 @@ import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../texts.ts";
-import { reply, setOf, verbatim } from "./kit/replies.ts";
+import { reply, verbatim } from "./kit/replies.ts";
+import { TRACKING_SUBCOMMANDS } from "./kit/tracking-subcommands.ts";
 
-const TRACKING_NEEDED =
-  "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled";
 const NAME_LENGTH_MAX = 1_024;
 const PAUSE_REFUSED = "ERR CLIENT PAUSE is not supported: clients of the other nodes would continue to write";
 
@@ -30,10 +29,7 @@ export const CLIENT_COMMANDS: readonly CommandEntry[] = [
     subcommand("unblock", -3, "<id> [TIMEOUT|ERROR]", "0: no command blocks here.", unblock),
     subcommand("pause", -3, "<timeout> [WRITE|ALL]", "Refused.", pause),
     subcommand("unpause", 2, "", "Accepted: clients are never paused.", (self) => self.replyOk()),
-    subcommand("tracking", -3, "(ON|OFF) ...", "ON is refused.", tracking),
-    subcommand("trackinginfo", 2, "", "Tracking is always off.", trackingInfo),
-    subcommand("getredir", 2, "", "-1: there is no tracking.", (self) => reply(self, -1)),
-    subcommand("caching", 3, "(YES|NO)", "Refused: there is no tracking.", (self) => self.replyError(TRACKING_NEEDED)),
+    ...TRACKING_SUBCOMMANDS,
   ]),
 ];
 
@@ -127,27 +123,4 @@ function pause(self: ConnectedClient, request: RequestArguments): void {
   else if (timeout < 0n) self.replyError("ERR timeout is negative");
   else if (timeout === 0n) self.replyOk();
   else self.replyError(PAUSE_REFUSED);
-}
-
-function tracking(self: ConnectedClient, request: RequestArguments): void {
-  const mode = request.word(2);
-  if (!isTracking(request)) self.replyError(SYNTAX);
-  else if (mode === "off") self.replyOk();
-  else if (mode === "on") self.replyError("ERR client-side caching is not supported");
-  else self.replyError(SYNTAX);
-}
-
-/** Whether all arguments after ON or OFF are options. */
-function isTracking(request: RequestArguments): boolean {
-  for (let i = 3; i < request.count; i++) {
-    const option = request.word(i);
-    if (option === "redirect" || option === "prefix") i += 1;
-    else if (!["bcast", "optin", "optout", "noloop"].includes(option)) return false;
-    if (i >= request.count) return false;
-  }
-  return true;
-}
-
-function trackingInfo(self: ConnectedClient): void {
-  reply(self, { flags: setOf(["off"]), redirect: -1, prefixes: [] });
 }

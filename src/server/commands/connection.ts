@@ -25,6 +25,9 @@ export const CONNECTION_COMMANDS: readonly CommandEntry[] = [
 
 function ping(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 2) return client.replyError(wrongArity("ping"));
+  if (client.isSubscribed && client.session.version === 2) {
+    return reply(client, ["pong", request.count === 1 ? "" : request.view(1)]);
+  }
   reply(client, request.count === 1 ? PONG : request.view(1));
 }
 
@@ -36,6 +39,8 @@ function reset(client: ConnectedClient): void {
   // CLIENT REPLY SKIP also applies to this answer.
   if (session.replies !== "skip") session.replies = "on";
   client.transactions.drop();
+  client.subscriptions?.clear();
+  client.setTracker(null);
   client.login.logOut();
   client.setReadMode(LINEARIZABLE);
   reply(client, status("RESET"));

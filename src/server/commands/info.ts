@@ -95,6 +95,7 @@ function clientsFields(port: CommandPort): Fields {
     ["binary_clients", port.binaryCount],
     ["maxclients", port.settings.connectionsMax],
     ["blocked_clients", 0],
+    ["tracking_clients", port.tracking.trackers.size],
     ["clients_memory_bytes", port.memory.bytes],
   ];
 }
@@ -143,6 +144,12 @@ function statsFields(port: CommandPort): Fields {
     ["rejected_connections", port.traffic.refusedCount],
     ["evicted_clients", port.memory.cutOffCount],
     ["evicted_keys", 0],
+    ["pubsub_channels", port.channels.topics.channel.size],
+    ["pubsub_patterns", port.channels.topics.pattern.size],
+    ["pubsubshard_channels", port.channels.topics.sharded.size],
+    ["tracking_total_keys", port.tracking.keys.count],
+    ["tracking_total_items", port.tracking.keys.itemCount],
+    ["tracking_total_prefixes", port.tracking.prefixCount],
     ["slow_readers_closed", port.traffic.slowReaderCount],
     ["total_commands_processed", port.commandCount],
     ["refused_logins", port.access.refusedCount],

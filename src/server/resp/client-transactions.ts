@@ -110,6 +110,11 @@ export class ClientTransactions implements TransactionState {
     else coordinator.transact(session.ordering, session.bucket, transaction, run, 0);
   }
 
+  afterCommit(run: () => void): void {
+    if (this.gathering === null) run();
+    else this.gathering.effects.push(run);
+  }
+
   /** As the connection's, of a reply within a transaction. */
   resolve(tag: number, result: Result): void {
     const run = this.#runOf(tag);

@@ -13,6 +13,7 @@ import { actDetails } from "../access/act-details.ts";
 import { describeAct, fullName, isAct, judge } from "../access/command-rights.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
+import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "../monitor/command-timer.ts";
@@ -25,12 +26,16 @@ import { subcommandProblem } from "../commands/kit/subcommands.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
-  NOT_LOGGED_IN,
   noPermission,
+  NOT_LOGGED_IN,
+  notWhileSubscribed,
   RATE_LIMITED,
   unknownCommand,
   wrongArity,
 } from "../texts.ts";
+
+/** In RESP2 a subscriber could not tell the replies of other commands from messages. */
+const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
 
 /** The connection whose commands these are. */
 interface IntakeClient extends ConnectedClient {
@@ -106,7 +111,7 @@ export class CommandIntake {
     assert(entry !== null, "the command has been found before");
     if (!this.#isAcceptable(entry, request)) return;
     if (this.#isRecorded(entry, request)) this.#client.replyError(ACT_INSIDE);
-    else entry.handler(this.#client, request);
+    else this.#handle(entry, request);
   }
 
   /** Whether the running command is allowed in another bucket too. If not, it has been answered. */
@@ -134,9 +139,13 @@ export class CommandIntake {
       this.#afterSilence();
       return;
     }
+    if (this.#client.isSubscribed && this.#client.session.version === 2 && !WHILE_SUBSCRIBED.test(entry.name)) {
+      this.#refuse(notWhileSubscribed(fullName(entry, request)));
+      return;
+    }
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if (entry.exclusive && this.#replies.openCount > 0) this.#wait(entry);
+    else if ((entry.exclusive || entry.ordered === true) && this.#replies.openCount > 0) this.#wait(entry);
     else this.#run(entry, request);
   }
 
@@ -220,9 +229,26 @@ export class CommandIntake {
     // Its keys may be handed on in portions (gather.ts), and they lie in the parser.
     this.#exclusive = entry.exclusive || request.count > ARGUMENTS_AT_ONCE;
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
-    entry.handler(this.#client, request);
+    this.#handle(entry, request);
+    if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);
     run.awaited = this.#replies.lastTag;
     if (this.#client.session.replies !== "on") this.#afterSilence();
+  }
+
+  #handle(entry: CommandEntry, request: RequestArguments): void {
+    const client = this.#client;
+    if (client.tracker === null) entry.handler(client, request);
+    else this.#handleTracked(client.tracker, entry, request);
+  }
+
+  #handleTracked(tracker: Tracker, entry: CommandEntry, request: RequestArguments): void {
+    this.#client.port.tracking.run(tracker, entry, request, () => entry.handler(this.#client, request));
+  }
+
+  #afterTracked(tracker: Tracker, { name }: CommandEntry): void {
+    // Reads wait until tracking has begun.
+    if (this.lastCommand === "client|tracking") this.#exclusive = true;
+    if (name !== "client" && !this.#client.transactions.isQueueing) tracker.isCachingChosen = false;
   }
 
   #wait(entry: CommandEntry): void {

@@ -194,6 +194,12 @@ export class ReplyStream {
     return this.#slots.tail - 1;
   }
 
+  /** Adds an encoded message after all replies, also those that are still to come. It keeps the bytes. */
+  push(bytes: Uint8Array): void {
+    if (this.#slots.count === 0) this.#output.encoded(bytes);
+    else this.#slots.keep(this.#slots.open(ReplyShape.plain), bytes);
+  }
+
   /** Whether this is the tag of a slot that is still open. */
   isOpen(tag: number): boolean {
     return this.#slots.has(tag);

@@ -22,11 +22,15 @@ import { RespWriter } from "../../wire/resp-writer.ts";
 import { ArgumentRange } from "../argument-range.ts";
 import type { ConnectedClient, ShownClient, WriteReply } from "../command-client.ts";
 import type { Feature } from "../../cluster/features.ts";
+import type { Subscriptions } from "../messages/channels.ts";
+import type { Push } from "../messages/push.ts";
+import type { Tracker } from "../messages/tracker.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
 import { CommandIntake } from "./command-intake.ts";
 import { PortConnection, type SendOutcome } from "../port-connection.ts";
 import { ReplyShape } from "../reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
+import { addPush } from "./push-output.ts";
 import type { RespPort } from "./resp-port.ts";
 import { ReplyStream } from "./reply-stream.ts";
 import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../session.ts";
@@ -48,6 +52,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   readonly coordinator: Coordinator;
   readonly session: Session;
   readonly transactions: ClientTransactions;
+  subscriptions: Subscriptions | null = null;
+  tracker: Tracker | null = null;
   readonly #intake: CommandIntake;
   protected readonly replies: ReplyStream;
   #isGreeted = false;
@@ -105,6 +111,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   protected release(): void {
     this.replies.release();
     this.transactions.drop();
+    this.subscriptions?.clear();
+    if (this.tracker !== null) this.port.tracking.delete(this.tracker);
     this.coordinator.endOrdering(this.session.ordering);
   }
 
@@ -126,7 +134,12 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   get heldBytes(): number {
-    return this.#intake.parser.heldBytes + this.replies.heldBytes + this.transactions.heldBytes;
+    return (
+      this.#intake.parser.heldBytes +
+      this.replies.heldBytes +
+      this.transactions.heldBytes +
+      (this.subscriptions?.heldBytes ?? 0)
+    );
   }
 
   get unsentBytes(): number {
@@ -173,6 +186,20 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
     this.touch();
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscriptions !== null && this.subscriptions.count > 0;
+  }
+
+  push(message: Push): void {
+    if (this.isOpen && addPush(this, this.replies, message.bytes(this.session.version))) this.touch();
+  }
+
+  setTracker(tracker: Tracker | null): void {
+    if (tracker === null && this.tracker !== null) this.port.tracking.delete(this.tracker);
+    this.tracker = tracker;
+    this.setReadMode(this.session.read);
   }
 
   // ── who it is ──
@@ -307,7 +334,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   writeFor(write: Write, waiter: Waiter, tag: number): void {
     const { session } = this;
     const { gathering } = this.transactions;
-    if (gathering === null) return this.coordinator.write(session.ordering, session.bucket, write, waiter, tag);
+    if (gathering === null) {
+      const own =
+        this.tracker?.options.noLoop === true ? this.port.tracking.ownWrite(this.tracker, write, waiter) : waiter;
+      return this.coordinator.write(session.ordering, session.bucket, write, own, tag);
+    }
     const { type, modifiers, expiryMs } = write;
     const [key, value] = [copyOf(write.key), copyOf(write.value)];
     gathering.add({ kind: "write", type, modifiers, key, value, expiryMs }, waiter, tag);
@@ -345,7 +376,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   setReadMode(choice: ReadChoice): void {
     this.session.read = choice;
-    this.coordinator.setReadMode(this.session.ordering, choice.mode, choice.staleMs);
+    // A stale read could return a value whose invalidation has passed.
+    const mode = this.tracker !== null && choice.mode === "stale" ? "follower" : choice.mode;
+    this.coordinator.setReadMode(this.session.ordering, mode, choice.staleMs);
   }
 
   runInner(request: RequestArguments): void {

@@ -21,6 +21,8 @@ type Finish = (write: (reply: RespWriter) => void) => void;
 
 export class TransactionRun implements Waiter {
   readonly replies: ReplyStream;
+  /** Effects besides writes. They run if the transaction commits. */
+  readonly effects: (() => void)[] = [];
   readonly #operations: TransactionOperation[] = [];
   readonly #waiters: Waiter[] = [];
   readonly #tags: number[] = [];
@@ -55,6 +57,7 @@ export class TransactionRun implements Waiter {
 
   /** Every operation is decided, or there is none. */
   decided(): void {
+    for (const run of this.effects) run();
     this.#isDecided = true;
     this.finishIfDone();
   }

@@ -2,7 +2,7 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient, ListedClient } from "../../command-client.ts";
 import { ANYBODY } from "../../access/principal.ts";
-import { CLIENT_TYPES } from "./client-list.ts";
+import { CLIENT_TYPES, clientType } from "./client-list.ts";
 import { echo, SYNTAX } from "../../texts.ts";
 
 type Filter = (connection: ListedClient) => boolean;
@@ -44,7 +44,9 @@ function filterOf({ port }: ConnectedClient, request: RequestArguments, index: n
       return () => port.address === wanted;
     case "type": {
       const type = wanted.toLowerCase();
-      return CLIENT_TYPES.has(type) ? () => type === "normal" : `ERR Unknown client type '${echo(request, index + 1)}'`;
+      return CLIENT_TYPES.has(type)
+        ? (connection) => type === clientType(connection)
+        : `ERR Unknown client type '${echo(request, index + 1)}'`;
     }
     case "user":
       if (wanted !== ANYBODY.name && !port.access.content.users.has(wanted)) {

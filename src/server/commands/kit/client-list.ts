@@ -7,11 +7,33 @@ import type { CommandPort, ListedClient } from "../../command-client.ts";
 import { echo, SYNTAX } from "../../texts.ts";
 import { NUMBERED_BUCKETS, numberedBucket } from "./bucket-steps.ts";
 
-/** Every connection is "normal". The other types are valid filters that match nothing. */
+/** A connection is "normal" or "pubsub". The other types are valid filters that match nothing. */
 export const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
+
+export function clientType({ subscriptions }: ListedClient): string {
+  return (subscriptions?.count ?? 0) > 0 ? "pubsub" : "normal";
+}
+
+/** The connection that gets its invalidations; 0: itself, -1: it does not track. */
+export function redirectOf({ tracker = null }: ListedClient): number {
+  return tracker === null ? -1 : (tracker.options.redirect?.id ?? 0);
+}
+
+function flagsOf(about: ListedClient): string {
+  const { tracker = null } = about;
+  const flags = {
+    P: clientType(about) === "pubsub",
+    x: about.shown.queuedCount !== null,
+    t: tracker !== null,
+    R: tracker?.isRedirectBroken === true,
+    B: tracker?.options.mode === "bcast",
+  };
+  return Object.entries(flags).reduce((letters, [letter, isSet]) => (isSet ? letters + letter : letters), "") || "N";
+}
 
 export function describe(port: CommandPort, about: ListedClient): string {
   const now = port.clock.monotonicMs();
+  const topics = about.subscriptions?.topics;
   const { name, bucket, lastCommand, library, protocol, inputBytes, queuedCount, queuedBytes } = about.shown;
   const isSelectedBy = (one: string): boolean => numberedBucket(port.coordinator, one).name === bucket;
   const number = /^\d+$/.test(bucket) ? bucket : NUMBERED_BUCKETS.find(isSelectedBy);
@@ -23,16 +45,16 @@ export function describe(port: CommandPort, about: ListedClient): string {
     `name=${name}`,
     `age=${seconds(now - about.openedMs)}`,
     `idle=${seconds(now - about.lastInputMs)}`,
-    `flags=${queuedCount === null ? "N" : "x"}`,
+    `flags=${flagsOf(about)}`,
     `db=${number ?? -1}`,
-    "sub=0 psub=0 ssub=0",
+    `sub=${topics?.channel.size ?? 0} psub=${topics?.pattern.size ?? 0} ssub=${topics?.sharded.size ?? 0}`,
     `multi=${queuedCount ?? -1}`,
     `qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${queuedBytes}`,
     `rbs=0 rbp=0 obl=0 oll=0 omem=${about.unsentBytes} tot-mem=${about.heldBytes}`,
     "events=r",
     `cmd=${lastCommand}`,
     `user=${about.login.principal.name}`,
-    "redir=-1",
+    `redir=${redirectOf(about)}`,
     protocol,
     `lib-name=${library[0]}`,
     `lib-ver=${library[1]}`,
@@ -59,7 +81,8 @@ export function clientLines(port: CommandPort, request: RequestArguments): { tex
   }
   let text = "";
   for (const connection of port.connections()) {
-    if (type === "normal" && (!isById || ids.has(connection.id))) text += `${describe(port, connection)}\n`;
+    if ((!isTyped || type === clientType(connection)) && (!isById || ids.has(connection.id)))
+      text += `${describe(port, connection)}\n`;
   }
   return { text, error: null };
 }

@@ -3,6 +3,7 @@
  * the names that settings files have, and under Redis's where Redis has one.
  */
 import type { CommandPort } from "../../command-client.ts";
+import { shownFlags } from "../../messages/keyspace-flags.ts";
 import { REDIS_TUNING } from "./redis-tuning.ts";
 
 /** A name of Redis for a setting of ours, and how its values are written there. */
@@ -34,6 +35,8 @@ const ALIASES: Readonly<Record<string, Alias>> = {
   },
   "slowlog-log-slower-than": { name: "slowLogMicros", shown: (value) => value, meant: clamped(-1, 3_600_000_000) },
   "slowlog-max-len": { name: "slowLogEntries", shown: (value) => value, meant: clamped(0, 10_000) },
+  "notify-keyspace-events": { name: "notifyKeyspaceEvents", shown: shownFlags, meant: (text) => text },
+  "tracking-table-max-keys": { name: "trackedKeysMax", shown: (value) => value, meant: clamped(0, 1_000_000_000) },
   loglevel: {
     name: "logLevel",
     shown: (value) => LEVELS.findLast(([ours, redis]) => ours === value && redis !== "verbose")?.[1] ?? value,

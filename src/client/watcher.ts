@@ -1,0 +1,90 @@
+/** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
+import type { WatchReplyChange } from "../wire/binary-messages.ts";
+import { onAbort } from "./abort-listeners.ts";
+import type { Watcher, WatchEvent, WatchOptions, WatchTarget } from "./database.ts";
+import { CancelledError, InvalidArgumentError } from "./errors.ts";
+import type { KeyCalls } from "./key-calls.ts";
+import { copiedKey, dateOf, keyText } from "./keys.ts";
+import { checkOptions } from "./known-options.ts";
+import type { Values } from "./values.ts";
+import { WatchPages } from "./watch-pages.ts";
+
+export class BucketWatcher<T> implements Watcher<T> {
+  readonly ready: Promise<string>;
+  token: string | undefined;
+  readonly #values: Values<T>;
+  readonly #pages: WatchPages;
+  readonly #events = this.#read();
+  readonly #signal: AbortSignal | null;
+  readonly #unlisten: () => void;
+
+  constructor({ caller, bucket }: KeyCalls, values: Values<T>, target: WatchTarget, options: WatchOptions) {
+    checkOptions("watch", options);
+    const { since = null, signal = null, timeoutMs } = options;
+    if (since !== null && typeof since !== "string") throw new InvalidArgumentError("since is the token of a watch");
+    // Checks the timeout and the signal.
+    caller.patience(options).release();
+    const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
+    const key = copiedKey(isPrefix ? target.prefix : target);
+    const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
+    this.token = since ?? undefined;
+    this.#values = values;
+    this.#signal = signal;
+    this.#pages = new WatchPages(caller, { type: "watch", deadlineMs: 0, bucket, ...query }, timeoutMs);
+    this.#unlisten = signal === null ? () => undefined : onAbort(signal, () => this.close());
+    if (signal?.aborted === true) this.close();
+    this.ready = this.#pages.begin().then(({ token }) => {
+      this.token = token;
+      return token;
+    });
+    // A program need not await `ready`: the loop throws the same error.
+    this.ready.catch(this.#unlisten);
+  }
+
+  next(): Promise<IteratorResult<WatchEvent<T>>> {
+    return this.#events.next();
+  }
+
+  return(): Promise<IteratorResult<WatchEvent<T>>> {
+    this.close();
+    return this.#events.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  close(): void {
+    this.#unlisten();
+    this.#pages.end();
+  }
+
+  async *#read(): AsyncGenerator<WatchEvent<T>, void, undefined> {
+    const pages = this.#pages;
+    try {
+      await this.ready;
+      for (let page = await pages.next(); page !== null; page = await pages.next()) {
+        for (const change of page.changes) {
+          if (pages.isEnded) break;
+          // Set before decoding, so that a program can resume after a value that its schema refuses.
+          this.token = change.token;
+          yield await this.#eventOf(change);
+        }
+        if (page.changes.length === 0) this.token = page.token;
+      }
+    } catch (cause) {
+      if (!pages.isEnded) throw cause;
+    } finally {
+      this.close();
+    }
+    if (this.#signal?.aborted === true) throw new CancelledError("the watch was aborted", "safe", this.#signal.reason);
+  }
+
+  async #eventOf(change: WatchReplyChange): Promise<WatchEvent<T>> {
+    const { type, key, value, expiryMs, version, token } = change;
+    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous);
+    const common = { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs), previous, version, token };
+    if (value !== null) return { type: "put", ...common, value: await this.#values.decode(value) };
+    return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
+  }
+}

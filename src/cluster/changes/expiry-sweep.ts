@@ -1,0 +1,59 @@
+/**
+ * Makes expiry visible in one shard that this node leads. The shard reports expired keys to listeners itself. For keys of buckets
+ * with a feed, the sweep proposes `noteExpiry`. One bounded round is under way at a time. Main thread only.
+ */
+import type { Clock } from "../../env/clock.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import type { ShardGroup } from "../shard-group.ts";
+import type { Answer } from "../shard-questions.ts";
+import { NO_BYTES, Write } from "../write.ts";
+
+/** Between two rounds while there is more to do. */
+const PAUSE_MS = 2;
+
+export class ExpirySweep {
+  readonly #group: ShardGroup;
+  readonly #clock: Clock;
+  readonly #dispatcher: Dispatcher;
+  #isRunning = false;
+
+  constructor(group: ShardGroup, clock: Clock, dispatcher: Dispatcher) {
+    this.#group = group;
+    this.#clock = clock;
+    this.#dispatcher = dispatcher;
+  }
+
+  get hasFeeds(): boolean {
+    return this.#group.hasFeeds;
+  }
+
+  run(): void {
+    if (this.#isRunning || !this.#group.accepting) return;
+    this.#isRunning = true;
+    const nowMs = Math.floor(Math.max(this.#clock.wallMs(), this.#group.newestStampMs));
+    this.#group.ask({ type: "sweep", nowMs }, (answer) => this.#propose(answer));
+  }
+
+  #propose(answer: Answer): void {
+    if (answer.type !== "swept") return this.#end(false);
+    this.#group.hasFeeds = answer.hasFeeds;
+    let { hasMore } = answer;
+    let openCount = answer.keys.length;
+    if (openCount === 0) return this.#end(hasMore);
+    for (const key of answer.keys) {
+      const write = new Write().set(CommandType.noteExpiry, rangeOf(key), NO_BYTES);
+      write.bucket = answer.bucket;
+      this.#dispatcher.submitOwn(this.#group.shard, write.copy(), (result) => {
+        hasMore &&= result.kind !== "error";
+        openCount -= 1;
+        if (openCount === 0) this.#end(hasMore);
+      });
+    }
+  }
+
+  #end(hasMore: boolean): void {
+    this.#isRunning = false;
+    if (hasMore) this.#clock.after(PAUSE_MS, () => this.run());
+  }
+}

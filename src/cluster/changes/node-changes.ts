@@ -1,0 +1,110 @@
+/**
+ * How the clients of this node learn what happens on any node.
+ *
+ *   shard's tap → NoticeSource (leader) → NoticeStreams (this node) ─┬─ watches, which can also read the stored feed
+ *                                                                    └─ tracking and keyspace notifications (server/messages)
+ *   PUBLISH → every other node
+ *
+ * Main thread only.
+ */
+import { unreachable } from "../../core/assert.ts";
+import { ByteReader } from "../../core/byte-reader.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { type Interest, Want } from "../../record/notice-format.ts";
+import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
+import type { BucketRef, Changes } from "../coordinator.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import { Feature } from "../features.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { CHANGES_FRAME, type ChangesFrame, type Publication } from "./changes-frame-format.ts";
+import { ExpirySweep } from "./expiry-sweep.ts";
+import { NoticeSource } from "./notice-source.ts";
+import { type NoticeListener, NoticeStreams } from "./notice-streams.ts";
+import { Watches } from "./watches.ts";
+import type { RunningWatch, WatchQuery, WatchSink } from "./watching.ts";
+
+/** Frames for a peer with more unsent bytes are dropped, which leaves room for Raft. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+/** A stream is renewed once in an election timeout, and ends after this many without a sign of life. */
+const SILENT_ELECTIONS_MAX = 3;
+
+export class NodeChanges implements Changes {
+  onPublished: (message: Publication) => void = () => undefined;
+  readonly #node: NodeParts;
+  readonly #shards: readonly { readonly source: NoticeSource; readonly sweep: ExpirySweep }[];
+  readonly #streams: NoticeStreams;
+  readonly #watches: Watches;
+  readonly #reader = new ByteReader("PROTOCOL", "a message about changes");
+  #ticks = 0;
+
+  constructor(node: NodeParts, dispatcher: Dispatcher) {
+    const { lanes, time, random } = node;
+    this.#node = node;
+    this.#shards = lanes.map(({ group }) => ({
+      source: new NoticeSource(group, time, (to, frame) => this.#send(to, group.shard, frame)),
+      sweep: new ExpirySweep(group, time, dispatcher),
+    }));
+    this.#streams = new NoticeStreams({
+      shardCount: lanes.length,
+      random,
+      leaderOf: (shard) => lanes[shard]!.leader,
+      send: (to, shard, frame) => this.#send(to, shard, frame),
+    });
+    this.#watches = new Watches(node, dispatcher, this.#streams);
+  }
+
+  watch(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch {
+    return this.#watches.start(bucket, query, sink);
+  }
+
+  listen(listener: NoticeListener, interest: Interest | null): void {
+    this.#streams.listen(listener, interest);
+  }
+
+  publish(message: Publication): void {
+    const { members, identity } = this.#node;
+    for (const { id } of members.list()) {
+      if (id !== identity.nodeId) this.#send(id, NO_SHARD, { kind: "publish", message });
+    }
+  }
+
+  /** Throws PROTOCOL. */
+  received(from: NodeId, shard: number, body: Uint8Array): void {
+    this.#take(from, shard, CHANGES_FRAME.read(this.#reader.over(body)));
+  }
+
+  tick(nowMs: number): void {
+    const { electionTicks, heartbeatTicks } = this.#node.times;
+    const silentTicksMax = SILENT_ELECTIONS_MAX * electionTicks;
+    this.#ticks += 1;
+    const isSweep = this.#ticks % heartbeatTicks === 0;
+    for (const { source, sweep } of this.#shards) {
+      source.tick(silentTicksMax);
+      if (isSweep && ((source.wants & Want.expiry) !== 0 || sweep.hasFeeds)) sweep.run();
+    }
+    this.#streams.tick(this.#ticks % electionTicks === 0, silentTicksMax);
+    this.#watches.tick(nowMs);
+  }
+
+  #take(from: NodeId, shard: number, frame: ChangesFrame): void {
+    switch (frame.kind) {
+      case "listen":
+        return this.#shards[shard]?.source.listen(from, frame);
+      case "notices":
+      case "closed":
+        return this.#streams.received(from, shard, frame);
+      case "publish":
+        return this.onPublished(frame.message);
+      default:
+        return unreachable(frame);
+    }
+  }
+
+  #send(to: NodeId, shard: number, frame: ChangesFrame): void {
+    const { identity, features, transport, turns } = this.#node;
+    if (turns.isStopped) return;
+    if (to === identity.nodeId) return this.#take(to, shard, frame);
+    if (!features.peerHas(to, Feature.changes) || transport.backlogBytes(to) > BACKLOG_BYTES_MAX) return;
+    if (transport.frame(to, FrameType.changes, shard, (into) => CHANGES_FRAME.write(frame, into))) turns.wake();
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The token of a watch: numbers in base 36, joined by "-". Clients treat it as opaque.
+ *
+ *   w1-origin-bucket id-epochs-sequence in shard 0-sequence in shard 1…
+ *
+ * `origin` is a checksum of the cluster's id and the bucket's name. `epochs` is one of the moments at which the feed began in each
+ * shard, so it also tells apart two clusters with equal names.
+ */
+import { utf8 } from "../../core/bytes.ts";
+import { crc32 } from "../../core/crc32.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { FeedPage } from "../../record/feed-format.ts";
+
+const RADIX = 36;
+const VERSION = "w1";
+const NUMBER = /^[0-9a-z]{1,10}$/;
+const PREFIX_FIELDS = 4;
+
+export const EMPTIED = "the bucket was emptied or dropped; read the keys again and watch from now";
+
+/** The part that all tokens of a feed share. `heads`: a page of each shard. */
+export function tokenPrefix(clusterId: string, bucketName: string, heads: readonly FeedPage[]): string {
+  const origin = crc32(utf8(`${clusterId}/${bucketName}`));
+  const epochs = crc32(utf8(heads.map(({ epoch }) => epoch).join()));
+  return VERSION + [origin, heads[0]?.bucket ?? 0, epochs].map(tokenField).join("");
+}
+
+export function tokenField(number: number): string {
+  return `-${number.toString(RADIX)}`;
+}
+
+/** The sequence in each shard, or why the token does not fit this feed. */
+export function positionsIn(token: string, prefix: string, heads: readonly FeedPage[]): number[] | EnvelopeError {
+  const [version, ...fields] = token.split("-", PREFIX_FIELDS + heads.length + 1);
+  const isValid = version === VERSION && fields.length >= PREFIX_FIELDS && fields.every((field) => NUMBER.test(field));
+  if (!isValid) return refusal("is not the token of a watch");
+  const [origin, bucket = 0, epochs, ...positions] = fields.map(numberOf);
+  const [, ownOrigin, ownBucket = 0, ownEpochs] = prefix.split("-").map(numberOf);
+  if (origin !== ownOrigin || positions.length !== heads.length || bucket > ownBucket) {
+    return refusal("is a token of another cluster or bucket");
+  }
+  if (bucket < ownBucket) return new EnvelopeError("HISTORY_GONE", EMPTIED);
+  if (epochs !== ownEpochs) return refusal("is a token of another cluster, or `changes` was switched off meanwhile");
+  const isAhead = heads.some(({ head }, shard) => positions[shard]! > head);
+  return isAhead ? refusal("is a token from the future: the bucket has not had so many changes") : positions;
+}
+
+function numberOf(field: string): number {
+  return Number.parseInt(field, RADIX);
+}
+
+function refusal(why: string): EnvelopeError {
+  return new EnvelopeError("INVALID_ARGUMENT", `\`since\` ${why}`);
+}

@@ -1,0 +1,162 @@
+/**
+ * One watch. In each shard it is either *current*, and gets its changes from notices, or *behind*, and reads them from the feed.
+ * It falls behind when it resumes from a token, when notices were lost, and when its reader is slow. So it never queues changes.
+ *
+ * Invariant, for each shard: all matching changes up to `position` have been delivered, and none matches between `wanted` and the
+ * tail's position unless it has been delivered. Main thread only.
+ */
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
+import type { ClusterTime } from "../cluster-time.ts";
+import { expiryBy } from "../own-times.ts";
+import type { FeedRead, FeedTail } from "./feed-tail.ts";
+import { tokenField } from "./token-format.ts";
+import type { RunningWatch, WatchedChange, WatchQuery, WatchSink } from "./watching.ts";
+
+interface Cursor {
+  readonly tail: FeedTail;
+  position: number;
+  /** The watch is behind while its position is below this. */
+  wanted: number;
+  read: FeedRead | null;
+}
+
+/** Converts a stamp without arithmetic on big integers. */
+const STAMP = new DataView(new ArrayBuffer(8));
+
+export class Watch implements RunningWatch {
+  readonly prefix: Uint8Array;
+  readonly query: WatchQuery;
+  /** Its changes in the batch of notices that is being read. */
+  offered: NumberedChange[] = [];
+  isStopped = false;
+  readonly #sink: WatchSink;
+  readonly #time: Pick<ClusterTime, "aheadMs">;
+  readonly #onStop: () => void;
+  #cursors: readonly Cursor[] = [];
+  #tokenPrefix = "";
+  /** Empty before the first page. */
+  #lastToken = "";
+  #nextShard = 0;
+
+  constructor(query: WatchQuery, sink: WatchSink, time: Pick<ClusterTime, "aheadMs">, onStop: () => void) {
+    this.prefix = query.key;
+    this.query = query;
+    this.#sink = sink;
+    this.#time = time;
+    this.#onStop = onStop;
+  }
+
+  begin(
+    tokenPrefix: string,
+    tails: readonly FeedTail[],
+    positions: readonly number[],
+    heads: readonly FeedPage[],
+  ): void {
+    this.#tokenPrefix = tokenPrefix;
+    this.#cursors = tails.map((tail, shard) => {
+      return { tail, position: positions[shard]!, wanted: Math.max(tail.position, heads[shard]!.head), read: null };
+    });
+    this.resume();
+  }
+
+  resume(): void {
+    if (this.#cursors.length === 0) return;
+    if (this.#lastToken === "") this.reportProgress();
+    // With few credits the first answer wins, so each shard has to be the first one in turn.
+    const { length } = this.#cursors;
+    const first = this.#nextShard;
+    for (let i = 0; i < length; i++) this.#catchUp(this.#cursors[(first + i) % length]!);
+  }
+
+  stop(): void {
+    if (this.isStopped) return;
+    this.isStopped = true;
+    for (const { tail, read } of this.#cursors) if (read !== null) tail.cancel(read);
+    this.#onStop();
+  }
+
+  fail(code: ErrorCode, message: string): void {
+    if (this.isStopped) return;
+    this.stop();
+    this.#sink.failed(code, message);
+  }
+
+  /** Delivers the offered changes, or falls behind. The tail has not passed them yet. */
+  takeOffered(shard: number): void {
+    const cursor = this.#cursors[shard]!;
+    const changes = this.offered.filter(({ sequence }) => sequence > cursor.position);
+    this.offered = [];
+    const last = changes.at(-1)?.sequence;
+    if (last === undefined) return;
+    if (cursor.position >= cursor.wanted && this.#mayDeliver()) this.#deliver(cursor, changes, last);
+    else this.missed(shard, last);
+  }
+
+  /** Changes between the tail's position and this sequence may match. */
+  missed(shard: number, sequence: number): void {
+    const cursor = this.#cursors[shard]!;
+    cursor.position = positionOf(cursor);
+    cursor.wanted = Math.max(cursor.wanted, sequence);
+    this.#catchUp(cursor);
+  }
+
+  /** Sends a newer token, so that the last one of a quiet watch does not become too old. */
+  reportProgress(): void {
+    const token = this.#tokenPrefix + this.#fields(0, this.#cursors.length);
+    if (token === this.#lastToken || this.isStopped || !this.#sink.mayLeave()) return;
+    this.#lastToken = token;
+    this.#sink.page([], token);
+  }
+
+  #mayDeliver(): boolean {
+    return !this.isStopped && this.#lastToken !== "" && this.#sink.mayLeave();
+  }
+
+  #catchUp(cursor: Cursor): void {
+    if (cursor.position >= cursor.wanted || cursor.read !== null || !this.#mayDeliver()) return;
+    const { key: prefix, isPrefix, withPrevious } = this.query;
+    const query = { after: cursor.position, prefix, isExact: !isPrefix, withPrevious };
+    cursor.read = { query, done: (page) => this.#pageRead(cursor, page) };
+    cursor.tail.read(cursor.read);
+  }
+
+  #pageRead(cursor: Cursor, page: FeedPage | EnvelopeError): void {
+    cursor.read = null;
+    if (page instanceof EnvelopeError) return this.fail(page.code, page.message);
+    if (page.changes.length === 0) cursor.position = page.through;
+    else if (this.#mayDeliver()) this.#deliver(cursor, page.changes, page.through);
+    this.#catchUp(cursor);
+  }
+
+  #deliver(cursor: Cursor, changes: readonly NumberedChange[], through: number): void {
+    const { shard } = cursor.tail;
+    const before = this.#tokenPrefix + this.#fields(0, shard);
+    const after = this.#fields(shard + 1, this.#cursors.length);
+    const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
+    cursor.position = through;
+    this.#nextShard = shard + 1;
+    this.#lastToken = page.at(-1)!.token;
+    this.#sink.page(page, this.#lastToken);
+  }
+
+  #shown({ change }: NumberedChange, token: string): WatchedChange {
+    const { type, key, value } = change;
+    const previous = this.query.withPrevious ? change.previous : null;
+    const expiryMs = expiryBy(change.expiryMs, -this.#time.aheadMs);
+    STAMP.setUint32(0, change.stampHigh);
+    STAMP.setUint32(4, change.stampLow);
+    return { type, key, value, previous, expiryMs, version: STAMP.getBigUint64(0), token };
+  }
+
+  #fields(firstShard: number, endShard: number): string {
+    let fields = "";
+    for (let shard = firstShard; shard < endShard; shard++) fields += tokenField(positionOf(this.#cursors[shard]!));
+    return fields;
+  }
+}
+
+/** A current watch moves with the tail, without being touched. */
+function positionOf({ position, wanted, tail }: Cursor): number {
+  return position < wanted ? position : Math.max(position, tail.position);
+}

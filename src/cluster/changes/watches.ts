@@ -1,0 +1,151 @@
+/** The watches of this node: starts them at the heads of their feeds or at a token, and passes notices on. Main thread only. */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { FeedPage } from "../../record/feed-format.ts";
+import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
+import type { BucketRef, Waiter } from "../coordinator.ts";
+import type { Dispatcher } from "../dispatcher.ts";
+import { Feature } from "../features.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { FeedTail, feedPageOf, HEAD_QUERY, SWITCHED_OFF } from "./feed-tail.ts";
+import type { NoticeListener, NoticeStreams } from "./notice-streams.ts";
+import { EMPTIED, positionsIn, tokenPrefix } from "./token-format.ts";
+import { Watch } from "./watch.ts";
+import { WatchedFeed } from "./watched-feed.ts";
+import type { RunningWatch, WatchQuery, WatchSink } from "./watching.ts";
+
+/** Memory of all watches of a node, of one besides its key, and of its cursor in each shard. */
+const BYTES_MAX = 128 * 1024 * 1024;
+const WATCH_BYTES = 1024;
+const CURSOR_BYTES = 64;
+const CHECK_MS = 1000;
+const CHECKS_PER_PROGRESS = 5;
+
+export class Watches implements NoticeListener {
+  readonly #node: NodeParts;
+  readonly #dispatcher: Dispatcher;
+  readonly #streams: NoticeStreams;
+  /** By the bucket's id. */
+  readonly #feeds = new Map<number, WatchedFeed>();
+  /** Feeds that may have missed notices. */
+  readonly #uncovered = new Set<WatchedFeed>();
+  readonly #reader = new NoticeReader();
+  #byteCount = 0;
+  #checkAtMs = 0;
+  #checkCount = 0;
+
+  constructor(node: NodeParts, dispatcher: Dispatcher, streams: NoticeStreams) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    this.#streams = streams;
+  }
+
+  start(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch {
+    const { time, lanes, features } = this.#node;
+    const byteCount = WATCH_BYTES + query.key.length + CURSOR_BYTES * lanes.length;
+    let feed: WatchedFeed | null = null;
+    const watch: Watch = new Watch(query, sink, time, () => {
+      this.#byteCount -= byteCount;
+      if (feed !== null) this.#leave(feed, watch);
+    });
+    const begin = (heads: readonly FeedPage[]): void => {
+      const prefix = tokenPrefix(this.#node.identity.sharedId, bucket.name, heads);
+      const positions = query.since === null ? heads.map(({ head }) => head) : positionsIn(query.since, prefix, heads);
+      if (positions instanceof EnvelopeError) return watch.fail(positions.code, positions.message);
+      feed = this.#feedOf(prefix, heads);
+      feed.add(watch);
+      watch.begin(prefix, feed.tails, positions, heads);
+    };
+    this.#byteCount += byteCount;
+    if (this.#byteCount > BYTES_MAX) time.soon(() => watch.fail("OVERLOADED", "this node has too many watches"));
+    else if (features.isAgreed(Feature.changes)) this.#readHeads(bucket, watch, begin);
+    else time.soon(() => watch.fail("UNAVAILABLE", "watches need a newer build on every member of the cluster"));
+    return watch;
+  }
+
+  notices(shard: number, batch: Uint8Array): void {
+    const notice = this.#reader.over(batch);
+    let feed: WatchedFeed | undefined;
+    try {
+      while (notice.next()) {
+        if (notice.kind === NoticeKind.key) continue;
+        if (notice.bucket !== feed?.bucket || notice.kind === NoticeKind.emptied) {
+          feed?.deliver(shard);
+          feed = this.#feeds.get(notice.bucket);
+        }
+        if (notice.kind === NoticeKind.change) feed?.offer(shard, notice);
+        else feed?.fail("HISTORY_GONE", EMPTIED);
+      }
+    } finally {
+      feed?.deliver(shard);
+    }
+  }
+
+  covered(): void {
+    for (const feed of this.#uncovered) feed.check(true);
+    this.#uncovered.clear();
+  }
+
+  interrupted(): void {
+    for (const feed of this.#feeds.values()) this.#uncovered.add(feed);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#checkAtMs) return;
+    this.#checkAtMs = nowMs + CHECK_MS;
+    this.#checkCount += 1;
+    for (const feed of this.#feeds.values()) {
+      feed.check(this.#uncovered.has(feed));
+      if (this.#checkCount % CHECKS_PER_PROGRESS === 0) for (const watch of feed.watches) watch.reportProgress();
+    }
+  }
+
+  /** Asks at once, so that the reads precede the client's next write. */
+  #readHeads(bucket: BucketRef, watch: Watch, begin: (heads: readonly FeedPage[]) => void): void {
+    const { time, lanes } = this.#node;
+    const heads: FeedPage[] = [];
+    let openCount = lanes.length;
+    const take = (shard: number, page: FeedPage | EnvelopeError): void => {
+      if (page instanceof EnvelopeError) return watch.fail(page.code, page.message);
+      heads[shard] = page;
+      openCount -= 1;
+      if (openCount > 0 || watch.isStopped) return;
+      if (heads.every((head) => head.bucket === page.bucket)) begin(heads);
+      else watch.fail("UNAVAILABLE", "the bucket is being emptied");
+    };
+    const waiter: Waiter = {
+      resolve: (shard, result) => {
+        const page = feedPageOf(result);
+        time.soon(() => take(shard, page));
+      },
+    };
+    for (let shard = 0; shard < lanes.length; shard++) {
+      const read = { type: "feed", bucket: bucket.id, ...HEAD_QUERY } as const;
+      this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag: shard });
+    }
+  }
+
+  #feedOf(prefix: string, heads: readonly FeedPage[]): WatchedFeed {
+    const { bucket } = heads[0]!;
+    const known = this.#feeds.get(bucket);
+    if (known?.tokenPrefix === prefix) return known;
+    known?.fail("HISTORY_GONE", SWITCHED_OFF);
+    const tails = heads.map((head, shard) => new FeedTail(shard, head, this.#dispatcher, this.#node.time));
+    const feed = new WatchedFeed(bucket, prefix, tails);
+    this.#feeds.set(bucket, feed);
+    this.#uncovered.add(feed);
+    this.#listen();
+    return feed;
+  }
+
+  #leave(feed: WatchedFeed, watch: Watch): void {
+    feed.delete(watch);
+    if (feed.watches.size > 0) return;
+    this.#feeds.delete(feed.bucket);
+    this.#uncovered.delete(feed);
+    this.#listen();
+  }
+
+  #listen(): void {
+    this.#streams.listen(this, this.#feeds.size === 0 ? null : { wants: 0, feeds: [...this.#feeds.keys()] });
+  }
+}

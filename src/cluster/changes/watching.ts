@@ -1,0 +1,33 @@
+/** The interface of watches, for every protocol (docs/changes.md). Main thread only. */
+import type { ErrorCode } from "../../core/errors.ts";
+import type { WatchReplyChange } from "../../wire/binary-messages.ts";
+
+export interface WatchQuery {
+  /** The watch keeps these bytes. */
+  readonly key: Uint8Array;
+  /** Whether all keys that begin with `key` are watched. */
+  readonly isPrefix: boolean;
+  /** The token after which the watch begins; null: now. */
+  readonly since: string | null;
+  readonly withPrevious: boolean;
+}
+
+export type WatchedChange = WatchReplyChange;
+
+/** Nothing is called before `watch` has returned, or after `stop`. */
+export interface WatchSink {
+  /** False pauses the watch until `resume`. A paused watch keeps only its position. */
+  mayLeave(): boolean;
+  /**
+   * `token` resumes after these changes. The first page is empty and tells that the watch has begun; later empty ones report
+   * progress. Bytes are valid during the call.
+   */
+  page(changes: readonly WatchedChange[], token: string): void;
+  /** The watch has ended. */
+  failed(code: ErrorCode, message: string): void;
+}
+
+export interface RunningWatch {
+  resume(): void;
+  stop(): void;
+}

@@ -1,0 +1,115 @@
+/**
+ * Notices: what the leader of a shard reports about the writes that it has applied, to the nodes that listen. They are not stored.
+ * A batch is a run of
+ *
+ *   u8 kind, u32 bucket, blob key, then
+ *     1 key event   u8 event (position in KEY_EVENTS, from 1), u8 flags (IS_NEW, SETS_EXPIRY)
+ *     2 change      u32 epoch, u64 sequence, blob change (feed-format.ts); empty if it has to be read from the feed
+ *     3 emptied     nothing; the key is empty
+ */
+import { ByteReader } from "../core/byte-reader.ts";
+import type { ByteWriter } from "../core/byte-writer.ts";
+import { list, record, u32, type ValueOf } from "../core/message-fields.ts";
+import { type Change, decodeChange } from "./feed-format.ts";
+
+export const NoticeKind = { key: 1, change: 2, emptied: 3 } as const;
+
+/** Named as in Redis's keyspace notifications. */
+const KEY_EVENTS = [
+  ...(["set", "del", "expire", "persist", "expired", "incrby", "incrbyfloat", "append", "setrange", "setbit"] as const),
+  ...(["rename_from", "rename_to", "copy_to"] as const),
+];
+export type KeyEvent = (typeof KEY_EVENTS)[number];
+
+/** The key had no value. Set only with `Want.newKeys`. */
+export const IS_NEW = 1;
+/** A `set` that also sets an expiry. */
+export const SETS_EXPIRY = 2;
+
+/** Bits that select key events. They apply to all buckets, and the others need `writes`. */
+export const Want = { writes: 1, expiry: 2, newKeys: 4 } as const;
+
+/** The notices that a listener needs: bits of `Want`, and the buckets whose changes it follows. */
+export const INTEREST = record({ wants: u32, feeds: list(u32, 4) });
+export type Interest = ValueOf<typeof INTEREST>;
+
+export function joinedInterest(interests: readonly Interest[]): Interest {
+  const feeds = [...new Set(interests.flatMap((one) => one.feeds))];
+  return { wants: interests.reduce((all, { wants }) => all | wants, 0), feeds };
+}
+
+export function isEmptyInterest({ wants, feeds }: Interest): boolean {
+  return wants === 0 && feeds.length === 0;
+}
+
+export function beginNotice(kind: number, bucket: number, key: Uint8Array, into: ByteWriter): void {
+  into.u8(kind);
+  into.u32(bucket);
+  into.blob(key);
+}
+
+export function endKeyNotice(event: KeyEvent, flags: number, into: ByteWriter): void {
+  into.u8(KEY_EVENTS.indexOf(event) + 1);
+  into.u8(flags);
+}
+
+export function endChangeNotice(epoch: number, sequence: number, change: Uint8Array, into: ByteWriter): void {
+  into.u32(epoch);
+  into.u64(sequence);
+  into.blob(change);
+}
+
+/** Walks a batch without allocating. The fields describe the current notice. Throws PROTOCOL. */
+export class NoticeReader {
+  kind = 0;
+  bucket = 0;
+  keyStart = 0;
+  keyEnd = 0;
+  event: KeyEvent = "set";
+  flags = 0;
+  epoch = 0;
+  sequence = 0;
+  #changeStart = 0;
+  readonly #from = new ByteReader("PROTOCOL", "a batch of notices");
+  readonly #change = new ByteReader("PROTOCOL", "a change");
+
+  get bytes(): Uint8Array {
+    return this.#from.bytes;
+  }
+
+  over(batch: Uint8Array): this {
+    this.#from.over(batch);
+    return this;
+  }
+
+  /** False at the end. */
+  next(): boolean {
+    const from = this.#from;
+    if (from.remaining === 0) return false;
+    this.kind = from.u8();
+    this.bucket = from.u32();
+    this.keyStart = from.skip(from.u32());
+    this.keyEnd = from.offset;
+    if (this.kind === NoticeKind.change) {
+      this.epoch = from.u32();
+      this.sequence = from.u64();
+      this.#changeStart = from.skip(from.u32());
+    } else if (this.kind === NoticeKind.key) {
+      const event = KEY_EVENTS[from.u8() - 1];
+      if (event === undefined) throw from.invalid("an unknown event");
+      this.event = event;
+      this.flags = from.u8();
+    } else if (this.kind !== NoticeKind.emptied) throw from.invalid("a notice of unknown kind");
+    return true;
+  }
+
+  key(): Uint8Array {
+    return this.bytes.subarray(this.keyStart, this.keyEnd);
+  }
+
+  /** Null if it has to be read from the feed. */
+  change(): Change | null {
+    const { bytes, offset } = this.#from;
+    return offset === this.#changeStart ? null : decodeChange(this.#change.over(bytes, this.#changeStart, offset));
+  }
+}

@@ -1,0 +1,25 @@
+/** The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only. */
+import { text } from "../../core/bytes.ts";
+import { globPrefix } from "../../core/glob.ts";
+import { Right } from "../../record/access-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { Principal } from "./principal.ts";
+
+/** The server's own channels and those of Sentinels. A login is enough for them. */
+const OWN_CHANNEL = /^(?:__key|__redis__|[+-])/;
+const OWN_CHANNEL_BYTES = 9;
+
+export function maySubscribe(
+  principal: Principal,
+  bucket: string,
+  request: RequestArguments,
+  arePatterns: boolean,
+): boolean {
+  for (let i = 1; i < request.count; i++) {
+    const name = arePatterns ? globPrefix(request.view(i)) : request.view(i);
+    const isOwn = OWN_CHANNEL.test(text(name.subarray(0, OWN_CHANNEL_BYTES)));
+    if (!isOwn && !principal.may(Right.read, bucket, rangeOf(name))) return false;
+  }
+  return principal.isLoggedIn;
+}

@@ -1,0 +1,105 @@
+/**
+ * The watches of one client of the binary protocol. Each is an unanswered request until it is cancelled or fails. It does not
+ * count as an operation under way, because it must not keep the connection's other requests waiting. Main thread only.
+ */
+import type { RunningWatch } from "../../cluster/changes/watching.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { ErrorReply, WatchRequest } from "../../wire/binary-messages.ts";
+import { bucketNameProblem } from "./bucket-requests.ts";
+import type { Guard } from "./guard.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import { failure, readRetry } from "./replies.ts";
+import type { ReplySink } from "./reply-sink.ts";
+
+const WATCHES_MAX = 10_000;
+/** Of the keys of all of them. */
+const KEY_BYTES_MAX = 4 * 1024 * 1024;
+const TOO_MANY = failure(
+  "OVERLOADED",
+  `a connection has at most ${WATCHES_MAX} watches, with ${KEY_BYTES_MAX} bytes of keys together`,
+  "never",
+);
+const ENDING = failure("SHUTTING_DOWN", "this connection is closing; resume the watch on another one", "safe");
+
+interface OpenWatch {
+  readonly running: RunningWatch;
+  credits: number;
+}
+
+export class ClientWatches {
+  readonly #coordinator: Coordinator;
+  readonly #pending: PendingRequests;
+  readonly #sink: ReplySink;
+  readonly #guard: Guard;
+  readonly #watches = new Map<number, OpenWatch>();
+  /** Those that wait until the client reads its replies. */
+  readonly #paused = new Set<OpenWatch>();
+  #keyBytes = 0;
+
+  constructor(coordinator: Coordinator, pending: PendingRequests, sink: ReplySink, guard: Guard) {
+    this.#coordinator = coordinator;
+    this.#pending = pending;
+    this.#sink = sink;
+    this.#guard = guard;
+  }
+
+  start(id: number, asked: WatchRequest, deadlineMs: number): void {
+    const isFull = this.#watches.size >= WATCHES_MAX || this.#keyBytes + asked.key.length > KEY_BYTES_MAX;
+    const problem = bucketNameProblem(asked.bucket) ?? (isFull ? TOO_MANY : null);
+    if (problem !== null) return this.#sink.reply(id, problem);
+    const request = { ...asked, key: asked.key.slice() };
+    const running = this.#coordinator.changes.watch(this.#coordinator.bucket(request.bucket), request, {
+      mayLeave: () => this.#mayLeave(watch),
+      page: (changes, token) => {
+        // The user may have lost the right since the watch began.
+        const objection = this.#guard.objection(request);
+        if (objection !== null) return this.#end(id, objection);
+        watch.credits -= 1;
+        this.#sink.reply(id, { type: "changes", token, changes });
+      },
+      failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
+    });
+    const watch: OpenWatch = { running, credits: request.credits };
+    this.#watches.set(id, watch);
+    this.#keyBytes += request.key.length;
+    const pending = this.#pending.beginOther(id, deadlineMs, false);
+    this.#pending.end(pending.tag);
+    pending.stop = () => {
+      this.#watches.delete(id);
+      this.#paused.delete(watch);
+      this.#keyBytes -= request.key.length;
+      running.stop();
+    };
+  }
+
+  grant(target: number, credits: number): void {
+    const watch = this.#watches.get(target);
+    if (watch === undefined) return;
+    watch.credits += credits;
+    watch.running.resume();
+  }
+
+  /** The client takes replies again. */
+  resume(): void {
+    if (this.#paused.size === 0) return;
+    const paused = [...this.#paused];
+    this.#paused.clear();
+    for (const { running } of paused) running.resume();
+  }
+
+  /** Ends all watches. Another connection may resume them. */
+  stop(): void {
+    for (const id of this.#watches.keys()) this.#end(id, ENDING);
+  }
+
+  #mayLeave(watch: OpenWatch): boolean {
+    if (!this.#sink.isFull) return watch.credits > 0;
+    this.#paused.add(watch);
+    return false;
+  }
+
+  #end(id: number, reply: ErrorReply): void {
+    const pending = this.#pending.find(id);
+    if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, reply);
+  }
+}

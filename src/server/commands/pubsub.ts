@@ -1,0 +1,137 @@
+/** SUBSCRIBE, PUBLISH and their relatives. The sharded forms have channels of their own, and also work on any node. */
+import { byteString } from "../../core/bytes.ts";
+import { globMatches } from "../../core/glob.ts";
+import { Right } from "../../record/access-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../command-client.ts";
+import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
+import { Subscriptions, type Topic, type TopicKind } from "../messages/channels.ts";
+import { Push } from "../messages/push.ts";
+import { unknownForm } from "../texts.ts";
+import { reply, replyLater } from "./kit/replies.ts";
+import { containerCommand, subcommand } from "./kit/subcommands.ts";
+
+const SUBSCRIPTIONS_MAX = 65_536;
+/** Matching costs the product of the lengths of pattern and channel. */
+const PATTERN_BYTES_MAX = 512;
+const CHANNEL_BYTES_MAX = 4096;
+const TOO_MANY = `ERR too many subscriptions, the limit is ${SUBSCRIPTIONS_MAX} for each connection`;
+
+export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
+  sessionCommand("subscribe", -2, "Listens to channels", subscribe("channel")),
+  sessionCommand("psubscribe", -2, "Listens to all channels that match", subscribe("pattern")),
+  sessionCommand("ssubscribe", -2, "Listens to sharded channels", subscribe("sharded")),
+  sessionCommand("unsubscribe", -1, "Stops listening to channels", unsubscribe("channel")),
+  sessionCommand("punsubscribe", -1, "Stops listening to patterns", unsubscribe("pattern")),
+  sessionCommand("sunsubscribe", -1, "Stops listening to sharded channels", unsubscribe("sharded")),
+  { ...sessionCommand("publish", 3, "Sends a message to subscribers on all nodes", publish(false)), ordered: true },
+  { ...sessionCommand("spublish", 3, "The same for a sharded channel", publish(true)), ordered: true },
+  containerCommand("pubsub", "The subscriptions on this node", [
+    subcommand("channels", -2, "[<pattern>]", "Channels with subscribers.", listChannels("channel")),
+    subcommand("numsub", -2, "[<channel> ...]", "The subscribers of each channel.", countSubscribers("channel")),
+    subcommand("numpat", 2, "", "The number of patterns.", (client) =>
+      reply(client, seenTopics(client, "pattern").length),
+    ),
+    subcommand("shardchannels", -2, "[<pattern>]", "Sharded channels with subscribers.", listChannels("sharded")),
+    subcommand("shardnumsub", -2, "[<channel> ...]", "The subscribers of each.", countSubscribers("sharded")),
+  ]),
+];
+
+function subscribe(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    const word = request.word(0);
+    if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
+    const names = argumentsFrom(request, 1);
+    const problem = lengthProblem(kind, names);
+    if (problem !== null) return client.replyError(problem);
+    const subscriptions = subscriptionsOf(client);
+    if (subscriptions.count + names.length > SUBSCRIPTIONS_MAX) return client.replyError(TOO_MANY);
+    for (const name of names) {
+      if (client.isGone) return;
+      subscriptions.add(kind, name);
+      client.push(new Push(word, name, subscriptions.countFor(kind)));
+    }
+  };
+}
+
+function unsubscribe(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    const word = request.word(0);
+    if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
+    const subscriptions = subscriptionsOf(client);
+    const names =
+      request.count > 1 ? argumentsFrom(request, 1) : [...subscriptions.topics[kind]].map(({ name }) => name);
+    if (names.length === 0) client.push(new Push(word, null, subscriptions.countFor(kind)));
+    for (const name of names) {
+      subscriptions.delete(kind, name);
+      client.push(new Push(word, name, subscriptions.countFor(kind)));
+    }
+  };
+}
+
+function publish(isSharded: boolean): CommandHandler {
+  return (client, request) => {
+    const message = { bucket: client.bucketName, channel: request.view(1), payload: request.view(2), isSharded };
+    const problem = lengthProblem("channel", [message.channel]);
+    if (problem !== null) return client.replyError(problem);
+    const answer = replyLater(client);
+    // A queued command owns its bytes.
+    client.transactions.afterCommit(() => {
+      const count = client.port.channels.publish(message);
+      client.share.worked(count);
+      answer(null, count);
+    });
+  };
+}
+
+function listChannels(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    if (request.count > 3) return client.replyError(unknownForm(request, "PUBSUB"));
+    const patterns = argumentsFrom(request, 2);
+    const problem = lengthProblem("pattern", patterns);
+    if (problem !== null) return client.replyError(problem);
+    const names = seenTopics(client, kind).map(({ name }) => name);
+    const matching = names.filter((name) => patterns.every((pattern) => globMatches(pattern, name)));
+    reply(client, matching);
+  };
+}
+
+function countSubscribers(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    const counts = argumentsFrom(request, 2).flatMap((name) => {
+      const topic = client.port.channels.topics[kind].get(byteString(name));
+      return [name, topic === undefined ? 0 : seenCount(client, topic)];
+    });
+    reply(client, counts);
+  };
+}
+
+function seenTopics(client: ConnectedClient, kind: TopicKind): Topic[] {
+  return [...client.port.channels.topics[kind].values()].filter((topic) => seenCount(client, topic) > 0);
+}
+
+/** A user sees the subscriptions that it could make itself. */
+function seenCount({ login }: ConnectedClient, { receivers, prefix }: Topic): number {
+  const key = rangeOf(prefix);
+  return [...receivers].filter(({ session }) => login.principal.may(Right.read, session.bucket.name, key)).length;
+}
+
+function subscriptionsOf(client: ConnectedClient): Subscriptions {
+  client.subscriptions ??= new Subscriptions(client.port.channels, client);
+  return client.subscriptions;
+}
+
+function argumentsFrom(request: RequestArguments, first: number): Uint8Array[] {
+  return Array.from({ length: request.count - first }, (_, i) => request.copy(first + i));
+}
+
+function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
+  const [what, bytesMax] = kind === "pattern" ? ["pattern", PATTERN_BYTES_MAX] : ["channel", CHANNEL_BYTES_MAX];
+  const long = names.find(({ length }) => length > bytesMax);
+  return long === undefined ? null : `ERR ${what} of ${long.length} bytes is too large, the limit is ${bytesMax}`;
+}
+
+function notInTransaction(word: string): string {
+  return `ERR ${word.toUpperCase()} is not allowed inside a transaction`;
+}

@@ -1,0 +1,150 @@
+/**
+ * The subscriptions of this node's clients, and the delivery of messages to them. Channels are shared by all buckets, as in Redis.
+ * A subscriber gets a message only if its user may read the channel's name as a key of the publisher's bucket. Main thread only.
+ */
+import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
+import type { Changes } from "../../cluster/coordinator.ts";
+import { byteString } from "../../core/bytes.ts";
+import { globMatches, globPrefix } from "../../core/glob.ts";
+import { PrefixIndex } from "../../core/prefix-index.ts";
+import { Right } from "../../record/access-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { Push, type Receiver } from "./push.ts";
+
+/** Of SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. */
+export type TopicKind = "channel" | "pattern" | "sharded";
+
+/** A channel or a pattern with at least one subscriber. */
+export interface Topic {
+  readonly kind: TopicKind;
+  readonly name: Uint8Array;
+  /** All channels that match begin with it. */
+  readonly prefix: Uint8Array;
+  readonly receivers: Set<Receiver>;
+}
+
+/** Memory of a subscription besides the copies of its name. */
+const SUBSCRIPTION_BYTES = 400;
+
+export class Channels {
+  /** By name. */
+  readonly topics: Readonly<Record<TopicKind, Map<string, Topic>>> = {
+    channel: new Map(),
+    pattern: new Map(),
+    sharded: new Map(),
+  };
+  readonly #patterns = new PrefixIndex<Topic>();
+  readonly #changes: Changes;
+
+  constructor(changes: Changes) {
+    this.#changes = changes;
+    changes.onPublished = (message) => this.deliver(message, message.channel);
+  }
+
+  /** Sends a message to the subscribers of all nodes. Returns the number of deliveries on this one. */
+  publish(message: Publication): number {
+    this.#changes.publish(message);
+    return this.deliver(message, message.channel);
+  }
+
+  /** What `publish` would return. */
+  receiverCount({ bucket, channel, isSharded }: Omit<Publication, "payload">): number {
+    return this.#matching(channel, isSharded).reduce((sum, topic) => sum + readersOf(topic, bucket, channel).length, 0);
+  }
+
+  /** To the subscribers on this node that may read `key` in the message's bucket. */
+  deliver({ bucket, channel, payload, isSharded }: Publication, key: Uint8Array): number {
+    let count = 0;
+    for (const topic of this.#matching(channel, isSharded)) {
+      const head = topic.kind === "pattern" ? ["pmessage", topic.name] : [isSharded ? "smessage" : "message"];
+      const push = new Push(...head, channel, payload);
+      const readers = readersOf(topic, bucket, key);
+      for (const reader of readers) reader.push(push);
+      count += readers.length;
+    }
+    return count;
+  }
+
+  join(receiver: Receiver, kind: TopicKind, name: Uint8Array): Topic {
+    const id = byteString(name);
+    let topic = this.topics[kind].get(id);
+    if (topic === undefined) {
+      topic = { kind, name, prefix: kind === "pattern" ? globPrefix(name) : name, receivers: new Set() };
+      this.topics[kind].set(id, topic);
+      if (kind === "pattern") this.#patterns.add(topic);
+    }
+    topic.receivers.add(receiver);
+    return topic;
+  }
+
+  leave(receiver: Receiver, topic: Topic): void {
+    topic.receivers.delete(receiver);
+    if (topic.receivers.size > 0) return;
+    this.topics[topic.kind].delete(byteString(topic.name));
+    if (topic.kind === "pattern") this.#patterns.delete(topic);
+  }
+
+  #matching(channel: Uint8Array, isSharded: boolean): Topic[] {
+    const exact = this.topics[isSharded ? "sharded" : "channel"].get(byteString(channel));
+    const topics = exact === undefined ? [] : [exact];
+    if (isSharded) return topics;
+    this.#patterns.visitMatches(channel, 0, channel.length, (topic) => {
+      if (globMatches(topic.name, channel)) topics.push(topic);
+    });
+    return topics;
+  }
+}
+
+function readersOf({ receivers }: Topic, bucket: string, key: Uint8Array): Receiver[] {
+  const range = rangeOf(key);
+  return [...receivers].filter(({ login }) => login.principal.may(Right.read, bucket, range));
+}
+
+/** The subscriptions of one connection. */
+export class Subscriptions {
+  readonly topics: Readonly<Record<TopicKind, Set<Topic>>> = {
+    channel: new Set(),
+    pattern: new Set(),
+    sharded: new Set(),
+  };
+  heldBytes = 0;
+  readonly #channels: Channels;
+  readonly #receiver: Receiver;
+
+  constructor(channels: Channels, receiver: Receiver) {
+    this.#channels = channels;
+    this.#receiver = receiver;
+  }
+
+  get count(): number {
+    return this.countFor("channel") + this.countFor("sharded");
+  }
+
+  /** The number in a confirmation. Redis counts sharded channels apart. */
+  countFor(kind: TopicKind): number {
+    const { channel, pattern, sharded } = this.topics;
+    return kind === "sharded" ? sharded.size : channel.size + pattern.size;
+  }
+
+  /** Keeps `name`. */
+  add(kind: TopicKind, name: Uint8Array): void {
+    const topic = this.#channels.join(this.#receiver, kind, name);
+    if (!this.topics[kind].has(topic)) this.heldBytes += bytesOf(topic);
+    this.topics[kind].add(topic);
+  }
+
+  delete(kind: TopicKind, name: Uint8Array): void {
+    const topic = this.#channels.topics[kind].get(byteString(name));
+    if (topic === undefined || !this.topics[kind].delete(topic)) return;
+    this.heldBytes -= bytesOf(topic);
+    this.#channels.leave(this.#receiver, topic);
+  }
+
+  clear(): void {
+    for (const topics of Object.values(this.topics)) for (const { kind, name } of topics) this.delete(kind, name);
+  }
+}
+
+function bytesOf({ name }: Topic): number {
+  return SUBSCRIPTION_BYTES + 3 * name.length;
+}

@@ -1,0 +1,57 @@
+/**
+ * Redis's keyspace notifications: the writes of the whole cluster as messages for the subscribers of this node. Channels name a
+ * bucket by its number if it has one, and otherwise by its name. Main thread only.
+ */
+import type { BucketRef, Coordinator } from "../../cluster/coordinator.ts";
+import { concatBytes, utf8 } from "../../core/bytes.ts";
+import { IS_NEW, type KeyEvent, type NoticeReader, SETS_EXPIRY, Want } from "../../record/notice-format.ts";
+import type { Channels } from "./channels.ts";
+import { type KeyEventSink, KeyEvents } from "./key-events.ts";
+import { expandedFlags } from "./keyspace-flags.ts";
+
+const DATABASE_COUNT = 16;
+const CLASS_OF: Readonly<Record<KeyEvent | "new", string>> = {
+  ...{ set: "$", incrby: "$", incrbyfloat: "$", append: "$", setrange: "$", setbit: "$" },
+  ...{ del: "g", expire: "g", persist: "g", rename_from: "g", rename_to: "g", copy_to: "g" },
+  ...{ expired: "x", new: "n" },
+};
+
+export class KeyspaceNotifications implements KeyEventSink {
+  readonly #channels: Channels;
+  readonly #events: KeyEvents;
+  /** The numbered databases, each of which may select another bucket. */
+  readonly #numbered: readonly BucketRef[];
+  #flags = "";
+
+  constructor(coordinator: Coordinator, channels: Channels) {
+    this.#channels = channels;
+    this.#events = new KeyEvents(coordinator, this);
+    this.#numbered = Array.from({ length: DATABASE_COUNT }, (_, number) => coordinator.bucket(String(number)));
+  }
+
+  configure(setting: string): void {
+    const flags = expandedFlags(setting);
+    const isOn = /[KE]/.test(flags) && /[g$xn]/.test(flags);
+    const wants = Want.writes | (flags.includes("x") ? Want.expiry : 0) | (flags.includes("n") ? Want.newKeys : 0);
+    this.#flags = flags;
+    this.#events.want(isOn ? wants : 0);
+  }
+
+  changed(bucket: string, notice: NoticeReader): void {
+    const { channel, pattern } = this.#channels.topics;
+    if (channel.size === 0 && pattern.size === 0) return;
+    const key = notice.key();
+    if ((notice.flags & IS_NEW) !== 0) this.#notify(bucket, key, "new");
+    this.#notify(bucket, key, notice.event);
+    if ((notice.flags & SETS_EXPIRY) !== 0) this.#notify(bucket, key, "expire");
+  }
+
+  #notify(bucket: string, key: Uint8Array, event: KeyEvent | "new"): void {
+    if (!this.#flags.includes(CLASS_OF[event])) return;
+    const label = this.#numbered.find(({ selects }) => selects === bucket)?.name ?? bucket;
+    const send = (channel: Uint8Array, payload: Uint8Array): void =>
+      void this.#channels.deliver({ bucket, channel, payload, isSharded: false }, key);
+    if (this.#flags.includes("K")) send(concatBytes([utf8(`__keyspace@${label}__:`), key]), utf8(event));
+    if (this.#flags.includes("E")) send(utf8(`__keyevent@${label}__:${event}`), key);
+  }
+}

@@ -1,0 +1,54 @@
+/** Messages that a RESP client gets without having asked, and the connections that get them. Main thread only. */
+import { BufferPool } from "../../wire/buffer-pool.ts";
+import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
+import type { Principal } from "../access/principal.ts";
+import type { Session } from "../session.ts";
+
+export interface Receiver {
+  readonly id: number;
+  readonly isGone: boolean;
+  readonly session: Session;
+  readonly login: { readonly principal: Principal };
+  readonly isSubscribed: boolean;
+  /** Sends a message after the replies to all earlier commands, even with CLIENT REPLY OFF. */
+  push(message: Push): void;
+}
+
+type Part = null | number | string | Uint8Array | readonly Uint8Array[];
+
+const WRITER = new RespWriter(new BufferPool());
+
+/** Encoded once for each version of the protocol, however many receive it. */
+export class Push {
+  readonly #parts: readonly Part[];
+  readonly #encoded: { [Version in RespVersion]?: Uint8Array } = {};
+
+  constructor(...parts: readonly Part[]) {
+    this.#parts = parts;
+  }
+
+  bytes(version: RespVersion): Uint8Array {
+    this.#encoded[version] ??= this.#encode(version);
+    return this.#encoded[version];
+  }
+
+  #encode(version: RespVersion): Uint8Array {
+    WRITER.version = version;
+    WRITER.push(this.#parts.length);
+    for (const part of this.#parts) writePart(part);
+    const bytes = WRITER.bytes.slice(0, WRITER.length);
+    WRITER.release();
+    return bytes;
+  }
+}
+
+function writePart(part: Part): void {
+  if (part === null) WRITER.nil();
+  else if (part instanceof Uint8Array) WRITER.bulk(part);
+  else if (typeof part === "number") WRITER.integer(part);
+  else if (typeof part === "string") WRITER.bulkText(part);
+  else {
+    WRITER.array(part.length);
+    for (const element of part) WRITER.bulk(element);
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * CLIENT TRACKING: tells clients when a value that they may have cached has changed, on any node. An invalidation may be needless,
+ * but none is missing:
+ *
+ *   - a key is registered before it is read, and an invalidation follows the replies to all earlier reads
+ *   - when notices may have been lost, everything is invalidated; until they flow again, so is every key that is read
+ *   - a put is answered before it is applied, so a client's own write is reported directly after its reply
+ *
+ * Main thread only.
+ */
+import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
+import type { Write } from "../../cluster/write.ts";
+import { hasPrefix, PrefixIndex } from "../../core/prefix-index.ts";
+import type { Clock } from "../../env/clock.ts";
+import { Right } from "../../record/access-format.ts";
+import { CommandType, copyOf, MODIFIER_GET, rangeOf } from "../../record/command-format.ts";
+import { type NoticeReader, Want } from "../../record/notice-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { CommandInfo } from "../command-info.ts";
+import { type KeyEventSink, KeyEvents } from "./key-events.ts";
+import { TrackedKeys, trackedName } from "./tracked-keys.ts";
+import type { TrackedPrefix, Tracker } from "./tracker.ts";
+
+/** CLIENT TRACKING ON waits this long for the leaders. */
+const START_MS_MAX = 1000;
+/** A command with more keys invalidates everything instead. */
+const COMMAND_KEYS_MAX = 16_384;
+
+export class Tracking implements KeyEventSink {
+  readonly trackers = new Set<Tracker>();
+  readonly keys: TrackedKeys;
+  prefixCount = 0;
+  readonly #clock: Clock;
+  readonly #events: KeyEvents;
+  readonly #prefixes = new PrefixIndex<TrackedPrefix>();
+  /** The changed keys of this batch, for each prefix. */
+  readonly #broadcasts = new Map<TrackedPrefix, Uint8Array[]>();
+  readonly #starting = new Set<() => void>();
+  /** Clients in broadcast mode may have cached values while no notices came. */
+  #hasGap = false;
+  #emptiedId = 0;
+
+  constructor(coordinator: Coordinator, clock: Clock) {
+    this.#clock = clock;
+    this.#events = new KeyEvents(coordinator, this);
+    this.keys = new TrackedKeys(coordinator, clock);
+  }
+
+  /** Adds a tracker, or prefixes to it. `started` runs when writes are reported, or after waiting in vain. */
+  add(tracker: Tracker, prefixes: readonly Uint8Array[], started: () => void): void {
+    this.trackers.add(tracker);
+    for (const prefix of prefixes) {
+      const tracked = { prefix, tracker };
+      tracker.prefixes.push(tracked);
+      this.#prefixes.add(tracked);
+    }
+    this.prefixCount += prefixes.length;
+    this.#listen();
+    if (!this.#events.isAsking) return started();
+    this.#starting.add(started);
+    this.#clock.after(START_MS_MAX, () => {
+      if (!this.#starting.delete(started)) return;
+      this.#hasGap = true;
+      started();
+    });
+  }
+
+  delete(tracker: Tracker): void {
+    this.trackers.delete(tracker);
+    this.#forget(tracker);
+    for (const prefix of tracker.prefixes) this.#prefixes.delete(prefix);
+    this.prefixCount -= tracker.prefixes.length;
+    this.#listen();
+  }
+
+  /** Runs a command of a tracking client. */
+  run(tracker: Tracker, entry: CommandInfo, request: RequestArguments, execute: () => void): void {
+    const isScript = entry.name.startsWith("eval");
+    const isRead = (isScript || entry.flags.includes("readonly")) && tracker.isCaching;
+    const isWrite = !isScript && entry.flags.includes("write") && !tracker.options.noLoop && tracker.names.size > 0;
+    const keys = isRead || isWrite ? keysOf(entry, request, isScript) : [];
+    if (keys.length === 0) return execute();
+    const bucket = tracker.client.session.bucket.name;
+    const isReported = this.#events.isCovered && keys.length <= COMMAND_KEYS_MAX;
+    if (isRead) tracker.readBuckets.add(bucket);
+    if (isRead && isReported && tracker.options.mode !== "bcast") for (const key of keys) this.keys.add(tracker, key);
+    execute();
+    if (!isReported) this.#invalidateAll(tracker);
+    else if (isRead) this.keys.evict();
+    else for (const key of keys) if (this.keys.delete(tracker, trackedName(bucket, key))) tracker.invalidate([key]);
+  }
+
+  /**
+   * For NOLOOP. Notices do not name the writer, so one notice of the key is left out for each write of the client. If that is the
+   * notice of another write, the client's own one is reported in its place.
+   */
+  ownWrite(tracker: Tracker, write: Write, waiter: Waiter): Waiter {
+    const { type, modifiers } = write;
+    const key = copyOf(write.key);
+    const name = trackedName(tracker.client.session.bucket.name, key);
+    const isTracked = tracker.names.has(name) || tracker.prefixes.some(({ prefix }) => hasPrefix(key, prefix));
+    if (!isTracked || !this.#events.isCovered) return waiter;
+    tracker.ownWrites.set(name, (tracker.ownWrites.get(name) ?? 0) + 1);
+    return {
+      resolve: (tag, result) => {
+        waiter.resolve(tag, result);
+        if (!hasWritten(type, modifiers, result) && !tracker.takeOwnWrite(name)) tracker.invalidate([key]);
+      },
+    };
+  }
+
+  changed(bucket: string, notice: NoticeReader): void {
+    const key = notice.key();
+    const isWrite = notice.event !== "expired";
+    if (this.keys.count > 0) this.keys.invalidate(trackedName(bucket, key), isWrite);
+    if (this.prefixCount === 0) return;
+    this.#prefixes.visitMatches(key, 0, key.length, (prefix) => {
+      const { tracker } = prefix;
+      if (isWrite && tracker.ownWrites.size > 0 && tracker.takeOwnWrite(trackedName(bucket, key))) return;
+      if (!tracker.client.login.principal.may(Right.read, bucket, rangeOf(key))) return;
+      const keys = this.#broadcasts.get(prefix);
+      if (keys === undefined) this.#broadcasts.set(prefix, [key]);
+      else keys.push(key);
+    });
+  }
+
+  batchEnded(): void {
+    for (const [{ tracker }, keys] of this.#broadcasts) tracker.invalidate(keys);
+    this.#broadcasts.clear();
+  }
+
+  /** Shards are emptied one after the other, so a client that reads in between is told again. */
+  emptied(bucket: string | null, id: number): void {
+    const isFirst = id !== this.#emptiedId;
+    this.#emptiedId = id;
+    for (const tracker of this.trackers) {
+      const { readBuckets, client, options } = tracker;
+      const hasRead = bucket === null ? readBuckets.size > 0 : readBuckets.has(bucket);
+      const isSelected = bucket === client.session.bucket.name;
+      // Other connections may fill the cache of a client in broadcast mode.
+      const isBroadcast = options.mode === "bcast" && (bucket === null || client.login.principal.sees(bucket));
+      if (hasRead || isBroadcast || (isFirst && isSelected)) this.#invalidateAll(tracker);
+    }
+  }
+
+  lost(): void {
+    this.#hasGap = true;
+    for (const tracker of this.trackers) this.#invalidateAll(tracker);
+  }
+
+  covered(): void {
+    if (this.#hasGap)
+      for (const tracker of this.trackers) if (tracker.prefixes.length > 0) this.#invalidateAll(tracker);
+    this.#hasGap = false;
+    for (const started of this.#starting) started();
+    this.#starting.clear();
+  }
+
+  #invalidateAll(tracker: Tracker): void {
+    this.#forget(tracker);
+    tracker.invalidate(null);
+  }
+
+  #forget(tracker: Tracker): void {
+    for (const name of tracker.names) this.keys.delete(tracker, name);
+    tracker.readBuckets.clear();
+    tracker.ownWrites.clear();
+  }
+
+  #listen(): void {
+    this.#events.want(this.trackers.size === 0 ? 0 : Want.writes | (this.prefixCount > 0 ? Want.expiry : 0));
+  }
+}
+
+/** Views of the command's keys, or of those that a script declares. It stops at one more than the limit. */
+function keysOf(entry: CommandInfo, request: RequestArguments, isScript: boolean): Uint8Array[] {
+  const [first, end, step] = isScript ? [3, 2 + Math.max(0, Number(request.integer(2) ?? 0)), 1] : entry.keys;
+  const last = end < 0 ? request.count + end : Math.min(end, request.count - 1);
+  const keys: Uint8Array[] = [];
+  for (let i = first; first > 0 && i <= last && keys.length <= COMMAND_KEYS_MAX; i += step) keys.push(request.view(i));
+  return keys;
+}
+
+const ALWAYS_WRITING: ReadonlySet<CommandType> = new Set([
+  CommandType.put,
+  CommandType.increment,
+  CommandType.incrementFloat,
+  CommandType.append,
+]);
+const COUNTING: ReadonlySet<CommandType> = new Set([CommandType.delete, CommandType.expire, CommandType.persist]);
+
+/** Whether the result proves that the command has written a version. */
+function hasWritten(type: CommandType, modifiers: number, result: Result): boolean {
+  if (result.kind === "error") return false;
+  if (type === CommandType.conditionalPut) return result.kind === "ok" || modifiers === MODIFIER_GET;
+  if (type === CommandType.getDelete) return result.kind === "bytes";
+  return ALWAYS_WRITING.has(type) || (COUNTING.has(type) && result.kind === "integer" && result.value === 1n);
+}

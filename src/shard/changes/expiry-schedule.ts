@@ -1,0 +1,131 @@
+/**
+ * Reports the expiry of keys to listeners. Expiry writes nothing, so the leader keeps the keys that expire next in memory. It
+ * learns them from writes and from a walk over the shard. If there are too many, it keeps those before a *horizon*, and walks
+ * again when that time has come. A key that a compaction drops before the walk reaches it is not reported. Shard thread.
+ */
+import type { NewVersion } from "../../bridge/new-version.ts";
+import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
+import { isUserBucket } from "../../core/ids.ts";
+import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import type { VersionStore } from "../version-store.ts";
+
+const BYTES_MAX = 16 * 1024 * 1024;
+/** Memory of an entry besides its key. */
+const ENTRY_BYTES = 160;
+const STEP_KEYS_MAX = 2048;
+
+interface Entry extends Deadline {
+  readonly bucket: number;
+  /** The bucket, a colon and the key. */
+  readonly name: string;
+}
+
+interface Walk {
+  /** Earlier expiries have been reported, or are not wanted. */
+  readonly fromMs: number;
+  /** Later versions are known from their writes. */
+  readonly stamp: Stamp;
+  bucket: number;
+  key: Uint8Array;
+}
+
+export class ExpirySchedule {
+  readonly #store: VersionStore;
+  readonly #expired: (bucket: number, key: Uint8Array) => void;
+  readonly #bytesMax: number;
+  readonly #entries = new Map<string, Entry>();
+  readonly #heap = new DeadlineHeap<Entry>();
+  #byteCount = 0;
+  #horizonMs = Number.POSITIVE_INFINITY;
+  #walk: Walk | null = null;
+
+  constructor(
+    store: VersionStore,
+    nowMs: number,
+    expired: (bucket: number, key: Uint8Array) => void,
+    bytesMax = BYTES_MAX,
+  ) {
+    this.#store = store;
+    this.#expired = expired;
+    this.#bytesMax = bytesMax;
+    this.#beginWalk(nowMs);
+  }
+
+  written(version: NewVersion, nowMs: number): void {
+    const { bucket, expiryMs } = version;
+    if (expiryMs === 0 && this.#entries.size === 0) return;
+    const name = nameOf(bucket, version.key());
+    const known = this.#entries.get(name);
+    if (known !== undefined && known.dueMs <= nowMs) this.#report(known);
+    else if (known !== undefined) this.#remove(known);
+    if (expiryMs !== 0) this.#add(bucket, name, expiryMs);
+  }
+
+  /** One bounded step. True if more is to do now. Throws CORRUPTION, which ends the walk. */
+  step(nowMs: number): boolean {
+    for (let count = 0; this.#heap.first !== undefined && this.#heap.first.dueMs <= nowMs; count++) {
+      if (count === STEP_KEYS_MAX) return true;
+      this.#report(this.#heap.first);
+    }
+    if (this.#walk === null && this.#horizonMs <= nowMs) this.#beginWalk(this.#horizonMs);
+    const walk = this.#walk;
+    this.#walk = null;
+    if (walk !== null && this.#continueWalk(walk, nowMs)) this.#walk = walk;
+    return this.#walk !== null;
+  }
+
+  #beginWalk(fromMs: number): void {
+    this.#horizonMs = Number.POSITIVE_INFINITY;
+    this.#walk = { fromMs, stamp: this.#store.lastStamp, bucket: 1, key: EMPTY_BYTES };
+  }
+
+  /** False at the end. */
+  #continueWalk(walk: Walk, nowMs: number): boolean {
+    using cursor = this.#store.cursor();
+    cursor.seek(walk.bucket, walk.key);
+    for (let count = 0; cursor.valid && isUserBucket(cursor.bucket); count++) {
+      const { bucket, expiryMs, stampHigh, stampLow } = cursor;
+      walk.bucket = bucket;
+      walk.key = cursor.key.slice();
+      if (count === STEP_KEYS_MAX) return true;
+      const isWanted = expiryMs >= walk.fromMs && expiryMs < this.#horizonMs;
+      if (isWanted && compareStamps(stampHigh, stampLow, walk.stamp.high, walk.stamp.low) <= 0) {
+        if (expiryMs <= nowMs) this.#expired(bucket, walk.key);
+        else this.#add(bucket, nameOf(bucket, walk.key), expiryMs);
+      }
+      while (cursor.valid && cursor.bucket === bucket && equalBytes(cursor.key, walk.key)) cursor.next();
+    }
+    return false;
+  }
+
+  #add(bucket: number, name: string, dueMs: number): void {
+    if (dueMs >= this.#horizonMs || this.#entries.has(name)) return;
+    const entry = { bucket, name, dueMs, place: NOT_IN_HEAP };
+    this.#entries.set(name, entry);
+    this.#heap.add(entry);
+    this.#byteCount += ENTRY_BYTES + name.length;
+    if (this.#byteCount > this.#bytesMax) this.#dropLaterHalf();
+  }
+
+  #dropLaterHalf(): void {
+    const times = Float64Array.from(this.#entries.values(), ({ dueMs }) => dueMs).sort();
+    this.#horizonMs = times[times.length >> 1]!;
+    for (const entry of this.#entries.values()) if (entry.dueMs >= this.#horizonMs) this.#remove(entry);
+  }
+
+  #report(entry: Entry): void {
+    this.#remove(entry);
+    this.#expired(entry.bucket, bytesOfString(entry.name.slice(entry.name.indexOf(":") + 1)));
+  }
+
+  #remove(entry: Entry): void {
+    this.#entries.delete(entry.name);
+    this.#heap.delete(entry);
+    this.#byteCount -= ENTRY_BYTES + entry.name.length;
+  }
+}
+
+function nameOf(bucket: number, key: Uint8Array): string {
+  return `${bucket}:${byteString(key)}`;
+}

@@ -1,0 +1,124 @@
+/**
+ * Collects the notices (record/notice-format.ts) that main has asked for. Only a leader with listeners has any. The tap never
+ * influences what a command does. Shard thread.
+ */
+import type { NewVersion } from "../../bridge/new-version.ts";
+import { ByteWriter } from "../../core/byte-writer.ts";
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
+import {
+  beginNotice,
+  endChangeNotice,
+  endKeyNotice,
+  type Interest,
+  IS_NEW,
+  isEmptyInterest,
+  type KeyEvent,
+  NoticeKind,
+  SETS_EXPIRY,
+  Want,
+} from "../../record/notice-format.ts";
+import { isVisible, VersionKind } from "../../record/version.ts";
+import type { CommandContext } from "../command-context.ts";
+import type { PreviousVersion, WriteObserver } from "../write-observer.ts";
+import { ExpirySchedule } from "./expiry-schedule.ts";
+
+const BATCH_BYTES = 256 * 1024;
+/** Beyond so many waiting batches a notice only names its change, which watches then read from the feed. */
+const FULL_BATCHES_MAX = 16;
+
+export class Tap implements WriteObserver {
+  needsPrevious = false;
+  schedule: ExpirySchedule | null = null;
+  readonly #context: CommandContext;
+  readonly #batch = new ByteWriter();
+  #fullBatches: Uint8Array[] = [];
+  #feeds: ReadonlySet<number> = new Set();
+  #isOpen = false;
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+  }
+
+  get hasNotices(): boolean {
+    return this.#batch.length > 0;
+  }
+
+  listen(interest: Interest, nowMs: number): void {
+    const { store, fences } = this.#context;
+    this.#isOpen = !isEmptyInterest(interest);
+    this.#feeds = new Set(interest.feeds);
+    this.needsPrevious = (interest.wants & Want.newKeys) !== 0;
+    store.observeAll(interest.wants === 0 ? null : this);
+    if ((interest.wants & Want.expiry) === 0) this.schedule = null;
+    else {
+      this.schedule ??= new ExpirySchedule(store, nowMs, (bucket, key) => {
+        if (!fences.has(bucket)) endKeyNotice("expired", 0, this.#begin(NoticeKind.key, bucket, key));
+      });
+    }
+  }
+
+  written(version: NewVersion, previous: PreviousVersion | EnvelopeError | null): void {
+    const { command, nowMs } = this.#context;
+    this.schedule?.written(version, nowMs);
+    const event = eventOf(version);
+    const wasPresent =
+      previous instanceof EnvelopeError ||
+      (previous !== null && isVisible(VersionKind.value, previous.expiryMs, nowMs));
+    const isNew = this.needsPrevious && !wasPresent && version.kind !== VersionKind.tombstone;
+    const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
+    const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
+    const flags = (isNew ? IS_NEW : 0) | (setsExpiry ? SETS_EXPIRY : 0);
+    endKeyNotice(event, flags, this.#begin(NoticeKind.key, version.bucket, version.key()));
+  }
+
+  /** A change was added to a feed. */
+  recorded(bucket: number, key: Uint8Array, epoch: number, sequence: number, change: Uint8Array): void {
+    if (!this.#feeds.has(bucket)) return;
+    const told = this.#fullBatches.length < FULL_BATCHES_MAX ? change : EMPTY_BYTES;
+    endChangeNotice(epoch, sequence, told, this.#begin(NoticeKind.change, bucket, key));
+  }
+
+  emptied(bucket: number): void {
+    if (this.#isOpen) this.#begin(NoticeKind.emptied, bucket, EMPTY_BYTES);
+  }
+
+  /** Removes and returns the batches. */
+  take(): readonly Uint8Array[] {
+    this.#closeBatch();
+    const batches = this.#fullBatches;
+    this.#fullBatches = [];
+    return batches;
+  }
+
+  #begin(kind: number, bucket: number, key: Uint8Array): ByteWriter {
+    if (this.#batch.length >= BATCH_BYTES) this.#closeBatch();
+    beginNotice(kind, bucket, key, this.#batch);
+    return this.#batch;
+  }
+
+  #closeBatch(): void {
+    this.#fullBatches.push(this.#batch.copy());
+    this.#batch.reset(BATCH_BYTES);
+  }
+}
+
+const EVENT_OF: ReadonlyMap<number, KeyEvent> = new Map([
+  [CommandType.increment, "incrby"],
+  [CommandType.incrementFloat, "incrbyfloat"],
+  [CommandType.append, "append"],
+  [CommandType.setRange, "setrange"],
+  [CommandType.setBit, "setbit"],
+  [CommandType.bitField, "setbit"],
+  [CommandType.expire, "expire"],
+  [CommandType.persist, "persist"],
+  [CommandType.rename, "rename_to"],
+  [CommandType.copy, "copy_to"],
+]);
+
+function eventOf({ cause, kind, expiryMs }: NewVersion): KeyEvent {
+  if (kind === VersionKind.tombstone) return cause === CommandType.rename ? "rename_from" : "del";
+  if (cause === CommandType.getExpire) return expiryMs === 0 ? "persist" : "expire";
+  return EVENT_OF.get(cause) ?? "set";
+}
