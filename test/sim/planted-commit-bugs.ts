@@ -36,6 +36,7 @@ export const PLANTED_COMMIT_BUGS = {
     "sequenceOf(record) === sequenceOf(command.value()) ?",
     "sequenceOf(record) === sequenceOf(command.value()) || command.type === 40 ?",
   ),
+  "a snapshot sees half a transaction": bug("cluster/commit/lock-gate", "this.writersOf(bucketOf(work))", "[]"),
   "an abort after a commit": bug(
     "cluster/commit/recovery",
     '(verdict === "aborted" || verdict === "unrecorded")',

@@ -1,12 +1,14 @@
 /** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
 import type { LockedWork } from "../../cluster/commit/job.ts";
+import { ReadResults } from "../../cluster/commit/read-results.ts";
 import type { Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
 import { Write, type WriteOptions } from "../../cluster/write.ts";
 import { text, utf8 } from "../../core/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
+import { ZERO_STAMP } from "../../core/stamp.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { OK, type Result } from "../../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Books } from "./books.ts";
 
@@ -17,6 +19,16 @@ const BUCKETS = ["14", "15"] as const;
 const REPORT_COUNT = 4;
 const REPORT_BYTES = 5000;
 const ROUND_MS = 150;
+const MOMENT_MS = 1000;
+const ALL_ACCOUNTS = {
+  prefix: utf8("account/"),
+  lower: null,
+  upper: null,
+  isReverse: false,
+  keysOnly: false,
+  entriesMax: ACCOUNT_COUNT,
+  bytesMax: 1 << 20,
+};
 const ONCE_TRIES = 4;
 const SESSION_MS = 600_000;
 
@@ -41,6 +53,7 @@ export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
   readAccount,
   readAccount,
   audit,
+  scanMoment,
   takeRound,
   takeRound,
   report,
@@ -125,6 +138,37 @@ export function* audit({ books }: Desk): Errand<boolean> {
   const journals = yield* readAll(Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account)));
   if (journals !== null) books.checkTotal(journals, askedAt, "a transaction");
   return journals !== null;
+}
+
+/** Takes a moment, and scans all accounts as of it through another node. */
+function* scanMoment({ books }: Desk): Errand {
+  const askedAt = books.now();
+  let stamp = ZERO_STAMP;
+  const taken = yield ({ moments }, _, waiter) =>
+    moments.take({ leaseMs: MOMENT_MS }, (moment) => {
+      if (!("kind" in moment)) stamp = moment.stamp;
+      waiter.resolve(0, "kind" in moment ? moment : OK);
+    });
+  if (taken.kind === "error") return;
+  const journals = new Map<string, string>();
+  const scanned = yield ({ moments, shardCount }, _, waiter) => {
+    const pages = new ReadResults(BUCKETS.length * shardCount, 0, (all) =>
+      waiter.resolve(0, all.find(({ kind }) => kind === "error") ?? OK),
+    );
+    const resolve = (tag: number, page: Result): void => {
+      if (page.kind === "entries") for (const { key, value } of page.entries) journals.set(text(key), text(value));
+      pages.resolve(tag, page);
+    };
+    for (const [i, name] of BUCKETS.entries())
+      for (let shard = 0; shard < shardCount; shard++)
+        moments.at(stamp).scan({ name }, shard, ALL_ACCOUNTS, { resolve }, i * shardCount + shard);
+  };
+  if (scanned.kind === "error") return;
+  books.checkTotal(
+    Array.from({ length: ACCOUNT_COUNT }, (_, account) => journals.get(text(placeOf(account).key)) ?? ""),
+    askedAt,
+    "a snapshot",
+  );
 }
 
 /** Writes one of two keys if neither exists, by conditions on the keys or on their range. */
