@@ -57,6 +57,10 @@ export class TypedBucket<T> implements Bucket<T> {
     this.values = values;
   }
 
+  static valuesOf<T>(bucket: TypedBucket<T>): Values<T> {
+    return bucket.values;
+  }
+
   get name(): string {
     return this.calls.bucket;
   }

@@ -44,7 +44,7 @@ export class Caller {
   readonly settings: Settings;
   readonly routes: Routes;
   readonly nodes: Nodes;
-  readonly #sessions: Sessions;
+  readonly sessions: Sessions;
   readonly admission: Admission;
   #isClosed = false;
 
@@ -53,7 +53,7 @@ export class Caller {
     this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
-    this.#sessions = new Sessions(
+    this.sessions = new Sessions(
       { open: () => this.#openSession(), close: (session) => this.#closeSession(session) },
       settings.sessionTtlMs,
     );
@@ -116,23 +116,23 @@ export class Caller {
     if (this.#isClosed) return;
     this.#isClosed = true;
     await this.admission.drained();
-    await this.#sessions.close();
+    await this.sessions.close();
     this.nodes.close();
   }
 
   /** Writes under a session. If the session is lost and the write was certainly not executed, uses a new one. */
   async #performOnce(call: Call, patience: Patience): Promise<BinaryReply> {
     for (;;) {
-      const granted = await this.#sessions.acquire(patience);
+      const granted = await this.sessions.acquire(patience);
       if (granted === null) throw impatienceError(patience, false, null);
       if (granted instanceof Error) throw granted;
       try {
         return await this.#attempts(call, granted, patience);
       } catch (cause) {
         if (!(cause instanceof SessionLost)) throw cause;
-        this.#sessions.gone(granted.session);
+        this.sessions.gone(granted.session);
       } finally {
-        this.#sessions.release(granted);
+        this.sessions.release(granted);
       }
     }
   }
@@ -240,7 +240,7 @@ async function exchange(
   return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
 }
 
-function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): ReplyOf<Type> {
+export function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): ReplyOf<Type> {
   if (types.some((type) => type === reply.type)) return reply as ReplyOf<Type>;
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }

@@ -14,7 +14,9 @@ import type {
   CreateOptions,
   Database,
   DatabaseStatus,
+  Transaction,
 } from "./database.ts";
+import { Transactions } from "./transaction/transactions.ts";
 import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
@@ -23,9 +25,11 @@ import { Values } from "./values.ts";
 export class ChannelDatabase implements Database {
   readonly buckets: Buckets;
   readonly #caller: Caller;
+  readonly #transactions: Transactions;
 
   constructor(caller: Caller) {
     this.#caller = caller;
+    this.#transactions = new Transactions(caller);
     this.buckets = new ChannelBuckets(caller);
   }
 
@@ -52,8 +56,12 @@ export class ChannelDatabase implements Database {
     };
   }
 
+  transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options: CallOptions = {}): Promise<R> {
+    return this.#transactions.run(work, options);
+  }
+
   close(): Promise<void> {
-    return this.#caller.close();
+    return this.#transactions.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -249,6 +249,34 @@ export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
   close(): void;
 }
 
+/** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
+export interface TransactionBucket<T>
+  extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">,
+    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment"> {
+  put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
+  /** A page shows the writes that the transaction had made when it was fetched. */
+  scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
+  scan(options?: TransactionScanOptions & { readonly keysOnly?: false }): AsyncIterableIterator<Entry<T>>;
+}
+
+export type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
+
+export interface LockOptions {
+  /** May be left out if the function has opened exactly one bucket. */
+  readonly bucket?: string | { readonly name: string };
+  /** Other transactions may take shared locks on the keys too. */
+  readonly shared?: boolean;
+}
+
+export interface Transaction {
+  /** 1 in the first run of the function, 2 in its first repetition, and so on. */
+  readonly attempt: number;
+  /** By its name, or a bucket of the database with its codec and schema. */
+  bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read">): TransactionBucket<T>;
+  /** Waits for locks on the keys, and holds them until the end. Taken before the keys are read, they avoid repetitions. */
+  lock(keys: readonly Key[], options?: LockOptions): Promise<void>;
+}
+
 export interface BucketInfo {
   readonly name: string;
   readonly durability: string;
@@ -295,6 +323,11 @@ export interface Database extends AsyncDisposable {
   bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
   readonly buckets: Buckets;
   status(options?: CallOptions): Promise<DatabaseStatus>;
+  /**
+   * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written. After a
+   * conflict or a failover it runs again, so it should have no effects outside of `tx`. `timeoutMs` covers all attempts.
+   */
+  transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
   /** Waits for open calls, up to their timeout. Later calls are rejected. */
   close(): Promise<void>;
 }

@@ -86,6 +86,8 @@ export class ConflictError extends withCode("CONFLICT") {
   }
 }
 
+export class DeadlockError extends withCode("DEADLOCK") {}
+export class AbortedError extends withCode("ABORTED") {}
 export class NotAFloatError extends withCode("NOT_A_FLOAT") {}
 export class NoKeyError extends withCode("NO_KEY") {}
 export class DeadlineExceededError extends withCode("DEADLINE_EXCEEDED") {}
@@ -137,6 +139,8 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  DEADLOCK: DeadlockError,
+  ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,
   NO_KEY: NoKeyError,
   DEADLINE_EXCEEDED: DeadlineExceededError,

@@ -48,6 +48,11 @@ export class Patience {
     });
   }
 
+  /** The value of a promise; null after the timeout or an abort. */
+  race<T>(promise: Promise<T>): Promise<T | null> {
+    return Promise.race([promise, this.until<never>(NOTHING)]);
+  }
+
   async sleep(ms: number): Promise<void> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     await this.until<true>((finish) => {

@@ -4,6 +4,11 @@ export const CallType = {
   hold: 1,
   release: 2,
   listLocks: 3,
+  /** Feature.interactiveTransactions; see interactive/lock-call-format.ts. */
+  lockKeys: 5,
+  renewKeys: 6,
+  unlockKeys: 7,
+  listKeyLocks: 8,
   /** Feature.moments; see moments/taker.ts. */
   takeMoment: 10,
 } as const;

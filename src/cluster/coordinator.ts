@@ -14,6 +14,7 @@ import type { Features } from "./features.ts";
 import type { ReadRequest, ScanRequest, ShardStats } from "../bridge/shard-protocol.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
+import type { Interactive } from "./interactive/interactive.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { DiskCondition } from "./disk-latency.ts";
 import type { Moments } from "./moments/moments.ts";
@@ -189,6 +190,7 @@ export interface Coordinator {
   ): void;
   /** Locks keys, runs a function over their values and commits its writes. Result: that of the function, or an error. */
   transactLocked(ordering: Ordering, work: LockedWork, waiter: Waiter, tag: number): void;
+  readonly interactive: Interactive;
   /** The locks of two-phase commits in all shards and the operations that wait for them, or the error of a shard. */
   locks(done: (reports: readonly LockReport[] | Result) => void): void;
   /**

@@ -28,6 +28,8 @@ export const Feature = {
   userBucket: 8,
   /** Transactions over several shards; forwarded operations name their connection, and may be leader calls. */
   twoPhaseCommit: 9,
+  /** Leaders keep the locks of interactive transactions. */
+  interactiveTransactions: 10,
   /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
   moments: 11,
   /** Change feeds, notices of writes for other nodes, and published messages. */

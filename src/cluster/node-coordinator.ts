@@ -9,6 +9,7 @@ import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import { OK, type Result } from "../record/result.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
+import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { Feature, type Features } from "./features.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
@@ -20,6 +21,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   readonly shardCount: number;
   readonly pointsPerShard: number;
   readonly moments: NodeMoments;
+  readonly interactive: NodeTransactions;
   readonly features: Features;
   readonly changes: NodeChanges;
   readonly nodeName: string;
@@ -32,6 +34,7 @@ export class NodeCoordinator extends Router implements Coordinator {
     this.shardCount = node.lanes.length;
     this.pointsPerShard = node.tokens.pointsPerShard;
     this.moments = new NodeMoments(node, this.dispatcher);
+    this.interactive = new NodeTransactions({ node, dispatcher: this.dispatcher, coordinator: this }, node.calls);
     this.features = node.features;
     this.changes = new NodeChanges(node, this.dispatcher);
     this.nodeName = node.identity.nodeName;

@@ -44,6 +44,8 @@ const RETRY_OF = {
   QUOTA_EXCEEDED: "safe",
   CROSS_SHARD: "never",
   CONFLICT: "decide",
+  DEADLOCK: "decide",
+  ABORTED: "decide",
   NOT_A_FLOAT: "never",
   NO_KEY: "never",
   DEADLINE_EXCEEDED: "unknown",

@@ -69,6 +69,13 @@ export class Workspace {
     return null;
   }
 
+  /** As the limit of a transaction counts them. */
+  get writtenBytes(): number {
+    let byteCount = 0;
+    for (const { evaluation } of this.#buckets.values()) byteCount += evaluation.changes.byteCount;
+    return byteCount;
+  }
+
   *writes(): Generator<PlainWrite & { readonly cause: number }> {
     for (const [bucket, { evaluation }] of this.#buckets) {
       for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())

@@ -9,6 +9,7 @@
  */
 import type { BucketRef, Coordinator, Waiter } from "../cluster/coordinator.ts";
 import type { Feature } from "../cluster/features.ts";
+import type { InteractiveTransaction } from "../cluster/interactive/interactive.ts";
 import type { Write } from "../cluster/write.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ByteRange, CommandType } from "../record/command-format.ts";
@@ -101,8 +102,11 @@ export interface Portions {
   later(next: () => number): void;
 }
 
-/** What MULTI, EXEC and WATCH change. */
+/** What MULTI, WATCH and BEGIN change. */
 export interface TransactionState {
+  /** The interactive transaction since BEGIN, and the one that BEGIN RETRY would repeat. */
+  open: InteractiveTransaction | null;
+  last: InteractiveTransaction | null;
   /** The conditions of the next transaction; null: no key is watched. */
   watches: WatchList | null;
   /** MULTI was sent, and EXEC was not. */

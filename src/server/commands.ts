@@ -13,6 +13,7 @@ import { COUNTER_COMMANDS } from "./commands/counters.ts";
 import { DEBUG_COMMANDS } from "./commands/debug.ts";
 import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
 import { INFO_COMMANDS } from "./commands/info.ts";
+import { INTERACTIVE_COMMANDS } from "./commands/interactive.ts";
 import { JSON_COMMANDS } from "./commands/json.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
 import { LCS_COMMANDS } from "./commands/lcs.ts";
@@ -51,6 +52,7 @@ export const COMMANDS_ON_KEYS: readonly KeyCommand[] = [
 const ALL: readonly CommandEntry[] = [
   ...COMMANDS_ON_KEYS,
   ...TRANSACTION_COMMANDS,
+  ...INTERACTIVE_COMMANDS,
   ...SCAN_COMMANDS,
   ...BUCKET_COMMANDS,
   ...CONNECTION_COMMANDS,

@@ -48,7 +48,9 @@ function wordFor(code: ErrorCode): string {
     case "CROSS_SHARD":
       return "CROSSSLOT";
     case "CONFLICT":
-      return "CONFLICT";
+    case "DEADLOCK":
+    case "ABORTED":
+      return code;
     case "DEADLINE_EXCEEDED":
     case "CANCELLED":
       return "UNKNOWN";

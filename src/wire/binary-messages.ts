@@ -156,6 +156,32 @@ export interface ScanRequest {
   readonly credits: number;
 }
 
+/** `transaction`: a number that the client has chosen for it on this connection. */
+interface InTransaction<Type> {
+  readonly type: Type;
+  readonly deadlineMs: number;
+  readonly transaction: number;
+}
+
+/** The requests of interactive transactions. They are answered with `done` unless something else is stated. */
+export type TransactionRequest =
+  /** With the number of a transaction that has failed, it repeats that one. */
+  | (InTransaction<"begin"> & { readonly timeoutMs: number })
+  /** `results` of the first operations, as many as fit into a reply. The others were not executed. */
+  | (InTransaction<"step"> & { readonly bucket: string; readonly operations: readonly KeyOperation[] })
+  /** `entries`. */
+  | (InTransaction<"range"> &
+      Pick<ScanRequest, "bucket" | "prefix" | "lower" | "upper" | "isReverse" | "keysOnly" | "limit">)
+  | (InTransaction<"lock"> & {
+      readonly bucket: string;
+      readonly isShared: boolean;
+      readonly keys: readonly Uint8Array[];
+    })
+  | (InTransaction<"commit"> & { readonly once: Once | null })
+  | InTransaction<"rollback">
+  /** `flag`: whether the commit with this session and sequence has happened. If not, it never will. */
+  | { readonly type: "settle"; readonly deadlineMs: number; readonly once: Once };
+
 /** The changes of a key or prefix: `changes`, as long as the client has granted credits, until an error or `cancel`. */
 export interface WatchRequest {
   readonly type: "watch";
@@ -202,6 +228,7 @@ export type BinaryRequest =
   | { readonly type: "ping"; readonly deadlineMs: number }
   | OperationRequest
   | BatchRequest
+  | TransactionRequest
   | ScanRequest
   | WatchRequest
   /** Allows this many more pages of the scan or watch with this id. No reply. */
@@ -334,6 +361,8 @@ export type BinaryReply =
   | { readonly type: "results"; readonly results: readonly OperationReply[] }
   | { readonly type: "page"; readonly entries: readonly ScanReplyEntry[]; readonly isLast: boolean }
   | { readonly type: "buckets"; readonly buckets: readonly BucketDescription[] }
+  /** One page of a scan inside a transaction. `isCut`: more may follow after its last key. */
+  | { readonly type: "entries"; readonly entries: readonly ScanReplyEntry[]; readonly isCut: boolean }
   | { readonly type: "session"; readonly session: number }
   | { readonly type: "topology"; readonly topology: Topology }
   /** Plain figures of the node: name → number. */

@@ -12,6 +12,7 @@
  *   flag       [bool]
  *   results    [[result…]]        result: [type of the reply, its body]
  *   page       [isLast bool, [entry…]]        entry: [key bin, expiryMs, value bin]
+ *   entries    [isCut bool, [entry…]]
  *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?]
  *   session    [session]
  *   topology   [version, shardCount, pointsPerShard, [member…], [leader…]]
@@ -86,6 +87,8 @@ export function encodeReply(reply: BinaryReply, into: ByteWriter): void {
     case "page":
       encodePage(reply.entries, reply.isLast, into);
       return;
+    case "entries":
+      return encodePage(reply.entries, reply.isCut, into);
     case "buckets":
       encodeBuckets(reply.buckets, into);
       return;
@@ -179,6 +182,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [ReplyType.flag, 1],
   [ReplyType.results, 1],
   [ReplyType.page, 2],
+  [ReplyType.entries, 2],
   [ReplyType.buckets, 1],
   [ReplyType.session, 1],
   [ReplyType.topology, 5],
@@ -213,6 +217,8 @@ function decodeFields(type: number, from: PackReader): BinaryReply {
       const isLast = from.boolean();
       return { type: "page", isLast, entries: decodeList(from, decodeEntry) };
     }
+    case ReplyType.entries:
+      return { type: "entries", isCut: from.boolean(), entries: decodeList(from, decodeEntry) };
     case ReplyType.buckets:
       return { type: "buckets", buckets: decodeList(from, decodeBucket) };
     case ReplyType.session:

@@ -37,6 +37,7 @@ import type {
   KeyOperation,
   ScanRequest,
 } from "./binary-messages.ts";
+import { decodeTransactionRequest, encodeTransactionRequest } from "./transaction-request-format.ts";
 import {
   closeFields,
   decodeBound,
@@ -82,6 +83,14 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
     case "scan":
       encodeScan(request, into);
       return;
+    case "begin":
+    case "step":
+    case "range":
+    case "lock":
+    case "commit":
+    case "rollback":
+    case "settle":
+      return encodeTransactionRequest(request, into);
     case "watch":
       return encodeWatch(request, into);
     case "credit":
@@ -124,7 +133,7 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
 /** Decodes the request in a frame of this type; null for an unknown type. Byte fields are views of the body. Throws PROTOCOL. */
 export function decodeRequest(type: number, from: PackReader, operationsMax: number): BinaryRequest | null {
   const known = FIELD_COUNTS.get(type);
-  if (known === undefined) return null;
+  if (known === undefined) return decodeTransactionRequest(type, from, operationsMax);
   const extra = openFields(from, known);
   const request = decodeFields(type, from, operationsMax);
   const mayAsk = extra > 0 && (request.type === "operation" || request.type === "batch");

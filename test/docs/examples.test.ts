@@ -11,7 +11,16 @@ import { authorityFile, certificateFlags } from "../../src/cli/certs.ts";
 import { TestCluster } from "../process/test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const DOCUMENTS = ["../README.md", "import.md", "commands.md", "security.md", "client.md", "changes.md", "embedded.md"];
+const DOCUMENTS = [
+  "../README.md",
+  "import.md",
+  "transactions.md",
+  "commands.md",
+  "security.md",
+  "client.md",
+  "changes.md",
+  "embedded.md",
+];
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {
   case $1 in cli|import|export) set -- "$@" --target "$ENVELOPEDB";; esac

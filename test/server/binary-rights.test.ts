@@ -54,6 +54,9 @@ test("every key of a batch stands for itself, and the first refusal is the last 
 test("buckets are made and unmade by those who may, and scanned under their prefix", () => {
   const wanted: Readonly<Record<string, string[]>> = {
     scan: ["read users user:"],
+    step: ["read users user:1"],
+    range: ["read users user:"],
+    lock: ["write users user:1"],
     createBucket: ["admin orders *"],
     dropBucket: ["admin orders *"],
     emptyBucket: ["admin orders *"],

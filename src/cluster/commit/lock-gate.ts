@@ -5,6 +5,7 @@
  *   read of a key       exclusive locks on it, until their end is applied
  *   other reads         the exclusive locks that its bucket has when it arrives
  *   write, lock, hold   conflicting locks, until their end is proposed; conflicting operations that were parked earlier
+ *   write               before that, and for a bounded time, the locks of interactive transactions
  *
  * An operation also waits for parked ones of its connection, unless it takes a lock.
  *
@@ -13,9 +14,11 @@
  * holders only. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { EMPTY_BUCKET } from "../../core/ids.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import { isCommitKey, Manner } from "../../record/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
+import type { Write } from "../write.ts";
 import { ABANDONED, bucketOf, type Work, workBytes } from "../operation.ts";
 import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
 import { type HeldLock, LockTable } from "./lock-table.ts";
@@ -44,9 +47,14 @@ export interface Blocked {
   answer(result: Result): void;
 }
 
+/** Null if the write may go on. Otherwise a function that tells whether it is still delayed. */
+export type Delay = (write: Write, claim: Claim) => (() => boolean) | null;
+
 export interface Parked {
   readonly blocked: Blocked;
-  readonly claim: Claim;
+  /** A delayed write claims nothing yet, so that the commit for which it waits can pass. */
+  claim: Claim;
+  isDelayed: (() => boolean) | null;
   /** Of a read without a key. */
   readonly awaited: readonly HeldLock[];
   /** Rises with the order of arrival. */
@@ -64,6 +72,7 @@ export class LockGate {
   readonly #group: { readonly term: number };
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
+  #delay: Delay | null = null;
   #parkedBytes = 0;
   #lastNumber = 0;
   #mayProceed = false;
@@ -94,8 +103,13 @@ export class LockGate {
     this.changed();
   }
 
+  setDelay(delay: Delay | null): void {
+    this.#delay = delay;
+    this.changed();
+  }
+
   changed(): void {
-    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0;
+    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
     this.#mayProceed = true;
     if (this.waitingCount > 0) this.wake();
   }
@@ -116,17 +130,17 @@ export class LockGate {
     const claim = claimOf(work) ?? NO_CLAIM;
     if (claim.lock === null && this.#bySource.has(source)) return true;
     if (claim === NO_CLAIM) return this.#awaitedBy(work).length > 0;
-    return this.#conflicts(work, claim, Number.POSITIVE_INFINITY);
+    return this.#conflicts(work, claim, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
   }
 
   blocksRead(bucket: number, key: ByteRange, source: number): boolean {
     return this.#bySource.has(source) || this.current().held.conflict(readClaim(bucket, key), ANY) !== undefined;
   }
 
-  /** The locks with an exclusive key in the bucket. */
+  /** The locks with an exclusive key in the bucket; for the empty bucket, in any. */
   writersOf(bucket: number): readonly HeldLock[] {
     return [...this.current().held.owners].filter(({ lock }) =>
-      lock.keys.some((key) => key.isExclusive && key.bucket === bucket),
+      lock.keys.some((key) => key.isExclusive && (key.bucket === bucket || bucket === EMPTY_BUCKET)),
     );
   }
 
@@ -146,7 +160,15 @@ export class LockGate {
     if (claim.lock?.manner === Manner.impatient) return blocked.answer(NIL);
     if (this.#parkedBytes > PARKED_BYTES_MAX) return blocked.answer(TOO_MANY);
     const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
-    const parked = { blocked, claim, awaited, number: ++this.#lastNumber, sinceMs: null };
+    const isDelayed = this.#delayOf(work, claim);
+    const parked = {
+      blocked,
+      claim: isDelayed === null ? claim : NO_CLAIM,
+      isDelayed,
+      awaited,
+      number: ++this.#lastNumber,
+      sinceMs: null,
+    };
     this.#parked.add(parked);
     this.#parkedBytes += workBytes(work);
     if (source !== 0 && claim.lock === null) {
@@ -161,6 +183,7 @@ export class LockGate {
   pump(mustWait: (work: Work) => boolean): void {
     if (!this.#mayProceed) return;
     this.#mayProceed = false;
+    for (const parked of this.#parked.owners) if (parked.isDelayed?.() === false) this.#endDelay(parked);
     for (const parked of this.#parked.owners) {
       const { blocked } = parked;
       if (blocked.isAbandoned()) this.#unpark(parked).answer(ABANDONED);
@@ -183,11 +206,23 @@ export class LockGate {
     }
   }
 
+  #delayOf(work: Work, claim: Claim): (() => boolean) | null {
+    return work.kind === "write" && claim.lock === null ? (this.#delay?.(work, claim) ?? null) : null;
+  }
+
+  /** It keeps its place in the queue. */
+  #endDelay(parked: Parked): void {
+    parked.isDelayed = null;
+    parked.claim = claimOf(parked.blocked.work) ?? NO_CLAIM;
+    this.#parked.add(parked);
+  }
+
   #awaitedBy(work: Work): readonly HeldLock[] {
     return work.kind === "read" ? this.writersOf(bucketOf(work)) : [];
   }
 
   #isFree(parked: Parked): boolean {
+    if (parked.isDelayed !== null) return false;
     const { blocked, claim, awaited, number } = parked;
     if (claim.lock === null && (this.#bySource.get(blocked.source)?.[0] ?? parked) !== parked) return false;
     return !awaited.some((lock) => this.#table.held.owners.has(lock)) && !this.#conflicts(blocked.work, claim, number);
@@ -211,7 +246,7 @@ export class LockGate {
     const ofSource = claim.lock === null ? this.#bySource.get(blocked.source) : undefined;
     ofSource?.splice(ofSource.indexOf(parked), 1);
     if (ofSource?.length === 0) this.#bySource.delete(blocked.source);
-    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0;
+    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
     return blocked;
   }
 }

@@ -22,6 +22,8 @@ const KEY_RIGHTS = {
   setRange: write,
   expire: write,
   persist: write,
+  /** A shared lock delays writers too. */
+  lock: write,
   increment: read | write,
   incrementFloat: read | write,
   /** Answers with the old bit. */

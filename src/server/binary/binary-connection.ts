@@ -79,7 +79,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   get heldBytes(): number {
-    return this.keptBytes + this.#output.heldBytes + this.session.scans.heldBytes;
+    return this.keptBytes + this.#output.heldBytes + this.session.scans.heldBytes + this.session.transactions.heldBytes;
   }
 
   get shown(): ShownClient {

@@ -18,6 +18,7 @@ import { chosenCompression } from "../../wire/body-compression.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/binary-format.ts";
 import type { BinaryLimits, BinaryReply, BinaryRequest, HelloRequest, Topology } from "../../wire/binary-messages.ts";
 import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
+import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { KeyRequests } from "./key-requests.ts";
@@ -54,6 +55,7 @@ export class BinarySession {
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
   readonly keys: KeyRequests;
+  readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
   readonly watches: ClientWatches;
   readonly #tellTopology = (topology: Topology): void => this.#sink.reply(NO_REQUEST, { type: "topology", topology });
@@ -65,6 +67,7 @@ export class BinarySession {
     this.#coordinator = services.coordinator;
     this.#sink = sink;
     this.#pending = new PendingRequests(services.clock, (pending) => this.#expire(pending));
+    this.transactions = new TransactionRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.watches = new ClientWatches(services.coordinator, this.#pending, sink, guard);
     this.keys = new KeyRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.scans = new ClientScans(services.coordinator, this.#pending, sink);
@@ -123,6 +126,7 @@ export class BinarySession {
   /** The client has disconnected. */
   end(): void {
     this.#pending.close();
+    this.transactions.end();
     this.#services.topology.remove(this.#tellTopology);
     this.#coordinator.endOrdering(this.keys.ordering);
   }
@@ -189,6 +193,14 @@ export class BinarySession {
         return this.keys.operation(id, request, deadlineMs);
       case "batch":
         return this.keys.batch(id, request, deadlineMs);
+      case "begin":
+      case "step":
+      case "range":
+      case "lock":
+      case "commit":
+      case "rollback":
+      case "settle":
+        return this.transactions.handle(id, request, deadlineMs);
       case "scan":
         return this.scans.start(id, request, deadlineMs);
       case "watch":

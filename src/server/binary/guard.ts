@@ -6,6 +6,7 @@ import type { BinaryRequest, Credentials, ErrorReply } from "../../wire/binary-m
 import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY } from "../access/principal.ts";
+import { keyRights } from "../access/operation-rights.ts";
 import { RecordedAct } from "../access/recorded-act.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
@@ -17,6 +18,7 @@ export interface Guard {
   /** Null if the request is permitted. */
   objection(request: BinaryRequest): ErrorReply | null;
   sees(bucket: string): boolean;
+  mayLock(bucket: string, key: Uint8Array): boolean;
   /** `done` gets the act when it is in the audit log; null if that failed, and then it must not be executed. */
   record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void;
   /** The client has used a session that does not exist, has ended, or belongs to another user. */
@@ -36,6 +38,7 @@ export const OWN_PROCESS: Guard = {
   admit: (_credentials, done) => done(null),
   objection: () => null,
   sees: () => true,
+  mayLock: () => true,
   record: (_act, _bucket, done) => done(UNRECORDED),
   missedSession: () => undefined,
   sessionOwner: "",
@@ -92,6 +95,10 @@ export class LoginGuard implements Guard {
 
   record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void {
     this.#login.record(act, bucket, done);
+  }
+
+  mayLock(bucket: string, key: Uint8Array): boolean {
+    return this.#has(keyRights("lock"), bucket, key);
   }
 
   missedSession(): void {

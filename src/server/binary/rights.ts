@@ -19,7 +19,11 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "watch":
       return ask(bucketRights("scan"), request.bucket, request.key);
     case "batch":
+    case "step":
       return request.operations.every((operation) => ask(rightsOf(operation), request.bucket, operation.key));
+    case "lock":
+      return request.keys.every((key) => ask(keyRights("lock"), request.bucket, key));
+    case "range":
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
     case "createBucket":
@@ -31,6 +35,10 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
       return ask(request.countKeys ? bucketRights("countKeys") : ANY, request.bucket, null);
     case "openSession":
     case "closeSession":
+    case "begin":
+    case "commit":
+    case "rollback":
+    case "settle":
     case "hello":
     case "ping":
     case "credit":

@@ -19,6 +19,8 @@ export const STATUSES = {
   BUCKET_EXISTS: [409, "AlreadyExists"],
   MEMBER_EXISTS: [409, "AlreadyExists"],
   CONFLICT: [409, "Aborted"],
+  DEADLOCK: [409, "Aborted"],
+  ABORTED: [409, "Aborted"],
   HISTORY_GONE: [410, "OutOfRange"],
   TOO_LARGE: [413, "ResourceExhausted"],
   NOT_AN_INTEGER: [422, "FailedPrecondition"],

@@ -24,7 +24,13 @@ export class ClientPortions implements Portions {
 
   together(count: number, operationAt: (place: number) => TransactionOperation, waiter: Waiter): boolean {
     const { coordinator, session } = this.#client;
-    if (this.areWhole || count === 1 || count > TRANSACTION_KEYS_MAX || !this.#client.isAgreed(Feature.twoPhaseCommit))
+    if (
+      this.areWhole ||
+      this.#client.transactions.open !== null ||
+      count === 1 ||
+      count > TRANSACTION_KEYS_MAX ||
+      !this.#client.isAgreed(Feature.twoPhaseCommit)
+    )
       return false;
     const operations = [operationAt(0)];
     // A transaction reads at the leaders, which these modes ask to avoid.

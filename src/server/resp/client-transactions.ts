@@ -1,12 +1,22 @@
 /**
- * The transactions of one connection: what it watches, what it has queued since MULTI, and the one that EXEC has under way.
- * Main thread only.
+ * The transactions of one connection: what it watches, what it has queued since MULTI, the one that EXEC has under way, and the
+ * interactive one since BEGIN. Main thread only.
  */
+import type { Waiter } from "../../cluster/coordinator.ts";
+import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import { assert } from "../../core/assert.ts";
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Condition } from "../../record/transaction-format.ts";
+import {
+  type Condition,
+  encodeTransaction,
+  type Transaction,
+  type TransactionOperation,
+} from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
+import { COMMANDS_ON_KEYS } from "../commands.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command-client.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandInfo } from "../command-info.ts";
@@ -17,7 +27,16 @@ import type { WatchList } from "../commands/kit/watch-list.ts";
 /** In the tags of replies within a transaction, above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
 
+/** Other commands would bypass an interactive transaction. */
+const AFTER_BEGIN: ReadonlySet<string> = new Set([
+  ...COMMANDS_ON_KEYS.map(({ name }) => name),
+  ...["begin", "commit", "rollback", "lock", "range", "locks", "select", "use"],
+  ...["ping", "echo", "time", "info", "command", "client", "reset", "quit"],
+]);
+
 export class ClientTransactions implements TransactionState {
+  open: InteractiveTransaction | null = null;
+  last: InteractiveTransaction | null = null;
   /** What is watched for the next one. */
   watches: WatchList | null = null;
   /** While handlers of queued commands run: where what they read, write and reply goes. */
@@ -37,7 +56,7 @@ export class ClientTransactions implements TransactionState {
 
   /** Bytes of memory that what is queued and what is watched takes. */
   get heldBytes(): number {
-    return (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0);
+    return (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0) + (this.last?.heldBytes ?? 0);
   }
 
   get isGathering(): boolean {
@@ -66,6 +85,11 @@ export class ClientTransactions implements TransactionState {
 
   /** Whether the command is to be queued; then it is, or answered with why it cannot be. */
   takes(entry: CommandInfo, request: RequestArguments): boolean {
+    if (this.open !== null && !AFTER_BEGIN.has(entry.name)) {
+      this.spoilQueue();
+      this.#client.replyError(`ERR '${entry.name}' is not allowed between BEGIN and COMMIT`);
+      return true;
+    }
     if (this.#queue === null || entry.immediate) return false;
     const client = this.#client;
     const problem = this.#queue.add(entry, request);
@@ -85,8 +109,9 @@ export class ClientTransactions implements TransactionState {
     return `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, "")}`;
   }
 
-  /** A command was refused before it could be queued. */
+  /** A command was refused before it could be queued or run, so the transaction would lack a part. */
   spoilQueue(): void {
+    this.open?.fail("has had a command refused");
     if (this.#queue !== null) this.#queue.isSpoiled = true;
   }
 
@@ -115,6 +140,32 @@ export class ClientTransactions implements TransactionState {
     else this.gathering.effects.push(run);
   }
 
+  /** Adds several operations as one. The result is that of `Coordinator.transact`. */
+  addAll(transaction: Transaction, waiter: Waiter, tag: number): void {
+    const [first] = transaction.operations;
+    if (this.open !== null) {
+      this.open.execute(this.#client.bucketName, [transaction], 0, (result) => waiter.resolve(tag, onlyResult(result)));
+    } else if (first?.kind === "write" && first.toBucket !== undefined) {
+      // An encoded transaction has no names of buckets.
+      this.add(first, { resolve: (_, result) => waiter.resolve(tag, { kind: "results", results: [result] }) }, 0);
+    } else {
+      const [key, value] = [first?.key ?? EMPTY_BYTES, encodeTransaction(transaction)];
+      this.add({ kind: "write", type: CommandType.transaction, modifiers: 0, key, value, expiryMs: 0 }, waiter, tag);
+    }
+  }
+
+  /** Whether operations belong to a transaction, and go to `add`. */
+  get isInside(): boolean {
+    return this.gathering !== null || this.open !== null;
+  }
+
+  add(operation: TransactionOperation, waiter: Waiter, tag: number): void {
+    if (this.gathering !== null)
+      return this.gathering.add({ ...operation, bucket: this.#client.bucketName }, waiter, tag);
+    const resolve = (_: number, result: Result): void => waiter.resolve(tag, onlyResult(result));
+    this.addAll({ conditions: [], operations: [operation] }, { resolve }, 0);
+  }
+
   /** As the connection's, of a reply within a transaction. */
   resolve(tag: number, result: Result): void {
     const run = this.#runOf(tag);
@@ -129,6 +180,9 @@ export class ClientTransactions implements TransactionState {
 
   /** The connection is gone, or as new. */
   drop(): void {
+    this.open?.rollBack("has lost its client");
+    this.open = null;
+    this.last = null;
     this.watches = null;
     this.#queue = null;
     this.#replies?.abandon();
@@ -148,4 +202,8 @@ export class ClientTransactions implements TransactionState {
   #runOf(tag: number): TransactionRun | null {
     return this.#run?.replies.isOpen(tag - WITHIN_TRANSACTION) === true ? this.#run : null;
   }
+}
+
+function onlyResult(result: Result): Result {
+  return result.kind === "results" ? result.results[0]! : result;
 }

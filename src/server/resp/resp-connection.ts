@@ -11,11 +11,10 @@
  */
 import type { BucketRef, Coordinator, Waiter } from "../../cluster/coordinator.ts";
 import { NO_BYTES, Write } from "../../cluster/write.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
 import type { Connection } from "../../env/network.ts";
-import { answersValue, type ByteRange, CommandType, copyOf } from "../../record/command-format.ts";
+import { answersValue, type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { encodeTransaction, type Transaction } from "../../record/transaction-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
@@ -323,9 +322,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
     const { session } = this;
     this.touch();
-    const { gathering } = this.transactions;
-    if (gathering !== null) {
-      gathering.add({ kind: "read", key: request.copy(keyIndex), metadataOnly }, waiter, tag);
+    if (this.transactions.isInside) {
+      this.transactions.add({ kind: "read", key: request.copy(keyIndex), metadataOnly }, waiter, tag);
       return;
     }
     this.coordinator.read(session.ordering, session.bucket, KEY.point(request, keyIndex), metadataOnly, waiter, tag);
@@ -333,35 +331,22 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   writeFor(write: Write, waiter: Waiter, tag: number): void {
     const { session } = this;
-    const { gathering } = this.transactions;
-    if (gathering === null) {
+    if (!this.transactions.isInside) {
       const own =
         this.tracker?.options.noLoop === true ? this.port.tracking.ownWrite(this.tracker, write, waiter) : waiter;
       return this.coordinator.write(session.ordering, session.bucket, write, own, tag);
     }
     const { type, modifiers, expiryMs } = write;
     const [key, value] = [copyOf(write.key), copyOf(write.value)];
-    gathering.add({ kind: "write", type, modifiers, key, value, expiryMs }, waiter, tag);
+    this.transactions.add({ kind: "write", type, modifiers, key, value, expiryMs }, waiter, tag);
   }
 
   /** Proposes several operations as one command. Within a transaction they are one of its operations. */
   transact(transaction: Transaction, shape: ReplyShape): void {
     const { session } = this;
     const tag = this.#open(shape, false);
-    const { gathering } = this.transactions;
-    if (gathering === null) {
-      this.coordinator.transact(session.ordering, session.bucket, transaction, this, tag);
-      return;
-    }
-    const [first] = transaction.operations;
-    if (first?.kind === "write" && first.toBucket !== undefined) {
-      // An encoded transaction has no names of buckets.
-      gathering.add(first, { resolve: (_, result) => this.resolve(tag, { kind: "results", results: [result] }) }, 0);
-      return;
-    }
-    const key = first?.key ?? EMPTY_BYTES;
-    const value = encodeTransaction(transaction);
-    gathering.add({ kind: "write", type: CommandType.transaction, modifiers: 0, key, value, expiryMs: 0 }, this, tag);
+    if (this.transactions.isInside) this.transactions.addAll(transaction, this, tag);
+    else this.coordinator.transact(session.ordering, session.bucket, transaction, this, tag);
   }
 
   otherBucket(name: string, request: RequestArguments): string | null {

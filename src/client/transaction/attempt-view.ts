@@ -1,0 +1,117 @@
+/** The `tx` that a transaction's function gets: buckets whose calls go through one attempt. */
+import type { KeyOperation, OperationReply, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { TypedBucket } from "../bucket.ts";
+import { type Caller, expected, type ReplyOf } from "../caller.ts";
+import { checkedText } from "../codec.ts";
+import { locatedConflict } from "../conflicts.ts";
+import type {
+  Bucket,
+  BucketOptions,
+  CallOptions,
+  Key,
+  LockOptions,
+  ScanOptions,
+  Transaction,
+  TransactionBucket,
+} from "../database.ts";
+import { InvalidArgumentError } from "../errors.ts";
+import { KeyCalls } from "../key-calls.ts";
+import { checkedList, copiedKey } from "../keys.ts";
+import { checkOptions } from "../known-options.ts";
+import { errorFrom } from "../retry-policy.ts";
+import { restOfScan, wireScan } from "../scan.ts";
+import { Values } from "../values.ts";
+import type { Attempt } from "./attempt.ts";
+
+export class AttemptView implements Transaction {
+  readonly attempt: number;
+  readonly #caller: Caller;
+  readonly #run: Attempt;
+  readonly #buckets = new Set<string>();
+
+  constructor(caller: Caller, run: Attempt, attempt: number) {
+    this.#caller = caller;
+    this.#run = run;
+    this.attempt = attempt;
+  }
+
+  bucket<T = unknown>(bucket: string | Bucket<T>, options: Omit<BucketOptions<T>, "read"> = {}): TransactionBucket<T> {
+    const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf<T>(bucket) : new Values(options);
+    const name = nameOf(bucket);
+    this.#buckets.add(name);
+    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+  }
+
+  async lock(keys: readonly Key[], options: LockOptions = {}): Promise<void> {
+    checkOptions("lock", options);
+    const [only] = this.#buckets.size === 1 ? this.#buckets : [];
+    const named = options.bucket ?? only;
+    if (named === undefined) throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
+    const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true } as const;
+    const all = checkedList(keys, "keys").map(copiedKey);
+    // A list that is too long for one request still gets the node's error about too many locks.
+    for (let start = 0; start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
+      await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
+    }
+  }
+}
+
+function nameOf(bucket: string | { readonly name: string }): string {
+  return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
+}
+
+class AttemptBucket<T> extends TypedBucket<T> {
+  declare protected readonly calls: AttemptCalls;
+
+  protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[]> {
+    const { attempt } = this.calls;
+    for (let scan: ScanRequest | null = wireScan(this.name, options); scan !== null; ) {
+      const { entries, isCut }: ReplyOf<"entries"> = await attempt.ask(
+        { ...scan, ...attempt.head, type: "range" },
+        "entries",
+      );
+      scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
+      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+    }
+  }
+}
+
+/** The transaction's timeout and signal replace those of single calls. */
+class AttemptCalls extends KeyCalls {
+  readonly attempt: Attempt;
+
+  constructor(caller: Caller, bucket: string, attempt: Attempt) {
+    super(caller, bucket, "linearizable");
+    this.attempt = attempt;
+  }
+
+  override async read<Type extends OperationReply["type"]>(
+    operation: KeyOperation,
+    _options: CallOptions,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
+    const reply = await this.attempt.operate(this.bucket, operation);
+    if (reply.type === "error") throw locatedConflict(errorFrom(reply), operation.key, null);
+    return expected(reply, types);
+  }
+
+  override send<Type extends OperationReply["type"]>(
+    operation: KeyOperation,
+    _tellsVersion: boolean,
+    options: CallOptions,
+    types: readonly Type[],
+  ): Promise<ReplyOf<Type>> {
+    this.attempt.hasWritten = true;
+    return this.read(operation, options, ...types);
+  }
+
+  override async batch(operations: readonly KeyOperation[], isAtomic: boolean): Promise<readonly OperationReply[]> {
+    if (isAtomic) throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
+    return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
+  }
+
+  override leaderOf(): null {
+    return null;
+  }
+}

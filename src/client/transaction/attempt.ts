@@ -1,0 +1,126 @@
+/**
+ * One run of a transaction's function. The transaction lives at one node, so all requests use one channel. They are sent one at a
+ * time, in the order of the calls; operations on one bucket that wait together share a request. The first request that fails
+ * ends the attempt, even if the function catches the error.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { BinaryReply, KeyOperation, OperationReply, TransactionRequest } from "../../wire/binary-messages.ts";
+import { STEP_OPERATIONS_MAX } from "../../wire/transaction-request-format.ts";
+import { expected, type ReplyOf } from "../caller.ts";
+import type { Channel, ReplySink } from "../channel.ts";
+import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
+import { bytesOf } from "../key-calls.ts";
+import { errorFrom, type Outcome } from "../retry-policy.ts";
+
+/** Operations share a request up to this size, which every node accepts. */
+const STEP_BYTES_MAX = 64 * 1024;
+const RATE_PAUSE_MS = 50;
+
+/** Operations that have not been sent, and the promise of their replies. */
+interface OpenStep {
+  readonly bucket: string;
+  readonly operations: KeyOperation[];
+  readonly replies: Promise<readonly OperationReply[]>;
+  byteCount: number;
+}
+
+export class Attempt {
+  readonly channel: Channel;
+  /** The fields that all its requests have. */
+  readonly head: { readonly deadlineMs: 0; readonly transaction: number };
+  failure: EnvelopeError | null = null;
+  hasWritten = false;
+  readonly #traceparent: ReplySink["traceparent"];
+  #last: Promise<unknown> = Promise.resolve();
+  #open: OpenStep | null = null;
+  #isClosed = false;
+
+  constructor(channel: Channel, transaction: number, traceparent: ReplySink["traceparent"]) {
+    this.#traceparent = traceparent;
+    this.channel = channel;
+    this.head = { deadlineMs: 0, transaction };
+  }
+
+  async operate(bucket: string, operation: KeyOperation): Promise<OperationReply> {
+    const compared =
+      "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
+    const byteCount = bytesOf(operation) + compared;
+    let step = this.#open;
+    if (
+      step?.bucket !== bucket ||
+      step.operations.length === STEP_OPERATIONS_MAX ||
+      step.byteCount + byteCount > STEP_BYTES_MAX
+    ) {
+      const operations: KeyOperation[] = [];
+      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
+      this.#open = step;
+    }
+    step.byteCount += byteCount;
+    const place = step.operations.push(operation) - 1;
+    return (await step.replies)[place]!;
+  }
+
+  async ask<Type extends BinaryReply["type"]>(request: TransactionRequest, type: Type): Promise<ReplyOf<Type>> {
+    return this.#inOrder(() => this.#reply(request, type));
+  }
+
+  /** Refuses further calls, and waits for those that the function did not await. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#open = null;
+    await this.#last;
+  }
+
+  /** Sends a request, and repeats it while the user is over the rate limit. */
+  async send(request: TransactionRequest): Promise<Outcome> {
+    for (;;) {
+      const outcome = await new Promise<Outcome>((resolve) => {
+        this.channel.send(request, {
+          traceparent: this.#traceparent,
+          replied: (reply) => resolve({ kind: "reply", reply }),
+          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent }),
+        });
+      });
+      if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
+        return outcome;
+      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
+      if (this.failure !== null) return outcome;
+    }
+  }
+
+  #inOrder<T>(run: () => Promise<T>): Promise<T> {
+    if (this.#isClosed)
+      throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
+    this.#open = null;
+    const result = this.#last.then(run);
+    this.#last = result.catch((cause: unknown) => {
+      this.failure ??= cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
+    });
+    return result;
+  }
+
+  /** The node executes only as many operations as fit into one reply. */
+  async #step(bucket: string, all: readonly KeyOperation[]): Promise<readonly OperationReply[]> {
+    if (this.#open?.operations === all) this.#open = null;
+    const replies: OperationReply[] = [];
+    while (replies.length < all.length) {
+      const operations = all.slice(replies.length);
+      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
+      if (results.length === 0) throw new ProtocolError("the node answers a step without results");
+      replies.push(...results);
+    }
+    return replies;
+  }
+
+  async #reply<Type extends BinaryReply["type"]>(request: TransactionRequest, type: Type): Promise<ReplyOf<Type>> {
+    if (this.failure !== null) throw this.failure;
+    const outcome = await this.send(request);
+    if (outcome.kind === "lost") throw nodeLost(outcome.reason);
+    if (outcome.reply.type === "error") throw errorFrom(outcome.reply);
+    return expected(outcome.reply, [type]);
+  }
+}
+
+export function nodeLost(reason: string): EnvelopeError {
+  return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
+}

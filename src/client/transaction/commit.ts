@@ -1,0 +1,63 @@
+/**
+ * Commits an attempt exactly once. A commit cannot be sent to another node, which does not have the transaction. So if its answer
+ * is lost, the client asks any node to settle its session and sequence: the commit has then happened, or never will.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import { type Call, type Caller, expected } from "../caller.ts";
+import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
+import type { Patience } from "../patience.ts";
+import { errorFrom, impatienceError, lostError } from "../retry-policy.ts";
+import type { Grant } from "../sessions.ts";
+import { type Attempt, nodeLost } from "./attempt.ts";
+
+/** Null if it is committed. Otherwise nothing was done, unless `retry` of the error is "unknown". */
+export async function commit(caller: Caller, attempt: Attempt, patience: Patience): Promise<EnvelopeError | null> {
+  if (!caller.settings.exactlyOnce) return send(attempt, null, patience);
+  const grant = await caller.sessions.acquire(patience);
+  if (grant === null) return impatienceError(patience, false, null);
+  if (grant instanceof Error) return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
+  try {
+    const error = await send(attempt, grant, patience);
+    if (error?.retry !== "unknown" || patience.over !== null) return error;
+    if (error.code !== "SESSION_GONE") return await settle(caller, grant, error, patience);
+    caller.sessions.gone(grant.session);
+    return new UnavailableError("the session had ended; nothing was done");
+  } finally {
+    caller.sessions.release(grant);
+  }
+}
+
+async function send(attempt: Attempt, grant: Grant | null, patience: Patience): Promise<EnvelopeError | null> {
+  if (patience.over !== null) return impatienceError(patience, false, null);
+  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
+  if (outcome === null) return impatienceError(patience, true, null);
+  if (outcome.kind === "lost") return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
+  const reply = expected(outcome.reply, ["done", "error"]);
+  return reply.type === "error" ? errorFrom(reply) : null;
+}
+
+async function settle(
+  caller: Caller,
+  { once, session }: Grant,
+  doubt: EnvelopeError,
+  patience: Patience,
+): Promise<EnvelopeError | null> {
+  const call: Call = {
+    kind: "read",
+    byteCount: 0,
+    leader: () => null,
+    request: (deadlineMs) => ({ type: "settle", deadlineMs, once }),
+  };
+  const { remainingMs: timeoutMs, signal } = patience;
+  try {
+    const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
+    if (value) return null;
+    // By now the cluster may have forgotten the outcome.
+    if (performance.now() > session.endsAt) return doubt;
+    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
+    return new UnknownOutcomeError(message, "unknown", cause);
+  }
+}

@@ -1,0 +1,123 @@
+/** Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is time. */
+import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
+import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
+import { Admission } from "../admission.ts";
+import type { Caller } from "../caller.ts";
+import type { Channel } from "../channel.ts";
+import type { CallOptions, Transaction } from "../database.ts";
+import { CancelledError, DeadlineExceededError, InvalidArgumentError, ShuttingDownError } from "../errors.ts";
+import { checkOptions } from "../known-options.ts";
+import type { Patience } from "../patience.ts";
+import { Attempt } from "./attempt.ts";
+import { AttemptView } from "./attempt-view.ts";
+import { commit } from "./commit.ts";
+
+/** The next attempt begins at once and at the same node, which locks the contended keys first. */
+const CONTENTION: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DEADLOCK"]);
+/** The next attempt begins after a pause, at another node if there is one. */
+const OUTAGE: ReadonlySet<ErrorCode> = new Set([
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "FENCED",
+  "NO_QUORUM",
+  "ABORTED",
+]);
+
+type Work<R> = (tx: Transaction) => R | PromiseLike<R>;
+type Ending<R> = { readonly value: R } | { readonly thrown: unknown } | { readonly failure: EnvelopeError };
+
+export class Transactions {
+  readonly #caller: Caller;
+  readonly #admission: Admission;
+  #lastNumber = 0;
+  #openCount = 0;
+  #closed: Promise<void> | null = null;
+
+  constructor(caller: Caller) {
+    this.#caller = caller;
+    this.#admission = new Admission({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
+  }
+
+  async run<R>(work: Work<R>, options: CallOptions): Promise<R> {
+    checkOptions("call", options);
+    if (typeof work !== "function") throw new InvalidArgumentError("a transaction is a function");
+    if (this.#closed !== null) throw new ShuttingDownError("the database was closed");
+    const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
+    if (timeoutMs > TRANSACTION_MS_MAX)
+      throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
+    const patience = this.#caller.patience({ ...options, timeoutMs });
+    let isAdmitted = false;
+    this.#openCount += 1;
+    try {
+      isAdmitted = this.#admission.enters(0) || (await this.#admission.waits(0, patience));
+      return await this.#repeat(work, patience);
+    } finally {
+      this.#openCount -= 1;
+      patience.release();
+      if (isAdmitted) this.#admission.leave(0);
+    }
+  }
+
+  /** Lets open transactions end, then closes the caller. */
+  close(): Promise<void> {
+    this.#closed ??=
+      this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
+    return this.#closed;
+  }
+
+  async #repeat<R>(work: Work<R>, patience: Patience): Promise<R> {
+    const number = ++this.#lastNumber;
+    let channel: Channel | null = null;
+    let last: EnvelopeError | null = null;
+    let outages = 0;
+    let runs = 0;
+    while (patience.over === null) {
+      if (channel === null || last === null || !CONTENTION.has(last.code))
+        channel = await this.#caller.channel(null, channel, patience);
+      const attempt: Attempt = new Attempt(channel, number, patience.traceparent);
+      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
+      if ("value" in ending && attempt.hasWritten) return ending.value;
+      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
+      if (!isContended) await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
+      if ("value" in ending) return ending.value;
+      if ("thrown" in ending) throw ending.thrown;
+      const { failure } = ending;
+      if (failure.retry === "unknown") throw failure;
+      if (patience.over !== null) break;
+      if (!isContended && !OUTAGE.has(failure.code)) throw failure;
+      if (failure.code !== "ABORTED" || last === null) last = failure;
+      if (!isContended) await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+    }
+    throw tooLate(patience, last);
+  }
+
+  /** An attempt without writes needs no commit: its reads were those of one moment. */
+  async #attempt<R>(attempt: Attempt, work: () => R | PromiseLike<R>, patience: Patience): Promise<Ending<R>> {
+    const ending = await patience.race(call(attempt, work, patience.remainingMs));
+    if (ending === null) attempt.failure = tooLate(patience, null);
+    else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
+      attempt.failure = await commit(this.#caller, attempt, patience);
+    }
+    return attempt.failure === null ? ending! : { failure: attempt.failure };
+  }
+}
+
+async function call<R>(attempt: Attempt, work: () => R | PromiseLike<R>, timeoutMs: number): Promise<Ending<R>> {
+  try {
+    await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
+    return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
+  } catch (thrown) {
+    return { thrown };
+  } finally {
+    await attempt.close();
+  }
+}
+
+function tooLate({ over, signal, timeoutMs }: Patience, last: EnvelopeError | null): EnvelopeError {
+  if (over === "abort")
+    return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
+  const why = last === null ? "" : ` (an attempt failed with ${last.code})`;
+  const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
+  return new DeadlineExceededError(message, "safe", last ?? undefined);
+}

@@ -1,0 +1,129 @@
+/** The keys as one attempt of a transaction sees them: the versions that it has read, under its own writes. Main thread only. */
+import { EnvelopeError } from "../../core/errors.ts";
+import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
+import { type Transaction, transactionKeys, type TransactionOperation } from "../../record/transaction-format.ts";
+import { type BucketKey, type Host, KEY_COST_BYTES, nameOf } from "./host.ts";
+import type { OwnWrites } from "./range-page.ts";
+
+const BUCKETS_MAX = 256;
+/** Counted for a result besides its value; enough for an error. */
+const RESULT_BYTES = 96;
+const LONG_AGO_MS = 1;
+
+const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was done");
+
+export class Draft {
+  readonly #host: Host;
+  readonly #workspace: Workspace;
+  /** The keys of all writing operations, whether they have changed them or not. */
+  readonly #written = new Map<string, BucketKey>();
+  readonly #buckets = new Set<string>();
+  #loadedBytes = 0;
+
+  constructor(host: Host) {
+    this.#host = host;
+    // The shards judge the expiry of stored keys, and `#run` that of new ones.
+    this.#workspace = new Workspace(LONG_AGO_MS, host.node.commonValueBytesMax);
+  }
+
+  get heldBytes(): number {
+    return this.#loadedBytes + this.#workspace.writtenBytes;
+  }
+
+  /** The keys that must be loaded before these operations. A plain put does not depend on the old value. Throws TOO_LARGE. */
+  missingKeys(ownBucket: string, groups: readonly Transaction[]): readonly BucketKey[] {
+    const missing: BucketKey[] = [];
+    const seen = new Set<string>();
+    const note = (key: BucketKey, isRead: boolean): void => {
+      if (this.#buckets.add(key.bucket).size > BUCKETS_MAX)
+        throw new EnvelopeError("TOO_LARGE", `a transaction uses at most ${BUCKETS_MAX} buckets`);
+      const name = nameOf(key);
+      if (isRead && !seen.has(name) && !this.#workspace.has(key.bucket, key.key)) missing.push(key);
+      seen.add(name);
+    };
+    for (const { conditions, operations } of groups) {
+      for (const { bucket = ownBucket, key } of conditions) note({ bucket, key }, true);
+      for (const operation of operations) {
+        const isBlind = conditions.length === 0 && operation.kind === "write" && operation.type === CommandType.put;
+        for (const key of keysOf(ownBucket, operation)) note(key, !isBlind);
+      }
+    }
+    return missing;
+  }
+
+  load({ bucket, key }: BucketKey, version: StampedResult | null): void {
+    this.#loadedBytes += KEY_COST_BYTES + key.length + (version?.valueBytes ?? 0);
+    this.#workspace.load(bucket, key, version);
+  }
+
+  /** As `InteractiveTransaction.execute`. `onWrite` gets each key that may change. Throws TOO_LARGE. */
+  execute(
+    bucket: string,
+    groups: readonly Transaction[],
+    resultBytesMax: number,
+    onWrite: (key: BucketKey) => void,
+  ): readonly Result[] {
+    const valueBytesMax = this.#host.node.commonValueBytesMax;
+    const all: Result[] = [];
+    let byteCount = 0;
+    for (const { conditions, operations } of groups) {
+      if (byteCount > resultBytesMax) break;
+      const isMet = conditions.every((condition) => this.#workspace.holds(bucket, condition));
+      const results: Result[] = [];
+      byteCount += RESULT_BYTES;
+      for (const operation of isMet ? operations : []) {
+        const result = this.#run(bucket, operation, onWrite);
+        results.push(result);
+        if (result.kind === "version") byteCount += result.value.length;
+        else if (result.kind === "bytes") byteCount += result.bytes.length;
+        if (byteCount > resultBytesMax + RESULT_BYTES + 4 * valueBytesMax)
+          throw new EnvelopeError("TOO_LARGE", "a command reads more than four of the longest values");
+      }
+      all.push(isMet ? { kind: "results", results } : UNMET);
+    }
+    return all;
+  }
+
+  writesIn(bucket: string, metadataOnly: boolean): OwnWrites {
+    return {
+      keys: [...this.#written.values()].filter((one) => one.bucket === bucket).map(({ key }) => key),
+      entryOf: (key) => {
+        const found = this.#workspace.execute(bucket, { kind: "read", key, metadataOnly });
+        return found.kind === "version" ? { key, expiryMs: found.expiryMs, value: found.value.slice() } : null;
+      },
+    };
+  }
+
+  writes(): readonly PlainWrite[] {
+    return [...this.#workspace.writes()];
+  }
+
+  #run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Result {
+    if (operation.kind === "read") return this.#workspace.execute(bucket, operation);
+    const { coordinator, node } = this.#host;
+    for (const key of keysOf(bucket, operation)) {
+      onWrite(key);
+      this.#written.set(nameOf(key), key);
+    }
+    const { expiryMs, key } = operation;
+    const isPast = expiryMs !== 0 && expiryMs <= coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key));
+    const result = this.#workspace.execute(bucket, isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation);
+    if (this.#workspace.writtenBytes <= node.commonValueBytesMax) return result;
+    throw new EnvelopeError(
+      "TOO_LARGE",
+      `a transaction writes at most ${node.commonValueBytesMax} bytes (valueBytesMax)`,
+    );
+  }
+}
+
+function keysOf(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
+  const { bucket = ownBucket } = operation;
+  if (operation.kind === "read") return [{ bucket, key: operation.key }];
+  const { toBucket = bucket } = operation;
+  return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
+    bucket: i === 0 ? bucket : toBucket,
+    key,
+  }));
+}

@@ -1,0 +1,71 @@
+/** Interactive transactions as the protocols see them. The caller checks the rights to each key. Types only. Main thread only. */
+import type { ScanRequest } from "../../bridge/shard-protocol.ts";
+import type { Once } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+
+export type Done = (result: Result) => void;
+
+/** `limit` 0: as many as a page takes. */
+export type PageWish = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {
+  readonly limit: number;
+};
+
+export interface TransactionTerms {
+  readonly timeoutMs: number;
+  /** The user whose share of the moments it takes; empty without a login. */
+  readonly owner: string;
+  /** Whether the user may lock this key. A repeated attempt locks no others. */
+  mayLock(bucket: string, key: Uint8Array): boolean;
+  /** Called when its time is over, even if it has failed before, unless it was committed or rolled back. */
+  expired?(): void;
+}
+
+/**
+ * One attempt. Its calls take effect in their order, and copy the bytes that they keep. If a call ends with an error, the attempt
+ * has failed: nothing was done, its locks are free, and all later calls get the same error.
+ */
+export interface InteractiveTransaction {
+  readonly heldBytes: number;
+  /** Ok once it holds the locks that an earlier attempt has left it. */
+  start(done: Done): void;
+  /**
+   * `results`: for each group of operations its own `results`, or CONFLICT if its conditions do not hold. Once the results have
+   * more than `resultBytesMax`, the remaining groups are not executed.
+   */
+  execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number, done: Done): void;
+  /** `entries`. */
+  range(bucket: string, wish: PageWish, done: Done): void;
+  lock(bucket: string, keys: readonly Uint8Array[], isExclusive: boolean, done: Done): void;
+  /** Only here may an error leave the outcome unknown. */
+  commit(once: Once | undefined, done: Done): void;
+  /** Ends it at once, unless its commit has been sent. `why` completes "the transaction …". */
+  rollBack(why: string): void;
+  /** The same, after its earlier calls. */
+  fail(why: string): void;
+  /** Rolls it back. The next attempt has the same age, and after a conflict it first locks the keys of this one. */
+  repeated(terms: TransactionTerms): InteractiveTransaction;
+}
+
+/** A key that is locked or awaited. */
+export interface ListedLock {
+  readonly kind: "interactive" | "commit";
+  /** Empty for a single command that waits. */
+  readonly transaction: string;
+  readonly shard: number;
+  readonly bucket: number;
+  /** Only its beginning if it is long. */
+  readonly key: Uint8Array;
+  readonly isExclusive: boolean;
+  /** Null: it holds the lock. */
+  readonly waitsFor: readonly string[] | null;
+  readonly ageMs: number | null;
+}
+
+export interface Interactive {
+  begin(terms: TransactionTerms): InteractiveTransaction;
+  /** Integer 1 if the commit with this session and sequence has happened. 0 if it has not, and then it never will. */
+  settle(once: Once, done: Done): void;
+  /** The locks of all shards, those of commits included, or an error. */
+  locks(done: (locks: readonly ListedLock[] | Result) => void): void;
+}

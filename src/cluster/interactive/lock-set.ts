@@ -1,0 +1,130 @@
+/**
+ * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases and frees
+ * them. Main thread only.
+ */
+import { utf8 } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Timer } from "../../env/clock.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { CallType } from "../call-type.ts";
+import type { Steps } from "../commit/steps.ts";
+import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
+import { encodeBody, LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
+import type { LockOwner } from "./lock-table.ts";
+
+const KEYS_OF_CALL_MAX = 1024;
+/** Calls that may be answered at once before other clients get a turn. */
+const CALLS_PER_TURN = 8;
+
+export interface WantedLock extends BucketKey {
+  readonly isExclusive: boolean;
+}
+
+interface ShardKeys {
+  readonly shard: number;
+  readonly keys: { readonly name: string; readonly isExclusive: boolean }[];
+}
+
+export class LockSet {
+  /** The keys that it has locked, tried to lock, or written. */
+  readonly wanted = new Map<string, WantedLock>();
+  heldBytes = 0;
+  /** How long other writes wait for its locks. */
+  delayMs = 0;
+  readonly #host: Host;
+  readonly #owner: LockOwner;
+  /** Shards that may have a lock or a request of it. */
+  readonly #shards = new Set<number>();
+  #isHolding = false;
+  #isClosed = false;
+  #renewal: Timer | null = null;
+
+  constructor(host: Host, owner: LockOwner) {
+    this.#host = host;
+    this.#owner = owner;
+  }
+
+  /** Throws TOO_LARGE. */
+  want(lock: WantedLock): void {
+    const name = nameOf(lock);
+    const known = this.wanted.get(name);
+    if (known === undefined && this.wanted.size === TRANSACTION_LOCKS_MAX) {
+      throw new EnvelopeError("TOO_LARGE", `a transaction locks or writes at most ${TRANSACTION_LOCKS_MAX} keys`);
+    }
+    if (known === undefined) this.heldBytes += KEY_COST_BYTES + 2 * lock.key.length;
+    if (known?.isExclusive !== true) this.wanted.set(name, lock);
+  }
+
+  /** Throws DEADLOCK only if it held locks before. Otherwise it gives back what it has, and waits where it met the conflict. */
+  *take(locks: readonly WantedLock[], isCommitting: boolean): Steps<void> {
+    const calls = yield* this.#callsFor(locks);
+    const wasHolding = this.#isHolding;
+    for (let next = 0, count = 1; next < calls.length && !this.#isClosed; count++) {
+      const { shard, keys } = calls[next]!;
+      const body = encodeBody(LOCK_CALL, {
+        owner: this.#owner,
+        isHolding: this.#isHolding,
+        isCommitting,
+        delayMs: this.delayMs,
+        keys,
+      });
+      this.#shards.add(shard);
+      this.#renewal ??= this.#renewLater();
+      const [result] = yield [{ shard, work: { kind: "call", type: CallType.lockKeys, body } }];
+      if (result?.kind === "ok") {
+        this.#isHolding = true;
+        next += 1;
+      } else if (result?.kind === "error" && result.code === "DEADLOCK" && !wasHolding) {
+        this.#release();
+        calls.unshift(...calls.splice(next, 1));
+        next = 0;
+      } else throwIfError(result);
+      if (count % CALLS_PER_TURN === 0) yield (resume) => this.#host.node.later(resume);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#renewal?.cancel();
+    this.#release();
+  }
+
+  *#callsFor(locks: readonly WantedLock[]): Steps<ShardKeys[]> {
+    const { coordinator, node } = this.#host;
+    const unknown = [...new Set(locks.map(({ bucket }) => bucket))].filter((name) => coordinator.bucket(name).id === 0);
+    yield* askAll(unknown.length, (waiter, i) => coordinator.refreshBucket(unknown[i]!, waiter, i));
+    const calls: ShardKeys[] = [];
+    const open = new Map<number, ShardKeys>();
+    for (const { bucket, key, isExclusive } of locks) {
+      const { id, seed } = coordinator.bucket(bucket);
+      const shard = node.tokens.shardOf(seed, key, 0, key.length);
+      let call = open.get(shard);
+      if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {
+        call = { shard, keys: [] };
+        open.set(shard, call);
+        calls.push(call);
+      }
+      call.keys.push({ name: lockName(id, key), isExclusive });
+    }
+    return calls.sort((a, b) => a.shard - b.shard);
+  }
+
+  #release(): void {
+    const shards = [...this.#shards];
+    this.#shards.clear();
+    this.#isHolding = false;
+    this.#tell(shards, CallType.unlockKeys);
+  }
+
+  #renewLater(): Timer {
+    return this.#host.node.time.after(LEASE_MS / 4, () => {
+      this.#renewal = this.#renewLater();
+      this.#tell(this.#shards, CallType.renewKeys);
+    });
+  }
+
+  /** If a call is lost, the lease ends the locks. */
+  #tell(shards: Iterable<number>, type: CallType): void {
+    for (const shard of shards) this.#host.dispatcher.call(shard, type, utf8(this.#owner.id), () => undefined);
+  }
+}

@@ -1,0 +1,214 @@
+/**
+ * The shared and exclusive locks that interactive transactions hold in one shard. A request gets all its keys at once, or none.
+ *
+ * Deadlocks are prevented by wait-die (Rosenkrantz, Stearns and Lewis, 1978). A transaction that holds locks, in any shard, waits
+ * only for younger holders; if an older transaction is in its way, it dies. One that holds no lock may wait for any, because only
+ * younger transactions without locks queue behind it. So the wait-for graph of all shards has no cycle. Requests are served by age,
+ * and a transaction keeps its age when it is repeated, so none starves. No I/O and no clock. Main thread only.
+ */
+
+export interface LockOwner {
+  /** Unique in the cluster. */
+  readonly id: string;
+  /** When its first attempt began, in milliseconds since 1970. */
+  readonly beganMs: number;
+}
+
+export interface LockRequest {
+  readonly owner: LockOwner;
+  /** Whether it holds locks in any shard. */
+  readonly isHolding: boolean;
+  /** For each name whether the lock is exclusive. */
+  readonly wanted: ReadonlyMap<string, boolean>;
+  /** Called once, after the table has been updated. */
+  answer(outcome: LockOutcome): void;
+}
+
+export type LockOutcome = "granted" | "died" | "withdrawn";
+
+export interface TableRow {
+  readonly name: string;
+  readonly owner: LockOwner;
+  readonly isExclusive: boolean;
+  /** Ids of the transactions that keep this key from it; null if it holds the lock. */
+  readonly waitsFor: readonly string[] | null;
+}
+
+interface Party {
+  readonly owner: LockOwner;
+  readonly held: Set<string>;
+  request: LockRequest | null;
+}
+
+interface Lock {
+  readonly holders: Set<Party>;
+  isExclusive: boolean;
+  /** The oldest first. */
+  readonly waiters: Party[];
+}
+
+const NO_PARTIES: ReadonlySet<Party> = new Set();
+
+export class LockTable {
+  /** Held and requested locks. */
+  size = 0;
+  readonly #locks = new Map<string, Lock>();
+  readonly #parties = new Map<string, Party>();
+  /** Names of the locks that have waiters. */
+  readonly #awaited = new Set<string>();
+  /** Locks whose waiters must be examined again. */
+  readonly #changed = new Set<Lock>();
+  readonly #answers: (() => void)[] = [];
+  #isAnswering = false;
+
+  holdersOf(name: string): readonly LockOwner[] {
+    return Array.from(this.#locks.get(name)?.holders ?? [], ({ owner }) => owner);
+  }
+
+  /** Replaces a waiting request of the same owner. */
+  acquire(request: LockRequest): void {
+    const { owner } = request;
+    const party = this.#parties.get(owner.id) ?? { owner, held: new Set<string>(), request: null };
+    this.#parties.set(owner.id, party);
+    this.#endRequest(party, "withdrawn");
+    party.request = request;
+    this.size += request.wanted.size;
+    for (const name of request.wanted.keys()) {
+      const lock: Lock = this.#locks.get(name) ?? { holders: new Set(), isExclusive: false, waiters: [] };
+      this.#locks.set(name, lock);
+      lock.waiters.splice(lock.waiters.findLastIndex((other) => isOlder(other, party)) + 1, 0, party);
+      this.#awaited.add(name);
+      this.#changed.add(lock);
+    }
+    this.#examine(party);
+    this.#advance();
+  }
+
+  /** Frees the locks of a transaction and withdraws its request. */
+  release(id: string): void {
+    const party = this.#parties.get(id);
+    if (party === undefined) return;
+    this.#parties.delete(id);
+    this.#endRequest(party, "withdrawn");
+    this.size -= party.held.size;
+    for (const name of party.held) {
+      const lock = this.#locks.get(name)!;
+      lock.holders.delete(party);
+      lock.isExclusive = false;
+      this.#noteChange(name, lock);
+    }
+    this.#advance();
+  }
+
+  /** Requests first, then held locks. */
+  *rows(): Generator<TableRow> {
+    for (const party of this.#parties.values()) {
+      if (party.request === null) continue;
+      const blocked = this.#blockedBy(party);
+      for (const [name, isExclusive] of party.request.wanted) {
+        const holders = this.#holdersAgainst(party, name, isExclusive);
+        const waiter = holders.length > 0 ? undefined : this.#waiterAgainst(party, name, blocked);
+        const waitsFor = (waiter === undefined ? holders : [waiter]).map(({ owner }) => owner.id);
+        yield { name, owner: party.owner, isExclusive, waitsFor };
+      }
+    }
+    for (const [name, { holders, isExclusive }] of this.#locks) {
+      for (const { owner } of holders) yield { name, owner, isExclusive, waitsFor: null };
+    }
+  }
+
+  #advance(): void {
+    while (this.#changed.size > 0) {
+      const waiters = new Set([...this.#changed].flatMap((lock) => lock.waiters));
+      this.#changed.clear();
+      for (const party of waiters) this.#examine(party);
+    }
+    // An answer may call the table again. A long queue must not become a deep recursion.
+    if (this.#isAnswering) return;
+    this.#isAnswering = true;
+    for (const answer of this.#answers) answer();
+    this.#answers.length = 0;
+    this.#isAnswering = false;
+  }
+
+  #examine(party: Party): void {
+    const { request } = party;
+    if (request === null) return;
+    const isHolding = request.isHolding || party.held.size > 0;
+    const blocked = party.held.size === 0 ? NO_PARTIES : this.#blockedBy(party);
+    let mustWait = false;
+    for (const [name, isExclusive] of request.wanted) {
+      const holders = this.#holdersAgainst(party, name, isExclusive);
+      const meetsOlder =
+        holders.some((holder) => isOlder(holder, party)) || this.#waiterAgainst(party, name, blocked) !== undefined;
+      if (meetsOlder && isHolding) return this.#endRequest(party, "died");
+      mustWait ||= meetsOlder || holders.length > 0;
+      if (mustWait && !isHolding) return;
+    }
+    if (!mustWait) this.#grant(party, request);
+  }
+
+  #holdersAgainst(party: Party, name: string, isExclusive: boolean): readonly Party[] {
+    const lock = this.#locks.get(name)!;
+    return isExclusive || lock.isExclusive ? [...lock.holders].filter((holder) => holder !== party) : [];
+  }
+
+  /** An older request that comes first. One that waits for this transaction anyway does not. */
+  #waiterAgainst(party: Party, name: string, blocked: ReadonlySet<Party>): Party | undefined {
+    for (const other of this.#locks.get(name)!.waiters) {
+      if (other === party) break;
+      if ((wantsExclusive(party, name) || wantsExclusive(other, name)) && !blocked.has(other)) return other;
+    }
+    return undefined;
+  }
+
+  /** The transactions that wait for a lock of this one. */
+  #blockedBy({ held }: Party): ReadonlySet<Party> {
+    const blocked = new Set<Party>();
+    // Usually far fewer locks have waiters than a large transaction holds.
+    for (const name of held.size < this.#awaited.size ? held : this.#awaited) {
+      if (!held.has(name)) continue;
+      const { waiters, isExclusive } = this.#locks.get(name)!;
+      for (const other of waiters) if (isExclusive || wantsExclusive(other, name)) blocked.add(other);
+    }
+    return blocked;
+  }
+
+  #grant(party: Party, { wanted }: LockRequest): void {
+    for (const [name, isExclusive] of wanted) {
+      const lock = this.#locks.get(name)!;
+      lock.isExclusive ||= isExclusive;
+      lock.holders.add(party);
+      if (!party.held.has(name)) this.size += 1;
+      party.held.add(name);
+    }
+    this.#endRequest(party, "granted");
+  }
+
+  #endRequest(party: Party, outcome: LockOutcome): void {
+    const { request } = party;
+    if (request === null) return;
+    party.request = null;
+    this.size -= request.wanted.size;
+    for (const name of request.wanted.keys()) {
+      const lock = this.#locks.get(name)!;
+      lock.waiters.splice(lock.waiters.indexOf(party), 1);
+      if (lock.waiters.length === 0) this.#awaited.delete(name);
+      this.#noteChange(name, lock);
+    }
+    this.#answers.push(() => request.answer(outcome));
+  }
+
+  #noteChange(name: string, lock: Lock): void {
+    if (lock.waiters.length > 0) this.#changed.add(lock);
+    else if (lock.holders.size === 0) this.#locks.delete(name);
+  }
+}
+
+function isOlder({ owner: a }: Party, { owner: b }: Party): boolean {
+  return a.beganMs === b.beganMs ? a.id < b.id : a.beganMs < b.beganMs;
+}
+
+function wantsExclusive({ request }: Party, name: string): boolean {
+  return request?.wanted.get(name) === true;
+}

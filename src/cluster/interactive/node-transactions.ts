@@ -1,0 +1,121 @@
+/** A node's part in interactive transactions: begins those of its clients, and serves the locks of its shards. Main thread only. */
+import { EMPTY_BYTES, text } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { EMPTY_BUCKET } from "../../core/ids.ts";
+import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import { NOT_KEPT_TEXT } from "../../record/session-format.ts";
+import { encodeTransaction } from "../../record/transaction-format.ts";
+import { CallType } from "../call-type.ts";
+import type { LockReport } from "../commit/lock-report-format.ts";
+import { runSteps, type Steps } from "../commit/steps.ts";
+import { Feature } from "../features.ts";
+import type { ArrivedCall, LeaderCalls } from "../leader-calls.ts";
+import { NO_BYTES, Write } from "../write.ts";
+import { awaited, type Host, throwIfError } from "./host.ts";
+import type { Done, Interactive, InteractiveTransaction, ListedLock, TransactionTerms } from "./interactive.ts";
+import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
+import { OpenTransaction } from "./open-transaction.ts";
+import { ShardLocks } from "./shard-locks.ts";
+
+/** In the empty bucket it always ends with CONFLICT. */
+const FAILING = rangeOf(encodeTransaction({ conditions: [{ kind: "present", key: EMPTY_BYTES }], operations: [] }));
+/** A read of the empty bucket waits for the locks of all buckets. */
+const AFTER_LOCKS = { kind: "read", read: { type: "sample", bucket: EMPTY_BUCKET, random: 0 } } as const;
+
+export class NodeTransactions implements Interactive {
+  readonly #host: Host;
+  readonly #shards = new Map<number, ShardLocks>();
+  #lastNumber: number | null = null;
+
+  constructor(host: Host, calls: LeaderCalls) {
+    this.#host = host;
+    calls.serve(CallType.lockKeys, (call) => this.#locksOf(call).lock(call.body, call.answer));
+    calls.serve(CallType.listKeyLocks, (call) => call.answer(this.#locksOf(call).list()));
+    calls.serve(CallType.renewKeys, (call) => {
+      this.#locksOf(call).renew(text(call.body));
+      call.answer(OK);
+    });
+    calls.serve(CallType.unlockKeys, (call) => {
+      this.#locksOf(call).unlock(text(call.body));
+      call.answer(OK);
+    });
+  }
+
+  begin(terms: TransactionTerms): InteractiveTransaction {
+    const { node, coordinator } = this.#host;
+    // The locks of this node's previous process may still stand.
+    this.#lastNumber = (this.#lastNumber ?? node.random.u32()) + 1;
+    const owner = { id: `${coordinator.nodeName}:${this.#lastNumber.toString(36)}`, beganMs: node.time.wallMs() };
+    return new OpenTransaction(this.#host, terms, { owner, conflictCount: 0, locks: [], needsMoment: false });
+  }
+
+  settle(once: Once, done: Done): void {
+    runSteps(this.#host.dispatcher, this.#settle(once, done));
+  }
+
+  locks(done: (locks: readonly ListedLock[] | Result) => void): void {
+    runSteps(this.#host.dispatcher, this.#list(done));
+  }
+
+  /**
+   * Any shard may be the commit's home. There a failing command gets the kept outcome, or becomes the outcome itself, which stops a
+   * commit that arrives later. One that has its locks already may still be decided, so the question is repeated when these are gone.
+   */
+  *#settle(once: Once, done: Done): Steps<void> {
+    const failing = new Write().set(CommandType.transaction, NO_BYTES, FAILING).with({ once, isVersioned: false });
+    failing.bucket = EMPTY_BUCKET;
+    for (const work of [failing, AFTER_LOCKS, failing]) {
+      const results = yield this.#host.node.lanes.map((_, shard) => ({ shard, work }));
+      if (results.some(isCommitted)) return done(integerResult(1));
+      const error = results.find((one) => one.kind === "error" && one.code !== "CONFLICT");
+      if (error !== undefined) return done(error);
+    }
+    done(integerResult(0));
+  }
+
+  *#list(done: (locks: readonly ListedLock[] | Result) => void): Steps<void> {
+    const { node, coordinator } = this.#host;
+    const work = { kind: "call", type: CallType.listKeyLocks, body: EMPTY_BYTES } as const;
+    const answers = yield node.features.isAgreed(Feature.interactiveTransactions)
+      ? node.lanes.map((_, shard) => ({ shard, work }))
+      : [];
+    const reports = yield* awaited<readonly LockReport[] | Result>((take) => coordinator.locks(take));
+    if ("kind" in reports) return done(reports);
+    const own = interactiveLocks(answers, node.time.wallMs());
+    done("kind" in own ? own : [...own, ...reports.flatMap(commitLocks)]);
+  }
+
+  #locksOf({ group }: ArrivedCall): ShardLocks {
+    const { time, settings } = this.#host.node;
+    const locks = this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs);
+    this.#shards.set(group.shard, locks);
+    return locks;
+  }
+}
+
+function isCommitted(outcome: Result): boolean {
+  return outcome.kind === "error" ? outcome.message === NOT_KEPT_TEXT : outcome.kind !== "nil";
+}
+
+function interactiveLocks(answers: readonly Result[], nowMs: number): readonly ListedLock[] | Result {
+  try {
+    return answers.flatMap((answer, shard) => {
+      throwIfError(answer);
+      return (answer.kind === "bytes" ? decodeBody(LOCK_ROWS, answer.bytes) : []).map(
+        ({ name, owner, isExclusive, waitsFor }): ListedLock => {
+          const ageMs = Math.max(0, nowMs - owner.beganMs);
+          return { kind: "interactive", transaction: owner.id, shard, ...keyIn(name), isExclusive, waitsFor, ageMs };
+        },
+      );
+    });
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return errorResult(cause.code, cause.message);
+    throw cause;
+  }
+}
+
+function commitLocks({ shard, owner, isHeld, waitsFor: holder, keys }: LockReport): readonly ListedLock[] {
+  const waitsFor = isHeld ? null : [holder].filter((name) => name !== "");
+  return keys.map((key) => ({ kind: "commit", transaction: owner, shard, ...key, waitsFor, ageMs: null }));
+}

@@ -1,0 +1,305 @@
+/**
+ * One attempt of an interactive transaction, at the node of its client (interactive.ts has the contract). Operations run in a
+ * workspace over the versions that it has read; no shard sees its writes before the commit. The commit is one transaction of plain
+ * writes with all reads as conditions, so it takes effect at an instant at which they are still true. Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Timer } from "../../env/clock.ts";
+import { CommandType, type Once } from "../../record/command-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { runSteps, type Steps } from "../commit/steps.ts";
+import type { Ordering } from "../coordinator.ts";
+import { Feature } from "../features.ts";
+import { Draft } from "./draft.ts";
+import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
+import type { Done, InteractiveTransaction, PageWish, TransactionTerms } from "./interactive.ts";
+import { LockSet, type WantedLock } from "./lock-set.ts";
+import type { LockOwner } from "./lock-table.ts";
+import { rangePage } from "./range-page.ts";
+import { conflict, ReadSet } from "./read-set.ts";
+
+/** Other writes wait this long for a lock that the user has asked for. For automatic locks the time doubles with each conflict. */
+const DELAY_MS_MAX = 1_000;
+const DELAY_MS_MIN = 25;
+/** The memory of one transaction: this much, and eight of the longest values. */
+const HELD_BYTES_MAX = 64 * 1024 * 1024;
+const HELD_VALUES_MAX = 8;
+/** Keys that are read at once. Their values may all be of the largest size. */
+const PORTION_KEYS = 32;
+const NOTHING_DONE = "nothing was done";
+
+const NOT_AGREED = errorResult("CONFIG", "interactive transactions need all members to run a build that has them");
+const COMMITTED = errorResult("INVALID_ARGUMENT", "the transaction has been committed");
+
+/** What an attempt passes on to the next. */
+export interface Lineage {
+  readonly owner: LockOwner;
+  readonly conflictCount: number;
+  readonly locks: readonly WantedLock[];
+  /** Its reads have met conflicts repeatedly, so it begins with a moment. */
+  readonly needsMoment: boolean;
+}
+
+interface Call {
+  readonly steps: Steps<Result>;
+  readonly byteCount: number;
+  readonly done: Done;
+}
+
+export class OpenTransaction implements InteractiveTransaction {
+  readonly #host: Host;
+  readonly #terms: TransactionTerms;
+  /** Its own, so that it never queues behind a write of its connection that waits for its locks. */
+  readonly #ordering: Ordering;
+  readonly #reads: ReadSet;
+  readonly #locks: LockSet;
+  readonly #timer: Timer;
+  readonly #calls: Call[] = [];
+  #lineage: Lineage;
+  #draft: Draft | null;
+  #queuedBytes = 0;
+  #isRunning = false;
+  #isPumping = false;
+  #isCommitting = false;
+  #isCommitSent = false;
+  /** The answer to all further calls. */
+  #ending: Result | null = null;
+
+  constructor(host: Host, terms: TransactionTerms, lineage: Lineage) {
+    const { time } = host.node;
+    this.#host = host;
+    this.#terms = terms;
+    this.#lineage = lineage;
+    this.#ordering = host.coordinator.newOrdering();
+    this.#reads = new ReadSet(host, this.#ordering, terms);
+    this.#locks = new LockSet(host, lineage.owner);
+    this.#draft = new Draft(host);
+    this.#timer = time.after(terms.timeoutMs, () => {
+      this.rollBack(`ran out of time after ${terms.timeoutMs} ms`);
+      terms.expired?.();
+    });
+  }
+
+  get heldBytes(): number {
+    return this.#queuedBytes + this.#reads.heldBytes + this.#locks.heldBytes + (this.#draft?.heldBytes ?? 0);
+  }
+
+  start(done: Done): void {
+    this.#enqueue(this.#start(), [], done);
+  }
+
+  execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number, done: Done): void {
+    const own = groups.map(({ conditions, operations }) => ({
+      conditions: conditions.map(copied),
+      operations: operations.map(copied),
+    }));
+    this.#enqueue(
+      this.#execute(bucket, own, resultBytesMax),
+      own.flatMap((group) => [...group.conditions, ...group.operations]),
+      done,
+    );
+  }
+
+  range(bucket: string, { prefix, lower, upper, isReverse, keysOnly, limit }: PageWish, done: Done): void {
+    const wish = {
+      prefix: new Uint8Array(prefix),
+      lower: lower && copied(lower),
+      upper: upper && copied(upper),
+      isReverse,
+      keysOnly,
+      limit,
+    };
+    this.#enqueue(
+      this.#range(bucket, wish),
+      [{ key: prefix }, lower, upper].filter((bound) => bound !== null),
+      done,
+    );
+  }
+
+  lock(bucket: string, keys: readonly Uint8Array[], isExclusive: boolean, done: Done): void {
+    const locks = keys.map((key) => copied({ bucket, key, isExclusive }));
+    this.#enqueue(this.#lock(locks), locks, done);
+  }
+
+  commit(once: Once | undefined, done: Done): void {
+    this.#enqueue(this.#commit(once), [], done);
+  }
+
+  rollBack(why: string): void {
+    this.#timer.cancel();
+    if (!this.#isCommitSent) this.#end(errorResult("ABORTED", `the transaction ${why}; ${NOTHING_DONE}`));
+  }
+
+  fail(why: string): void {
+    this.execute("", [], 0, () => this.rollBack(why));
+  }
+
+  repeated(terms: TransactionTerms): InteractiveTransaction {
+    this.rollBack("was begun again");
+    return new OpenTransaction(this.#host, terms, this.#lineage);
+  }
+
+  // ── the calls ──
+
+  *#start(): Steps<Result> {
+    if (!this.#host.node.features.isAgreed(Feature.interactiveTransactions)) throwIfError(NOT_AGREED);
+    const { locks, conflictCount, needsMoment } = this.#lineage;
+    if (conflictCount === 0) return OK;
+    this.#locks.delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** conflictCount);
+    yield* this.#locks.take(
+      locks.filter(({ bucket, key }) => this.#terms.mayLock(bucket, key)),
+      false,
+    );
+    if (needsMoment) yield* this.#reads.view();
+    return OK;
+  }
+
+  *#execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number): Steps<Result> {
+    const missing = this.#openDraft().missingKeys(bucket, groups);
+    for (let start = 0; start < missing.length; start += PORTION_KEYS) {
+      const keys = missing.slice(start, start + PORTION_KEYS);
+      const found = yield* this.#reads.read(keys);
+      for (const [i, key] of keys.entries()) this.#openDraft().load(key, found[i]!);
+    }
+    const results = this.#openDraft().execute(bucket, groups, resultBytesMax, (key) =>
+      this.#locks.want({ ...key, isExclusive: true }),
+    );
+    return { kind: "results", results };
+  }
+
+  *#range(bucket: string, wish: PageWish): Steps<Result> {
+    const own = this.#openDraft().writesIn(bucket, wish.keysOnly);
+    return yield* rangePage(this.#reads, this.#host.coordinator.bucket(bucket), wish, own);
+  }
+
+  *#lock(locks: readonly WantedLock[]): Steps<Result> {
+    for (const lock of locks) this.#locks.want(lock);
+    this.#locks.delayMs = DELAY_MS_MAX;
+    yield* this.#locks.take(locks, false);
+    return OK;
+  }
+
+  *#commit(once: Once | undefined): Steps<Result> {
+    const { coordinator } = this.#host;
+    const writes = this.#openDraft().writes();
+    this.#isCommitting = true;
+    if (writes.length > 0) {
+      const operations = writes.map(({ bucket, key, value, expiryMs }): TransactionOperation => {
+        const type = value === null ? CommandType.delete : CommandType.put;
+        return { kind: "write", type, modifiers: 0, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
+      });
+      const transaction = {
+        conditions: this.#reads.conditions(),
+        ranges: this.#reads.ranges,
+        operations,
+        isBulk: true,
+      };
+      // Without this, a transaction that takes no locks would overtake those that do.
+      yield* this.#locks.take(
+        writes.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
+        true,
+      );
+      throwIfError(this.#ending);
+      this.#isCommitSent = true;
+      const bucket = coordinator.bucket(writes[0]!.bucket);
+      yield* askAll(1, (waiter) =>
+        coordinator.transact(this.#ordering, bucket, transaction, waiter, 0, { once, isVersioned: false }),
+      );
+    }
+    this.#timer.cancel();
+    this.#end(COMMITTED);
+    return OK;
+  }
+
+  /** Throws if it has ended, or takes too much memory. */
+  #openDraft(): Draft {
+    throwIfError(this.#ending);
+    const bytesMax = HELD_BYTES_MAX + HELD_VALUES_MAX * this.#host.node.commonValueBytesMax;
+    if (this.heldBytes > bytesMax)
+      throw new EnvelopeError("TOO_LARGE", `a transaction takes at most ${bytesMax} bytes of memory`);
+    return this.#draft!;
+  }
+
+  // ── their order, and the end ──
+
+  #enqueue(steps: Steps<Result>, items: readonly { key: Uint8Array; value?: Uint8Array }[], done: Done): void {
+    const byteCount = items.reduce(
+      (sum, { key, value }) => sum + KEY_COST_BYTES + key.length + (value?.length ?? 0),
+      0,
+    );
+    this.#queuedBytes += byteCount;
+    this.#calls.push({ steps, byteCount, done });
+    this.#pump();
+  }
+
+  /** A loop, because many calls end at once. */
+  #pump(): void {
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    while (!this.#isRunning && this.#calls.length > 0) runSteps(this.#host.dispatcher, this.#run(this.#calls.shift()!));
+    this.#isPumping = false;
+  }
+
+  *#run({ steps, byteCount, done }: Call): Steps<void> {
+    this.#isRunning = true;
+    let result = this.#ending;
+    try {
+      if (result === null) {
+        this.#openDraft();
+        const own = yield* steps;
+        result = this.#ending === COMMITTED ? own : (this.#ending ?? own);
+      }
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      result = this.#ending ?? this.#fail(cause);
+    }
+    this.#queuedBytes -= byteCount;
+    done(result);
+    this.#isRunning = false;
+    this.#pump();
+  }
+
+  #fail(cause: EnvelopeError): Result {
+    const { code, message, retry } = cause.code === "CONFLICT" ? conflict() : cause;
+    if (code === "CONFLICT" || code === "DEADLOCK") this.#noteConflict(code);
+    const isInDoubt = this.#isCommitSent && (retry === "unknown" || code === "IO" || code === "CORRUPTION");
+    const isOutage = !isInDoubt && (retry === "unknown" || code === "HISTORY_GONE");
+    const failure = errorResult(
+      isOutage ? "UNAVAILABLE" : code,
+      isInDoubt || message.endsWith(NOTHING_DONE) ? message : `${message}; ${NOTHING_DONE}`,
+    );
+    this.#end(failure);
+    return failure;
+  }
+
+  /** An attempt that fails before its commit may have been about to write the keys that it has read. */
+  #noteConflict(code: "CONFLICT" | "DEADLOCK"): void {
+    const locks = this.#locks;
+    const isExclusive = !this.#isCommitting;
+    for (const [name, { bucket, key }] of this.#reads.keys) {
+      if (!locks.wanted.has(name) && locks.wanted.size < TRANSACTION_LOCKS_MAX)
+        locks.want({ bucket, key, isExclusive });
+    }
+    for (const lock of this.#lineage.locks) if (locks.wanted.size < TRANSACTION_LOCKS_MAX) locks.want(lock);
+    const { owner, conflictCount } = this.#lineage;
+    const needsMoment = conflictCount > 0 && code === "CONFLICT" && !this.#isCommitting;
+    this.#lineage = { owner, conflictCount: conflictCount + 1, locks: [...locks.wanted.values()], needsMoment };
+  }
+
+  #end(ending: Result): void {
+    if (this.#ending !== null) return;
+    this.#ending = ending;
+    this.#draft = null;
+    this.#reads.close();
+    this.#locks.close();
+  }
+}
+
+/** Not in a slab, which a transaction would keep alive for long. */
+function copied<Item extends { readonly key: Uint8Array; readonly value?: Uint8Array }>(item: Item): Item {
+  const key = new Uint8Array(item.key);
+  return item.value === undefined ? { ...item, key } : { ...item, key, value: new Uint8Array(item.value) };
+}

@@ -1,0 +1,101 @@
+/** One page of a scan inside a transaction: the entries of all shards at its moment, under its own writes. Main thread only. */
+import { byteString, compareBytes } from "../../core/bytes.ts";
+import { keyBounds } from "../../core/key-bounds.ts";
+import type { EntriesResult, ScanEntry } from "../../record/result.ts";
+import type { Steps } from "../commit/steps.ts";
+import type { BucketRef } from "../coordinator.ts";
+import type { PastView } from "../moments/moments.ts";
+import { askAll } from "./host.ts";
+import type { PageWish } from "./interactive.ts";
+import type { ReadSet } from "./read-set.ts";
+
+const PAGE_ENTRIES_MAX = 512;
+const PAGE_BYTES_MAX = 256 * 1024;
+
+/** The keys of the bucket that the transaction may have changed. */
+export interface OwnWrites {
+  readonly keys: readonly Uint8Array[];
+  /** Null: the key is absent. */
+  entryOf(key: Uint8Array): ScanEntry | null;
+}
+
+/** A page that is cut has at least one entry. Only the range up to its last entry counts as read. */
+export function* rangePage(reads: ReadSet, bucket: BucketRef, wish: PageWish, own: OwnWrites): Steps<EntriesResult> {
+  const view = yield* reads.view();
+  const limit = Math.min(wish.limit === 0 ? PAGE_ENTRIES_MAX : wish.limit, PAGE_ENTRIES_MAX);
+  for (let rest = { ...wish, limit }; ; ) {
+    const { stored, frontier } = yield* storedEntries(view, bucket, rest);
+    const { entries, last = frontier } = merged(upTo(rest, frontier), stored, own);
+    const covered = upTo(rest, last);
+    const isCovered = rangeTest(covered);
+    reads.addRange(
+      bucket.name,
+      keyBounds(covered.prefix, covered.lower, covered.upper),
+      stored.filter(({ key }) => isCovered(key)),
+    );
+    if (entries.length > 0 || last === null) return { kind: "entries", entries, isCut: last !== null };
+    rest = { ...rest, [wish.isReverse ? "upper" : "lower"]: { key: last, isInclusive: false } };
+  }
+}
+
+/** All shards have given their keys up to the frontier; null: up to the end. */
+function* storedEntries(
+  view: PastView,
+  bucket: BucketRef,
+  wish: PageWish,
+): Steps<{ stored: readonly ScanEntry[]; frontier: Uint8Array | null }> {
+  const { shardCount } = view;
+  const { limit, ...range } = wish;
+  const scan = {
+    ...range,
+    entriesMax: Math.ceil(limit / shardCount) + 8,
+    bytesMax: Math.ceil(PAGE_BYTES_MAX / shardCount),
+  };
+  const stored: ScanEntry[] = [];
+  const ends: Uint8Array[] = [];
+  yield* askAll(
+    shardCount,
+    (waiter, shard) => view.scan(bucket, shard, scan, waiter, shard),
+    (page) => {
+      if (page.kind !== "entries") return;
+      for (const entry of page.entries) stored.push({ ...entry, key: entry.key.slice(), value: entry.value.slice() });
+      if (page.isCut) ends.push(stored.at(-1)!.key);
+    },
+  );
+  return { stored, frontier: ends.sort(orderOf(wish))[0] ?? null };
+}
+
+/** `last`: the key at which the page became full. */
+function merged(
+  wish: PageWish,
+  stored: readonly ScanEntry[],
+  own: OwnWrites,
+): { entries: readonly ScanEntry[]; last?: Uint8Array } {
+  const isInside = rangeTest(wish);
+  const order = orderOf(wish);
+  const sources = new Map<string, { readonly key: Uint8Array; readonly entry?: ScanEntry }>();
+  for (const entry of stored) if (isInside(entry.key)) sources.set(byteString(entry.key), { key: entry.key, entry });
+  for (const key of own.keys) if (isInside(key)) sources.set(byteString(key), { key });
+  const entries: ScanEntry[] = [];
+  let byteCount = 0;
+  for (const { key, entry = own.entryOf(key) } of [...sources.values()].sort((a, b) => order(a.key, b.key))) {
+    if (entry === null) continue;
+    entries.push(entry);
+    byteCount += key.length + entry.value.length;
+    if (entries.length === wish.limit || byteCount >= PAGE_BYTES_MAX) return { entries, last: key };
+  }
+  return { entries };
+}
+
+function upTo(wish: PageWish, key: Uint8Array | null): PageWish {
+  return key === null ? wish : { ...wish, [wish.isReverse ? "lower" : "upper"]: { key, isInclusive: true } };
+}
+
+function rangeTest({ prefix, lower, upper }: PageWish): (key: Uint8Array) => boolean {
+  const { low, high } = keyBounds(prefix, lower, upper);
+  return (key) => compareBytes(key, low) >= 0 && (high === null || compareBytes(key, high) < 0);
+}
+
+function orderOf({ isReverse }: PageWish): (a: Uint8Array, b: Uint8Array) => number {
+  return isReverse ? (a, b) => compareBytes(b, a) : compareBytes;
+}

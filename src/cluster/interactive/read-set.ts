@@ -1,0 +1,167 @@
+/**
+ * The reads of one attempt of a transaction. They become the conditions of its commit.
+ *
+ * Invariant: everything that it has returned was true at one instant during the attempt. While there are few reads, it reads the
+ * present and then checks all of them together, which writes nothing. With more reads or a scan it takes a moment, checks the earlier
+ * reads against that once, and reads there from then on. Main thread only.
+ */
+import { equalBytes } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
+import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
+import type { Steps } from "../commit/steps.ts";
+import type { Ordering, Waiter } from "../coordinator.ts";
+import type { Moment, PastView } from "../moments/moments.ts";
+import { askAll, awaited, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
+import type { TransactionTerms } from "./interactive.ts";
+
+const CHECKED_KEYS_MAX = 16;
+/** A transaction that reads more cannot write. */
+const KEYS_MAX = 100_000;
+const RANGES_MAX = 1024;
+const BYTES_MAX = 48 * 1024 * 1024;
+
+type Found = StampedResult | null;
+type Read = Condition & BucketKey;
+
+export class ReadSet {
+  readonly keys = new Map<string, Read>();
+  readonly ranges: RangeCondition[] = [];
+  heldBytes = 0;
+  readonly #host: Host;
+  readonly #ordering: Ordering;
+  readonly #deadlineMs: number;
+  readonly #owner: string;
+  #moment: Moment | null = null;
+  #isPartial = false;
+  #isClosed = false;
+
+  constructor(host: Host, ordering: Ordering, { timeoutMs, owner }: TransactionTerms) {
+    this.#host = host;
+    this.#ordering = ordering;
+    this.#deadlineMs = host.node.time.monotonicMs() + timeoutMs;
+    this.#owner = owner;
+  }
+
+  /** Reads keys for the first time. Throws CONFLICT if an earlier read is outdated. */
+  *read(keys: readonly BucketKey[]): Steps<readonly Found[]> {
+    const isFew = this.#moment === null && this.keys.size + keys.length <= CHECKED_KEYS_MAX;
+    const view = isFew ? null : yield* this.view();
+    const found = yield* this.#fetch(keys, view, false);
+    const reads = keys.map((key, i) => readOf(key, found[i]!));
+    if (view === null && !(yield* this.#holdTogether([...this.keys.values(), ...reads]))) {
+      if (this.keys.size > 0) throw conflict();
+      yield* this.view();
+      return yield* this.read(keys);
+    }
+    for (const read of reads) this.#add(read);
+    return found;
+  }
+
+  /** The moment of all further reads. Throws CONFLICT if an earlier read is outdated. */
+  *view(): Steps<PastView> {
+    const { coordinator, node } = this.#host;
+    if (this.#moment !== null) return coordinator.moments.at(this.#moment.stamp);
+    const leaseMs = Math.max(1, Math.ceil(this.#deadlineMs - node.time.monotonicMs()));
+    const taken = yield* awaited<Moment | Result>((done) =>
+      coordinator.moments.take({ leaseMs, owner: this.#owner }, done),
+    );
+    if ("kind" in taken) throwIfError(taken);
+    else this.#moment = taken;
+    const view = coordinator.moments.at(this.#moment!.stamp);
+    if (this.#isClosed) this.close();
+    const earlier = [...this.keys.values()];
+    const found = yield* this.#fetch(earlier, view, true);
+    if (!earlier.every((read, i) => isCurrent(read, found[i]!))) throw conflict();
+    return view;
+  }
+
+  /** The range held exactly these entries at the moment. Pages of one scan become one range. */
+  addRange(bucket: string, { low, high }: Pick<RangeCondition, "low" | "high">, entries: readonly ScanEntry[]): void {
+    for (const { key, stamp } of entries) this.#add({ kind: "stamp", bucket, key, high: stamp!.high, low: stamp!.low });
+    const last = this.ranges.at(-1);
+    const count = entries.length;
+    if (last?.bucket === bucket && last.high !== null && equalBytes(last.high, low)) {
+      this.ranges.splice(-1, 1, { ...last, high, count: last.count + count });
+    } else if (last?.bucket === bucket && high !== null && equalBytes(last.low, high)) {
+      this.ranges.splice(-1, 1, { ...last, low, count: last.count + count });
+    } else if (this.#makeRoom(this.ranges.length < RANGES_MAX, low.length + (high?.length ?? 0))) {
+      this.ranges.push({ bucket, low, high, count });
+    }
+  }
+
+  /** Throws TOO_LARGE. */
+  conditions(): readonly Condition[] {
+    if (!this.#isPartial) return [...this.keys.values()];
+    const limits = `${KEYS_MAX} keys and ${RANGES_MAX} ranges, whose names take at most ${BYTES_MAX} bytes of memory`;
+    throw new EnvelopeError("TOO_LARGE", `a transaction that writes reads at most ${limits}`);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#moment !== null) this.#host.coordinator.moments.release(this.#moment);
+    this.#moment = null;
+    this.keys.clear();
+    this.ranges.length = 0;
+    this.heldBytes = 0;
+  }
+
+  #add(read: Read): void {
+    const name = nameOf(read);
+    if (!this.keys.has(name) && this.#makeRoom(this.keys.size < KEYS_MAX, 2 * read.key.length))
+      this.keys.set(name, read);
+  }
+
+  #makeRoom(isWithinCount: boolean, byteCount: number): boolean {
+    this.#isPartial ||= !isWithinCount || this.heldBytes > BYTES_MAX;
+    if (!this.#isPartial) this.heldBytes += KEY_COST_BYTES + byteCount;
+    return !this.#isPartial;
+  }
+
+  *#fetch(keys: readonly BucketKey[], view: PastView | null, metadataOnly: boolean): Steps<readonly Found[]> {
+    const { coordinator } = this.#host;
+    const found = keys.map((): Found => null);
+    const ask = (waiter: Waiter, i: number): void => {
+      const { bucket, key } = keys[i]!;
+      if (view !== null) view.get(coordinator.bucket(bucket), key, metadataOnly, waiter, i);
+      else coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), metadataOnly, waiter, i);
+    };
+    yield* askAll(keys.length, ask, (result, i) => {
+      if (result.kind === "stamped") found[i] = { ...result, value: result.value.slice() };
+    });
+    return found;
+  }
+
+  *#holdTogether(conditions: readonly Read[]): Steps<boolean> {
+    if (conditions.length < 2) return true;
+    const { coordinator } = this.#host;
+    const bucket = coordinator.bucket(conditions[0]!.bucket);
+    const result = yield* awaited<Result>((done) =>
+      coordinator.transact(
+        this.#ordering,
+        bucket,
+        { conditions, operations: [] },
+        { resolve: (_, one) => done(one) },
+        0,
+      ),
+    );
+    if (result.kind === "error" && result.code === "CONFLICT") return false;
+    throwIfError(result);
+    return true;
+  }
+}
+
+export function conflict(): EnvelopeError {
+  return new EnvelopeError("CONFLICT", "something that the transaction has read was changed; nothing was done");
+}
+
+function readOf({ bucket, key }: BucketKey, found: Found): Read {
+  return found === null
+    ? { kind: "absent", bucket, key }
+    : { kind: "stamp", bucket, key, high: found.stampHigh, low: found.stampLow };
+}
+
+function isCurrent(read: Read, found: Found): boolean {
+  return read.kind === "stamp" ? read.high === found?.stampHigh && read.low === found.stampLow : found === null;
+}

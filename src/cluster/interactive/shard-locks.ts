@@ -1,0 +1,136 @@
+/**
+ * The leader's side of the locks of interactive transactions in one shard. They are in memory only, and end with the leadership or
+ * with their lease. They give progress under contention; safety comes from the conditions of the commit.
+ *
+ * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only (commit/lock-gate.ts).
+ * Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Clock } from "../../env/clock.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
+import type { Delay } from "../commit/lock-gate.ts";
+import type { ShardGroup } from "../shard-group.ts";
+import { decodeBody, encodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
+import { type LockOutcome, LockTable } from "./lock-table.ts";
+
+/** Held and requested locks of one shard: about 100 MB. */
+const LOCKS_MAX = 200_000;
+const ROWS_MAX = 1_000;
+const SWEEP_MS = 25;
+
+const DIED = errorResult("DEADLOCK", "waiting for an older transaction's lock could be a deadlock; nothing was done");
+const FULL = errorResult("OVERLOADED", `a shard has at most ${LOCKS_MAX} locks; nothing was done`);
+const ANY_READ = { type: "get", bucket: SYSTEM_BUCKET, key: EMPTY_BYTES, metadataOnly: true } as const;
+
+type Answer = (result: Result) => void;
+
+interface Lease {
+  renewedMs: number;
+  delayMs: number;
+  isCommitting: boolean;
+  /** The call that waits for locks. */
+  call: { readonly sinceMs: number; readonly answer: Answer } | null;
+}
+
+export class ShardLocks {
+  readonly #group: ShardGroup;
+  readonly #clock: Clock;
+  /** A call or a write waits at most this long, so that a node that has forwarded it still gets the answer. */
+  readonly #waitMsMax: number;
+  readonly #table = new LockTable();
+  readonly #leases = new Map<string, Lease>();
+  #isSweepDue = false;
+
+  constructor(group: ShardGroup, clock: Clock, requestTimeoutMs: number) {
+    this.#group = group;
+    this.#clock = clock;
+    this.#waitMsMax = requestTimeoutMs / 4;
+  }
+
+  lock(body: Uint8Array, answer: Answer): void {
+    const { owner, isHolding, isCommitting, delayMs, keys } = decodeBody(LOCK_CALL, body);
+    if (this.#table.size + keys.length > LOCKS_MAX) return answer(FULL);
+    const renewedMs = this.#clock.monotonicMs();
+    const lease = this.#leases.get(owner.id) ?? { renewedMs, delayMs, isCommitting, call: null };
+    const [replaced, call] = [lease.call, { sinceMs: renewedMs, answer }];
+    this.#leases.set(owner.id, Object.assign(lease, { renewedMs, delayMs, isCommitting, call }));
+    if (delayMs > 0) this.#group.locks.setDelay(this.#delay);
+    this.#sweepLater();
+    const decided = (outcome: LockOutcome): void => {
+      if (lease.call !== call) return;
+      lease.call = null;
+      if (outcome !== "granted") answer(outcome === "died" ? DIED : NIL);
+      else if (isCommitting) answer(OK);
+      // Writes that waited for the last holder are proposed first.
+      else if (this.#group.locks.waitingCount > 0) this.#clock.after(1, () => this.#answerAfterWrites(answer));
+      else this.#answerAfterWrites(answer);
+    };
+    const wanted = new Map(keys.map(({ name, isExclusive }) => [name, isExclusive]));
+    this.#table.acquire({ owner, isHolding, wanted, answer: decided });
+    replaced?.answer(NIL);
+  }
+
+  renew(id: string): void {
+    const lease = this.#leases.get(id);
+    if (lease !== undefined) lease.renewedMs = this.#clock.monotonicMs();
+  }
+
+  unlock(id: string): void {
+    this.#leases.delete(id);
+    if (this.#leases.size === 0) this.#group.locks.setDelay(null);
+    else this.#group.locks.changed();
+    this.#table.release(id);
+  }
+
+  list(): Result {
+    return { kind: "bytes", bytes: encodeBody(LOCK_ROWS, [...this.#table.rows().take(ROWS_MAX)]) };
+  }
+
+  /** The holder must read what was proposed before it got the lock, or its commit would fail. */
+  #answerAfterWrites(answer: Answer): void {
+    const { admission, openIndex, commitIndex } = this.#group;
+    if (openIndex <= commitIndex || admission?.readLatest(ANY_READ, { resolve: () => answer(OK) }) !== true) answer(OK);
+  }
+
+  readonly #delay: Delay = (write, { keys }) => {
+    for (const { bucket, key } of keys) {
+      for (const { id } of this.#table.holdersOf(lockName(bucket, key))) {
+        const lease = this.#leases.get(id);
+        // A transaction that arrives now may be the holder's own commit.
+        if (
+          lease === undefined ||
+          lease.delayMs === 0 ||
+          (lease.isCommitting && write.type === CommandType.transaction)
+        )
+          continue;
+        const untilMs = this.#clock.monotonicMs() + Math.min(lease.delayMs, this.#waitMsMax);
+        return () => this.#leases.get(id) === lease && this.#clock.monotonicMs() < untilMs;
+      }
+    }
+    return null;
+  };
+
+  #sweepLater(): void {
+    if (this.#isSweepDue) return;
+    this.#isSweepDue = true;
+    this.#clock.after(SWEEP_MS, () => this.#sweep());
+  }
+
+  /** A request keeps its place in the table while its call is repeated. */
+  #sweep(): void {
+    this.#isSweepDue = false;
+    const nowMs = this.#clock.monotonicMs();
+    const isLeading = this.#group.role === "leader" && !this.#group.isStopped;
+    for (const lease of [...this.#leases.values()]) {
+      const { call } = lease;
+      if (call === null || (isLeading && nowMs - call.sinceMs < this.#waitMsMax)) continue;
+      lease.call = null;
+      call.answer(NIL);
+    }
+    for (const [id, { renewedMs }] of this.#leases) if (!isLeading || nowMs - renewedMs > LEASE_MS) this.unlock(id);
+    this.#group.locks.changed();
+    if (this.#leases.size > 0) this.#sweepLater();
+  }
+}

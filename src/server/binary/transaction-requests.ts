@@ -1,0 +1,160 @@
+/**
+ * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session has checked
+ * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
+ */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Done, InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
+import { unreachable } from "../../core/assert.ts";
+import { ownedSession } from "../../core/session-owner.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { OK, type Result } from "../../record/result.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import type { BinaryLimits, BinaryReply, KeyOperation, Once, TransactionRequest } from "../../wire/binary-messages.ts";
+import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
+import { bucketNameProblem } from "./bucket-requests.ts";
+import type { Guard } from "./guard.ts";
+import { isVersionedRead, problemWith, transactionCondition, transactionPart, WriteCommand } from "./key-commands.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import { failure, formOf, operationReply } from "./replies.ts";
+import type { ReplySink } from "./reply-sink.ts";
+
+/** With one value of the largest size behind them, the results of a step fit into a frame. */
+const RESULT_BYTES_MAX = 100 * 1024;
+
+const NOT_OPEN = failure(
+  "ABORTED",
+  "the transaction is not open: it has ended or run out of time; this request did nothing",
+);
+const NO_VERSIONS = failure("INVALID_ARGUMENT", "a transaction reads no versions");
+const BAD_TIMEOUT = failure("INVALID_ARGUMENT", `timeoutMs of a transaction is 1 to ${TRANSACTION_MS_MAX}`);
+const COMMAND = new WriteCommand();
+
+type RequestOf<Type> = Extract<TransactionRequest, { readonly type: Type }>;
+
+export class TransactionRequests {
+  readonly #coordinator: Coordinator;
+  readonly #limits: BinaryLimits;
+  readonly #pending: PendingRequests;
+  readonly #sink: ReplySink;
+  readonly #guard: Guard;
+  readonly #open = new Map<number, InteractiveTransaction>();
+
+  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink, guard: Guard) {
+    this.#coordinator = coordinator;
+    this.#limits = limits;
+    this.#pending = pending;
+    this.#sink = sink;
+    this.#guard = guard;
+  }
+
+  get heldBytes(): number {
+    let total = 0;
+    if (this.#open.size > 0) for (const { heldBytes } of this.#open.values()) total += heldBytes;
+    return total;
+  }
+
+  handle(id: number, request: TransactionRequest, deadlineMs: number): void {
+    const problem = this.#problemWith(request);
+    if (problem !== null) return this.#sink.reply(id, problem);
+    const pending = this.#pending.beginOther(id, deadlineMs, request.type === "commit" || request.type === "step");
+    const forms = request.type === "step" ? request.operations.map(formOf) : [];
+    this.#carryOut(request, (result) => {
+      const results = result.kind === "results" ? result.results.map((one, i) => operationReply(forms[i]!, one)) : null;
+      this.#pending.finish(pending, this.#sink, results === null ? replyTo(result) : { type: "results", results });
+    });
+  }
+
+  /** The client has disconnected. */
+  end(): void {
+    for (const transaction of this.#open.values()) transaction.rollBack("has lost its client");
+    this.#open.clear();
+  }
+
+  #carryOut(request: TransactionRequest, done: Done): void {
+    if (request.type === "settle") return this.#coordinator.interactive.settle(this.#owned(request.once), done);
+    if (request.type === "begin") return this.#begin(request).start(done);
+    const number = request.transaction;
+    const transaction = this.#open.get(number);
+    if (transaction === undefined) return done(OK);
+    switch (request.type) {
+      case "step": {
+        const groups = request.operations.map((operation) => this.#groupOf(request.bucket, operation));
+        return transaction.execute(request.bucket, groups, RESULT_BYTES_MAX, done);
+      }
+      case "range":
+        return transaction.range(request.bucket, request, done);
+      case "lock":
+        return transaction.lock(request.bucket, request.keys, !request.isShared, done);
+      case "commit":
+        return transaction.commit(request.once === null ? undefined : this.#owned(request.once), (result) => {
+          if (result.kind !== "error" && this.#open.get(number) === transaction) this.#open.delete(number);
+          done(result);
+        });
+      case "rollback":
+        this.#open.delete(number);
+        transaction.rollBack("was rolled back");
+        return done(OK);
+      default:
+        unreachable(request);
+    }
+  }
+
+  #begin({ transaction: number, timeoutMs }: RequestOf<"begin">): InteractiveTransaction {
+    const terms: TransactionTerms = {
+      timeoutMs,
+      owner: this.#guard.sessionOwner,
+      mayLock: (bucket, key) => this.#guard.mayLock(bucket, key),
+      expired: () => this.#open.delete(number),
+    };
+    const transaction = this.#open.get(number)?.repeated(terms) ?? this.#coordinator.interactive.begin(terms);
+    this.#open.set(number, transaction);
+    return transaction;
+  }
+
+  #problemWith(request: TransactionRequest): BinaryReply | null {
+    if (request.type === "settle" || request.type === "rollback") return null;
+    if (request.type === "begin") return this.#beginProblem(request);
+    if (!this.#open.has(request.transaction)) return NOT_OPEN;
+    if (request.type === "commit") return null;
+    let problem: BinaryReply | null = bucketNameProblem(request.bucket);
+    for (const key of request.type === "lock" ? request.keys : [])
+      problem ??= problemWith({ type: "persist", key }, this.#limits, false);
+    for (const operation of request.type === "step" ? request.operations : []) {
+      problem ??= isVersionedRead(operation)
+        ? NO_VERSIONS
+        : problemWith(operation, this.#limits, operation.type === "check");
+    }
+    return problem;
+  }
+
+  #beginProblem({ transaction, timeoutMs }: RequestOf<"begin">): BinaryReply | null {
+    if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX) return BAD_TIMEOUT;
+    // Requests that wait for locks must not stall the connection of the holder.
+    const countMax = Math.min(TRANSACTIONS_OF_CONNECTION_MAX, this.#limits.requestsInflightMax);
+    if (this.#open.size < countMax || this.#open.has(transaction)) return null;
+    return failure("OVERLOADED", `a connection has at most ${countMax} transactions at a time`);
+  }
+
+  #groupOf(bucket: string, operation: KeyOperation): Transaction {
+    const { key } = operation;
+    if (operation.type === "getField")
+      return { conditions: [], operations: [{ kind: "read", key, metadataOnly: false }] };
+    const condition = transactionCondition(operation);
+    const nowMs = this.#coordinator.timeOf(this.#coordinator.bucket(bucket), rangeOf(key));
+    return {
+      conditions: condition === null ? [] : [condition],
+      operations: [transactionPart(operation, nowMs, COMMAND)],
+    };
+  }
+
+  #owned({ session, sequence }: Once): Once {
+    return { session: ownedSession(this.#guard.sessionOwner, session), sequence };
+  }
+}
+
+function replyTo(result: Result): BinaryReply {
+  if (result.kind === "error") return failure(result.code, result.message);
+  if (result.kind === "entries") return { type: "entries", entries: result.entries, isCut: result.isCut };
+  if (result.kind === "integer") return { type: "flag", value: result.value !== 0n };
+  return { type: "done", durability: result.kind === "ok" ? result.durability : "sync" };
+}

@@ -1,0 +1,124 @@
+/** BEGIN, COMMIT, ROLLBACK, LOCK, RANGE and LOCKS on a node with four shards. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { connect, type Transaction } from "../../src/client.ts";
+import { open } from "../../src/embedded.ts";
+import { type TextClient, textClient, until } from "./text-client.ts";
+
+let db: Awaited<ReturnType<typeof open>>;
+let address: string;
+
+beforeAll(async () => {
+  db = await open({ path: ":memory:", shards: 4 });
+  address = (await db.serve({ client: "127.0.0.1:0" })).client;
+});
+afterAll(() => db.close());
+
+const all = (send: TextClient, lines: string): Promise<unknown[]> => Promise.all(lines.split("; ").map(send));
+const error = (word: string): unknown => expect.stringMatching(new RegExp(`^-${word} `));
+
+test("commands on keys are answered at once and take effect at COMMIT", async () => {
+  using a = textClient(address);
+  using b = textClient(address);
+  expect(
+    await all(a, "SET p:0 0; BEGIN; MSET p:1 1 p:2 2; INCR p:1; RENAME p:2 p:3; MSETNX p:0 9 p:9 9; MGET p:1 p:2 p:3"),
+  ).toEqual(["OK", "OK", "OK", 2, "OK", 0, ["2", null, "2"]]);
+  expect(await all(a, "RANGE p: LIMIT 2; RANGE p: AFTER p:1; RANGE p: AFTER p:1 REV")).toEqual([
+    ["p:1", ["p:0", "0", "p:1", "2"]],
+    [null, ["p:3", "2"]],
+    [null, ["p:0", "0"]],
+  ]);
+  expect(await b("EXISTS p:1 p:3")).toBe(0);
+  expect(await all(a, "SELECT 1; SET p:1 other; COMMIT; BEGIN; DEL p:1; ROLLBACK; GET p:1")).toEqual([
+    "OK",
+    "OK",
+    "OK",
+    "OK",
+    1,
+    "OK",
+    "other",
+  ]);
+  expect(await b("EXISTS p:1 p:3")).toBe(2);
+});
+
+test("after a conflict, BEGIN RETRY holds the keys", async () => {
+  using a = textClient(address);
+  using b = textClient(address);
+  await all(a, "BEGIN; INCR n");
+  await b("INCR n");
+  expect(await all(a, "COMMIT; BEGIN RETRY")).toEqual([error("CONFLICT"), "OK"]);
+  expect(await b.locks()).toMatchObject([{ bucket: "0", key: "n", mode: "exclusive", state: "held" }]);
+  expect(await all(a, "INCR n; COMMIT; LOCKS")).toEqual([2, "OK", []]);
+});
+
+test("LOCKS shows who waits for whom, and the younger transaction gives way", async () => {
+  using older = textClient(address);
+  using younger = textClient(address);
+  await all(older, "BEGIN; LOCK SHARED k");
+  expect(await all(younger, "BEGIN; LOCK SHARED k")).toEqual(["OK", "OK"]);
+  const upgraded = older("LOCK EXCLUSIVE k");
+  await until(async () => (await younger.locks()).length === 3);
+  const [waiter, first, second] = await younger.locks();
+  expect(waiter).toMatchObject({
+    transaction: first!["transaction"],
+    state: "waiting",
+    waits_for: [second!["transaction"]],
+  });
+  expect(await all(younger, "LOCK EXCLUSIVE k; SET k 1; COMMIT")).toEqual(Array(3).fill(error("DEADLOCK")));
+  expect([await upgraded, await older("COMMIT")]).toEqual(["OK", "OK"]);
+});
+
+test("an abandoned transaction ends with its connection or its time", async () => {
+  using gone = textClient(address);
+  using idle = textClient(address);
+  await all(gone, "BEGIN TIMEOUT 600000; LOCK EXCLUSIVE g; SET g 1");
+  await all(idle, "BEGIN TIMEOUT 50; LOCK EXCLUSIVE i; SET i 1");
+  gone[Symbol.dispose]();
+  await until(async () => (await idle.locks()).length === 0);
+  expect(await all(idle, "SET i 2; COMMIT; EXISTS g i")).toEqual([
+    error("ABORTED"),
+    "-ABORTED the transaction ran out of time after 50 ms; nothing was done",
+    0,
+  ]);
+});
+
+test("misplaced commands are refused, and a refused command prevents the commit", async () => {
+  using a = textClient(address);
+  expect(await all(a, "COMMIT; ROLLBACK; LOCK SHARED k; RANGE k; BEGIN TIMEOUT x; BEGIN NOW")).toEqual(
+    Array(6).fill(error("ERR")),
+  );
+  for (const line of ["FLUSHDB", "MULTI", "WATCH k", "NOSUCH", "GET", "EVAL return 0", "READ AT lease GET k"]) {
+    expect(await all(a, `BEGIN; SET r 1; ${line}; COMMIT; GET r`)).toEqual([
+      "OK",
+      "OK",
+      error("ERR"),
+      error("ABORTED"),
+      null,
+    ]);
+  }
+});
+
+test("rights hold inside transactions, for locks and for LOCKS", async () => {
+  using admin = textClient(address);
+  await all(admin, "ACL SETUSER root on >a-long-password ~* +@all; AUTH root a-long-password; ACL SETUSER default off");
+  expect(await admin("ACL SETUSER ann on >ann-long-password ~ann:* +@read +@write")).toBe("OK");
+  await all(admin, "BEGIN; LOCK SHARED secret ann:1");
+  using ann = textClient(address);
+  await ann("AUTH ann ann-long-password");
+  expect((await ann.locks()).map(({ key }) => key)).toEqual(["ann:1"]);
+  for (const line of ["LOCK SHARED ann:2 public:1", "RANGE an", "GET secret"]) {
+    expect(await all(ann, `BEGIN; ${line}; COMMIT`)).toEqual(["OK", error("NOPERM"), error("ABORTED")]);
+  }
+  await using client = await connect({ nodes: [address], user: "ann", password: "ann-long-password" });
+  const calls: ((tx: Transaction) => Promise<unknown>)[] = [
+    (tx) => tx.bucket("0").increment("ann:2"),
+    (tx) => tx.bucket("0").getMany(["ann:2", "secret"]),
+    (tx) => tx.bucket("0").scan().next(),
+    (tx) => tx.lock(["public:1"], { bucket: "0", shared: true }),
+  ];
+  expect(await Promise.all(calls.map((call) => client.transaction(call).catch(({ code }) => code)))).toEqual([
+    1,
+    "FORBIDDEN",
+    "FORBIDDEN",
+    "FORBIDDEN",
+  ]);
+});
