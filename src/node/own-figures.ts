@@ -22,7 +22,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
   const shards = shardFigures(core, rings.length);
   const threads = rings.map((ofThread, thread) => threadFigures(ofThread, at(shards, thread), shards));
   const { user, system } = process.cpuUsage();
-  const { rss, heapUsed } = process.memoryUsage();
+  const { rss, heapUsed, external } = process.memoryUsage();
   const openFilesMax = descriptorsMax();
   const peers = coordinator.members().filter(({ name }) => name !== coordinator.nodeName);
   return {
@@ -38,7 +38,8 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
     disk: disk instanceof MemoryDisk ? null : diskSpace(core.settings.data),
     residentBytes: rss,
     memoryBytes: {
-      heap: heapUsed,
+      // The runtime counts buffers by their reserved size, also the untouched parts of memtables.
+      heap: Math.max(0, heapUsed - external),
       memtables: sum(
         shards,
         ({ storage }) => storage.memtableBytes + (storage.arenasInUse - 1) * storage.memtableBytesMax,

@@ -1,8 +1,9 @@
 /**
  * Three nodes are restarted one by one as a supervisor does it, by SIGTERM, without a transfer of leadership before. Clients
- * of the other nodes, whose calls the leaders carry out, notice nothing.
+ * of the other nodes, whose calls the leaders carry out, notice nothing. Nor does the TypeScript client, which stays on all nodes.
  */
 import { afterEach, expect, test } from "bun:test";
+import { connect } from "../../src/client.ts";
 import { replyText } from "../../src/client/reply.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
 
@@ -26,10 +27,13 @@ test(
     const running = await TestCluster.start({ nodes: 3, shards: 2, workers: 1 });
     cluster = running;
     const load = new Load(running);
-    // The first to go leads, and so does its successor.
-    for (let restarts = 0; restarts < running.nodes.length; restarts++) {
+    const waiting = new Set(running.nodes);
+    while (waiting.size > 0) {
       await load.pass(CALLS);
-      const node = await running.leader();
+      // Leaders go first.
+      const leaders = [await running.leader(0), await running.leader(1)];
+      const node = [...leaders, ...waiting].find((one) => waiting.has(one));
+      waiting.delete(node);
       await load.leave(node);
       await running.replace(node, MAIN);
       load.enter(node);
@@ -46,11 +50,14 @@ class Load {
   readonly #clients = new Map<number, { isLeaving: boolean; readonly done: Promise<unknown> }>();
   readonly #counts = new Map<string, number>();
   readonly #failures: string[] = [];
+  readonly #staying: Promise<void>;
   #callCount = 0;
+  #isOver = false;
 
   constructor(cluster: TestCluster) {
     this.#cluster = cluster;
     for (const node of cluster.nodes) this.enter(node);
+    this.#staying = this.#stay();
   }
 
   enter(node: number): void {
@@ -75,10 +82,26 @@ class Load {
   /** Every acknowledged write is there, once. */
   async finish(): Promise<void> {
     for (const node of this.#cluster.nodes) await this.leave(node);
+    this.#isOver = true;
+    await this.#staying;
     expect(this.#failures).toEqual([]);
     const client = await this.#cluster.client([0]);
     for (const [key, count] of this.#counts) expect(replyText(await client.command("GET", key))).toBe(String(count));
     client.close();
+  }
+
+  /** No one tells this client of a restart. */
+  async #stay(): Promise<void> {
+    const database = await connect({ nodes: this.#cluster.targets.split(","), timeoutMs: 30_000 });
+    const count = async (key: string): Promise<void> => {
+      for (let expected = 1; !this.#isOver && this.#failures.length === 0; expected++) {
+        const said = await database.bucket("0").increment(key).then(String, String);
+        if (said !== String(expected)) this.#failures.push(`${key}: ${said} instead of ${expected}`);
+        this.#counts.set(key, expected);
+      }
+    };
+    await Promise.all(Array.from({ length: PIPELINED }, (_, i) => count(`stays-${i}`)));
+    await database.close();
   }
 
   async #run(node: number, number: number, state: { readonly isLeaving: boolean }): Promise<void> {

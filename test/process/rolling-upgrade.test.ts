@@ -2,7 +2,8 @@
  * A cluster of an earlier build is replaced node by node, and its clients notice nothing. Nodes of either build lead for a
  * while, with followers of the other. No node leads when it is ended: the earlier build drops what it still owes to others.
  */
-import { afterAll, afterEach, beforeAll, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { replyText } from "../../src/client/reply.ts";
 import { isInHistory, type OldBuild, unpackBuild } from "./old-build.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
 import { UpgradeLoad } from "./upgrade-load.ts";
@@ -44,6 +45,7 @@ test.skipIf(!hasRelease)(
       await running.replace(node, MAIN);
       load.restored(node);
       await running.handOver(node);
+      if (node === 0) await expectOldNeighbours(running);
       await load.pass(CALLS);
     }
     await agreed(running);
@@ -52,6 +54,17 @@ test.skipIf(!hasRelease)(
   },
   TEST_MS_MAX,
 );
+
+/** The first node is new. It names the others as old, and takes a shared setting without sending them what they do not know. */
+async function expectOldNeighbours(running: TestCluster): Promise<void> {
+  const client = await running.client([0]);
+  expect(replyText(await client.command("CONFIG", "SET", "rateDelayMs", "900"))).toBe("OK");
+  let problems: (string | null)[];
+  do problems = JSON.parse(replyText(await client.command("REPORT", "FIGURES"))).nodes.map(({ problem }) => problem);
+  while (problems.includes("unreachable"));
+  expect(problems).toEqual([null, "outdated", "outdated"]);
+  client.close();
+}
 
 /** Waits until every node says that all features are agreed. */
 async function agreed(running: TestCluster): Promise<void> {

@@ -19,6 +19,8 @@ import type { TestCluster } from "./test-cluster.ts";
 const KEYS_PER_KIND = 8;
 const SHORT_MS = 150;
 const LONG_MS = 3_600_000;
+/** Nodes that know no traces must serve such a call too. */
+const TRACED = { traceparent: `00-${"1".repeat(32)}-${"2".repeat(16)}-01` };
 
 export class UpgradeLoad {
   readonly failures: string[] = [];
@@ -95,7 +97,7 @@ export class UpgradeLoad {
   }
 
   async #increment(i: number): Promise<void> {
-    await this.#database.bucket("counts").increment(`inc${i % KEYS_PER_KIND}`);
+    await this.#database.bucket("counts").increment(`inc${i % KEYS_PER_KIND}`, 1, TRACED);
     this.#counted(`inc${i % KEYS_PER_KIND}`, 1);
   }
 

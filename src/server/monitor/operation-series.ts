@@ -5,8 +5,8 @@
 import { addLatencies, Histogram, NO_LATENCIES } from "../../core/histogram.ts";
 import type { NodeFigures, OperationFigures, OperationKind, Protocol } from "../../core/node-figures.ts";
 
-/** A series is 21 lines of /metrics. */
-const BUCKET_SERIES_MAX = 500;
+/** A series is 22 lines of /metrics. */
+export const BUCKET_SERIES_MAX = 500;
 
 export interface Series extends Omit<OperationFigures, "latencies"> {
   readonly times: Histogram;

@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import { encodeSpans, type SpanSource, type TracedOperation } from "./otlp-format.ts";
 
-const QUEUED_OPERATIONS_MAX = 4096;
+export const QUEUED_OPERATIONS_MAX = 4096;
 const BATCH_OPERATIONS_MAX = 256;
 const GATHER_MS = 200;
 const PAUSE_AFTER_FAILURE_MS = 2_000;

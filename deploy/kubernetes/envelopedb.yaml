@@ -1,0 +1,178 @@
+# Three nodes. They need the secret envelopedb with the key password. docs/deploy.md has the steps.
+apiVersion: v1
+kind: Service
+metadata:
+  name: envelopedb-peers
+spec:
+  clusterIP: None
+  # A node becomes ready only after it has reached the others.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: envelopedb
+  ports:
+    - { name: peer, port: 9101, targetPort: peer }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: envelopedb
+spec:
+  # A login to the console is known to one node.
+  sessionAffinity: ClientIP
+  selector:
+    app.kubernetes.io/name: envelopedb
+  ports:
+    - { name: client, port: 9001, targetPort: client }
+    - { name: http, port: 9201, targetPort: http }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: envelopedb
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: envelopedb
+---
+# Users do not protect the peer port, so only the nodes may reach it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: envelopedb
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: envelopedb
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 9001 }, { port: 9201 }]
+    - ports: [{ port: 9101 }]
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: envelopedb
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: envelopedb
+spec:
+  serviceName: envelopedb-peers
+  replicas: 3
+  # All first members must start together. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  # Time for a restarted node to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: envelopedb
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: envelopedb
+    spec:
+      automountServiceAccountToken: false
+      # The variables of service links would have the prefix of the settings.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: envelopedb
+      containers:
+        - name: node
+          image: envelopedb:0.1.0
+          env:
+            - name: ENVELOPEDB_ID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: ENVELOPEDB_PEER
+              value: 0.0.0.0:9101
+            - name: ENVELOPEDB_PEERS
+              value: >-
+                envelopedb-0=envelopedb-0.envelopedb-peers:9101,
+                envelopedb-1=envelopedb-1.envelopedb-peers:9101,
+                envelopedb-2=envelopedb-2.envelopedb-peers:9101
+            - name: ENVELOPEDB_HTTP_HOSTS
+              value: envelopedb,envelopedb.$(NAMESPACE),envelopedb.$(NAMESPACE).svc,envelopedb.$(NAMESPACE).svc.cluster.local
+            - name: ENVELOPEDB_SHARDS
+              value: "3"
+            # Keep these two in step with the resources below.
+            - name: ENVELOPEDB_CORES
+              value: "2"
+            - name: ENVELOPEDB_MEMORY_BYTES
+              value: 2GiB
+            - name: ENVELOPEDB_INITIAL_USER
+              value: admin
+            - name: ENVELOPEDB_INITIAL_PASSWORD_FILE
+              value: /etc/envelopedb/password
+          ports:
+            - { name: client, containerPort: 9001 }
+            - { name: peer, containerPort: 9101 }
+            - { name: http, containerPort: 9201 }
+          # The ports open after the recovery of the shards.
+          startupProbe:
+            httpGet: { path: /health/live, port: http }
+            periodSeconds: 2
+            failureThreshold: 300
+          # A lost majority must not restart the remaining nodes, so this asks only about the process.
+          livenessProbe:
+            httpGet: { path: /health/live, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /health/ready, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          lifecycle:
+            # The service stops sending new connections before the node stops accepting them.
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          resources:
+            requests: { cpu: "2", memory: 3Gi }
+            limits: { memory: 3Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/envelopedb }
+            - { name: password, mountPath: /etc/envelopedb, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: password
+          secret:
+            secretName: envelopedb
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 20Gi

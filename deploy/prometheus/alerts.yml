@@ -1,0 +1,124 @@
+# Alert rules for Prometheus. `promtool test rules alerts.test.yml` tests them.
+groups:
+  - name: envelopedb
+    rules:
+      - alert: EnvelopeDBNodeDown
+        expr: up{job=~"envelopedb.*"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: Check the process, its log, and the login of Prometheus.
+      - alert: EnvelopeDBShardUnavailable
+        expr: envelopedb_shard_readable == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of shard {{ $labels.shard }}"
+          description: Start the missing members, or repair the network between them.
+      - alert: EnvelopeDBWritesRefused
+        expr: envelopedb_shard_writable == 0 and envelopedb_shard_readable == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shard {{ $labels.shard }} refuses writes through {{ $labels.instance }}"
+          description: Disks are full. Writes resume when there is room.
+      - alert: EnvelopeDBMemberUnreachable
+        expr: envelopedb_peer_connected == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}"
+          description: Another loss may cost the majority. Start or replace the member.
+      - alert: EnvelopeDBFrequentElections
+        expr: increase(envelopedb_raft_leader_changes_total[10m]) > 6
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} sees the leader of shard {{ $labels.shard }} change often"
+          description: Look for slow disks, lost packets and busy processors, or raise electionMs.
+      - alert: EnvelopeDBReplicaLags
+        expr: envelopedb_raft_lag_entries > 10000
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.peer }} is far behind in shard {{ $labels.shard }}"
+          description: Check its disk and network. Do not restart other members now.
+      - alert: EnvelopeDBDamage
+        expr: envelopedb_quarantined_files > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} has damage that is not repaired"
+          description: See docs/failures.md, and check the disk.
+      - alert: EnvelopeDBDiskAlmostFull
+        expr: envelopedb_disk_free_bytes / envelopedb_disk_size_bytes < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has less than 15 % of its disk free"
+          description: Compaction needs free space. Enlarge the disk or delete data.
+      - alert: EnvelopeDBSlowSyncs
+        expr: rate(envelopedb_log_sync_duration_seconds_sum[5m]) / rate(envelopedb_log_sync_duration_seconds_count[5m]) > 0.05
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Syncs of shard {{ $labels.shard }} on {{ $labels.instance }} take over 50 ms on average"
+          description: Give the node a faster disk, or one of its own.
+      - alert: EnvelopeDBCompactionBehind
+        expr: envelopedb_write_delay_seconds > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} delays writes for compaction"
+          description: Disk or cores do not keep up. Add compactors, or write less.
+      - alert: EnvelopeDBOperationsFail
+        expr: rate(envelopedb_errors_total{code=~"TRYAGAIN|UNKNOWN|IOERR|BUSY"}[5m]) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps answering {{ $labels.code }}"
+          description: docs/errors.md explains the code.
+      - alert: EnvelopeDBConnectionsNearLimit
+        expr: sum without (protocol) (envelopedb_connections) / envelopedb_connections_max > 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses over 90 % of its connections"
+          description: Raise connectionsMax and the limit of open files, or find the client that leaks them.
+      - alert: EnvelopeDBLoginsFail
+        expr: rate(envelopedb_logins_refused_total[5m]) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} refuses many logins"
+          description: The audit log has users and addresses.
+      - alert: EnvelopeDBClockSkew
+        expr: abs(envelopedb_clock_behind_seconds) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by more than a second"
+          description: Keys expire early or late. Run NTP.
+      - alert: EnvelopeDBCertificateExpires
+        expr: envelopedb_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} ends within 30 days"
+          description: Replace its files. The node reads them without a restart.

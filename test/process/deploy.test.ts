@@ -1,0 +1,147 @@
+/** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { validate } from "dockerfile-utils";
+import manifest from "../../package.json" with { type: "json" };
+import { resolveSettings, settingDocs } from "../../src/node/config.ts";
+import { metricsOf } from "../../src/server/monitor/metrics.ts";
+import { ROOT, textOf } from "../docs/pages.ts";
+import { type ServedNode, serveNode } from "../monitor/served-node.ts";
+
+const TOOL_MS_MAX = 60_000;
+const COMPOSE = "deploy/docker/compose.yaml";
+const KUBERNETES = "deploy/kubernetes/envelopedb.yaml";
+const dockerfile = textOf("deploy/docker/Dockerfile");
+const dashboard = textOf("deploy/grafana/envelopedb.json");
+const alerts = textOf("deploy/prometheus/alerts.yml");
+const scratch = mkdtempSync(join(tmpdir(), "edb-deploy-"));
+let node: ServedNode;
+
+beforeAll(async () => {
+  node = await serveNode({ path: join(scratch, "data"), workers: 1, shards: 2 });
+}, TOOL_MS_MAX);
+
+afterAll(async () => {
+  await node[Symbol.asyncDispose]();
+  rmSync(scratch, { recursive: true, force: true });
+});
+
+/** A test in which `run` starts a program and expects its success. Skipped if the program is not installed. */
+function withTool(program: string, name: string, check: (run: (args: string[], input?: string) => string) => unknown) {
+  const run = (args: string[], input = ""): string => {
+    const { exitCode, stdout, stderr } = Bun.spawnSync([program, ...args], { cwd: ROOT, stdin: Buffer.from(input) });
+    expect(exitCode, `${stdout}${stderr}`).toBe(0);
+    return `${stdout}${stderr}`;
+  };
+  test.skipIf(Bun.which(program) === null)(name, async () => void (await check(run)), TOOL_MS_MAX);
+}
+
+function written(name: string, text: string): string {
+  writeFileSync(join(scratch, name), text);
+  return join(scratch, name);
+}
+
+/** The settings of a container of the image. */
+function settingsWith(variables: Record<string, string>) {
+  const ofImage = [...dockerfile.matchAll(/^ENV (\w+)=(.*)/gm)].map(([, name, value]) => [name, value]);
+  const environment = { ...Object.fromEntries(ofImage), ...variables };
+  const known = settingDocs().map(({ variable }) => variable);
+  expect(Object.keys(environment).filter((name) => name.startsWith("ENVELOPEDB_") && !known.includes(name))).toEqual(
+    [],
+  );
+  return resolveSettings({ flags: {}, environment, file: null, cores: 64 });
+}
+
+withTool("promtool", "promtool accepts the metrics, also with quotes in a bucket's name", async (run) => {
+  await node.say("USE", 'a"} 1 # é');
+  await node.say("SET", "k", "v");
+  const metrics = await node.metrics();
+  expect(metrics).toContain('bucket="a\\"} 1 # é"');
+  expect(run(["check", "metrics"], metrics)).toBe("");
+});
+
+withTool("promtool", "promtool accepts configuration and rules, and each alert fires when it should", (run) => {
+  run(["check", "config", "deploy/prometheus/prometheus.yml"]);
+  run(["test", "rules", "deploy/prometheus/alerts.test.yml"]);
+  const names = /EnvelopeDB\w+/g;
+  expect(textOf("deploy/prometheus/alerts.test.yml").match(names)).toEqual(alerts.match(names));
+});
+
+withTool("promtool", "promtool accepts the queries of the dashboard", (run) => {
+  const targets = JSON.parse(dashboard).panels.flatMap((panel) => panel.targets ?? []);
+  const rules = targets.map(({ expr }, i) => ({
+    record: `panel${i}`,
+    expr: expr.replaceAll("$__rate_interval", "1m"),
+  }));
+  expect(rules.length).toBeGreaterThan(20);
+  run(["check", "rules", written("panels.yml", JSON.stringify({ groups: [{ name: "panels", rules }] }))]);
+});
+
+withTool(process.execPath, "the dashboard has Grafana's schema", (run) => {
+  symlinkSync(join(ROOT, "node_modules"), join(scratch, "node_modules"));
+  const file = written("dashboard.ts", `export const dashboard: import("@grafana/schema").Dashboard = ${dashboard};`);
+  const compilerOptions = {
+    strict: true,
+    noEmit: true,
+    skipLibCheck: true,
+    module: "preserve",
+    types: [],
+    lib: ["es2022"],
+  };
+  run([
+    "node_modules/typescript-7/bin/tsc",
+    "-p",
+    written("tsconfig.json", JSON.stringify({ compilerOptions, files: [file] })),
+  ]);
+});
+
+test("rules and dashboard name only metrics that exist", async () => {
+  const known = metricsOf(await node.report("figures")).map(({ name }) => name);
+  const used = `${alerts}${dashboard}`.match(/\b(envelopedb|process)_\w+/g)!;
+  expect(used.filter((name) => !known.includes(name.replace(/(?<=seconds)_(bucket|sum|count)$/, "")))).toEqual([]);
+});
+
+withTool("systemd-analyze", "systemd accepts the unit without a warning", (run) => {
+  const unit = textOf("deploy/systemd/envelopedb.service").replace("/usr/local/bin/envelopedb", process.execPath);
+  expect(run(["verify", written("envelopedb.service", unit)])).not.toContain("envelopedb.service");
+});
+
+test("the unit's settings keep the data where it may write", () => {
+  const file = { path: "node.toml", text: textOf("deploy/systemd/node.toml") };
+  const { data } = resolveSettings({ flags: {}, environment: {}, file, cores: 2 });
+  expect(textOf("deploy/systemd/envelopedb.service")).toContain(`StateDirectory=${data.replace("/var/lib/", "")}\n`);
+});
+
+test("the Dockerfile is valid, and builds files of its context with this version of Bun", () => {
+  expect(validate(dockerfile)).toEqual([]);
+  expect(dockerfile).toContain(`oven/bun:${manifest.devDependencies.bun} `);
+  const copied = [...dockerfile.matchAll(/^COPY (\w.*) \S+$/gm)].flatMap(([, names]) => names.split(" "));
+  expect(copied.sort()).toEqual(textOf("deploy/docker/Dockerfile.dockerignore").match(/(?<=^!).*/gm));
+  expect(copied.filter((name) => !existsSync(join(ROOT, name)))).toEqual([]);
+});
+
+withTool("docker-compose", "Compose accepts its file", (run) => run(["-f", COMPOSE, "config", "--quiet"]));
+
+test("the services of Compose are each other's peers", () => {
+  const { services } = Bun.YAML.parse(textOf(COMPOSE));
+  const peers = Object.keys(services).map((name) => ({ name, address: `${name}:9101` }));
+  for (const { name } of peers) expect(settingsWith(services[name].environment)).toMatchObject({ id: name, peers });
+});
+
+withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", (run) => {
+  expect(run(["--strict", KUBERNETES]).match(/Validated/g)).toHaveLength(5);
+});
+
+test("the pods are each other's peers, and their probes succeed", async () => {
+  const { metadata, spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
+  const [container] = spec.template.spec.containers;
+  const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
+  const variables = container.env.map(({ name, value = pods[0] }) => [name, value.replaceAll("$(NAMESPACE)", "shop")]);
+  const { peers } = settingsWith(Object.fromEntries(variables));
+  expect(peers).toEqual(pods.map((name) => ({ name, address: `${name}.${spec.serviceName}:9101` })));
+  for (const probe of ["startupProbe", "livenessProbe", "readinessProbe"]) {
+    expect((await node.request(container[probe].httpGet.path)).status).toBe(200);
+  }
+});
