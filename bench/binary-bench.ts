@@ -2,130 +2,24 @@
  * Compares the binary protocol with Redis's on one node.
  *
  *   bun bench/binary-bench.ts [host:port] [seconds]        without an address it starts a node
- *
- * Each of 50 connections sends a prepared round of requests, and the next when all its replies have arrived. Replies are counted
- * by their bytes, so the client costs little, and the same for both protocols.
  */
-import { ByteWriter } from "../src/core/byte-writer.ts";
-import { crc32Range } from "../src/core/crc32.ts";
-import { utf8 } from "../src/core/bytes.ts";
-import { BINARY_MAGIC, beginBinaryFrame, endBinaryFrame, RequestType } from "../src/wire/binary-format.ts";
-import type { BinaryRequest, KeyOperation } from "../src/wire/binary-messages.ts";
-import { encodeRequest } from "../src/wire/binary-request-format.ts";
+import { connectLoad, LOADS, type Load } from "./support/prepared-loads.ts";
 import { startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
 import { median, takeTurns } from "./support/turns.ts";
 
-const CONNECTIONS = 50;
-const KEYS = 10_000;
-const VALUE = utf8("v".repeat(100));
-const DONE_BYTES = 18;
-const VALUE_BYTES = 16 + 1 + 2 + 100 + 1 + 1;
-const ANY = { expiry: { kind: "none" }, condition: { kind: "always" }, returnOld: false } as const;
-const HELLO: BinaryRequest = {
-  type: "hello",
-  versionMin: 1,
-  versionMax: 1,
-  clientName: "bench",
-  clientVersion: "0",
-  credentials: null,
-  compression: [],
-  watchesTopology: false,
-};
-
-interface Load {
-  readonly name: string;
-  readonly isBinary: boolean;
-  readonly request: (id: number, key: string) => Uint8Array;
-  readonly replyBytes: number;
-}
-
-function frame(id: number, request: BinaryRequest): Uint8Array {
-  const writer = new ByteWriter();
-  const start = beginBinaryFrame(writer, RequestType[request.type], id);
-  encodeRequest(request, writer);
-  endBinaryFrame(writer, start, crc32Range);
-  return writer.copy();
-}
-
-function operation(given: KeyOperation): BinaryRequest {
-  const rest = { deadlineMs: 0, bucket: "0", mode: "linearizable", staleMs: 0, once: null } as const;
-  return { type: "operation", ...rest, operation: given };
-}
-
-function resp(...words: string[]): Uint8Array {
-  return utf8(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`);
-}
-
-const LOADS: readonly Load[] = [
-  {
-    name: "RESP   SET",
-    isBinary: false,
-    request: (_id, key) => resp("SET", key, "v".repeat(100)),
-    replyBytes: 5,
-  },
-  {
-    name: "binary put",
-    isBinary: true,
-    request: (id, key) => frame(id, operation({ type: "put", key: utf8(key), value: VALUE, ...ANY })),
-    replyBytes: DONE_BYTES,
-  },
-  { name: "RESP   GET", isBinary: false, request: (_id, key) => resp("GET", key), replyBytes: 108 },
-  {
-    name: "binary get",
-    isBinary: true,
-    request: (id, key) => frame(id, operation({ type: "get", key: utf8(key), versioned: false })),
-    replyBytes: VALUE_BYTES,
-  },
-];
-
-/** One connection: rounds until `until`; returns how many requests were answered. */
-async function connection(address: string, load: Load, depth: number, number: number, until: number): Promise<number> {
-  const [host = "127.0.0.1", port = "9001"] = address.split(":");
-  const round = Buffer.concat(
-    Array.from({ length: depth }, (_, i) => load.request(i + 1, `key:${(number * 7919 + i * 104_729) % KEYS}`)),
-  );
-  const roundBytes = depth * load.replyBytes;
-  let answered = 0;
-  let waitingBytes = 0;
-  let isGreeted = !load.isBinary;
-  let finished: () => void = () => undefined;
-  const isOver = new Promise<void>((resolve) => {
-    finished = resolve;
-  });
-  await Bun.connect({
-    hostname: host,
-    port: Number(port),
-    socket: {
-      open(socket) {
-        if (load.isBinary) socket.write(Buffer.concat([BINARY_MAGIC, frame(1, HELLO)]));
-        else socket.write(round);
-        waitingBytes = roundBytes;
-      },
-      data(socket, bytes) {
-        if (!isGreeted) isGreeted = true;
-        else waitingBytes -= bytes.length;
-        if (waitingBytes > 0 && waitingBytes < roundBytes) return;
-        if (waitingBytes <= 0) answered += depth;
-        if (performance.now() > until) {
-          socket.end();
-          finished();
-          return;
-        }
-        waitingBytes = roundBytes;
-        socket.write(round);
-      },
-    },
-  });
-  await isOver;
-  return answered;
-}
-
-async function run(address: string, load: Load, depth: number, seconds: number): Promise<number> {
+/** Returns the requests per second. */
+async function runLoad(address: string, load: Load, depth: number, seconds: number): Promise<number> {
+  const connections = await connectLoad(address, load, depth);
   const until = performance.now() + seconds * 1000;
-  const all = Array.from({ length: CONNECTIONS }, (_, number) => connection(address, load, depth, number, until));
-  const counts = await Promise.all(all);
-  return counts.reduce((sum, count) => sum + count, 0) / seconds;
+  let answered = 0;
+  await Promise.all(
+    connections.map(async (opened) => {
+      using connection = opened;
+      for (; performance.now() < until; answered += depth) await connection.round();
+    }),
+  );
+  return answered / seconds;
 }
 
 const [given, seconds = "2"] = process.argv.slice(2);
@@ -133,6 +27,6 @@ using node = given ? null : await startNodes();
 const address = node?.cluster.targets ?? given!;
 const print = printTable("request".padEnd(10), "deep", "ops/s");
 for (const depth of [1, 16]) {
-  const rates = await takeTurns(LOADS, 3, (load) => run(address, load, depth, Number(seconds)));
+  const rates = await takeTurns(LOADS, 3, (load) => runLoad(address, load, depth, Number(seconds)));
   for (const [i, { name }] of LOADS.entries()) print(name, depth, median(rates[i]!));
 }

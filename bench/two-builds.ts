@@ -4,10 +4,9 @@
  *
  *   bun bench/two-builds.ts OTHER_CHECKOUT [--workers 1] [--nodes 1] [--rounds 7] [--only set-1,set-16,get-1,get-16]
  */
-import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { untilIdle } from "./support/processes.ts";
+import { threadTimes, untilIdle } from "./support/processes.ts";
 import { redisBenchmark } from "./support/redis-benchmark.ts";
 import { type Server, startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
@@ -25,22 +24,6 @@ const { values, positionals } = parseArgs({
 });
 if (positionals.length !== 1) throw new Error("name the other checkout");
 const shape = { workers: Number(values.workers), nodes: Number(values.nodes) };
-
-/** Microseconds that each thread has run, by its id. The id of a main thread is that of its process. */
-function threadTimes({ pids }: Server): Map<number, number> {
-  const times = new Map<number, number>();
-  for (const pid of pids) {
-    for (const thread of readdirSync(`/proc/${pid}/task`)) {
-      try {
-        times.set(Number(thread), parseFloat(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1")) / 1000);
-      } catch (cause) {
-        // The runtime ends idle threads at any time.
-        if (!["ENOENT", "ESRCH"].includes((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
-      }
-    }
-  }
-  return times;
-}
 
 async function measure(server: Server, command: string, depth: number) {
   const { nodes } = shape;

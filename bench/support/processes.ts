@@ -1,5 +1,5 @@
 /** Processes and temporary directories of a benchmark. None outlives it, whether it ends by itself, an error or a signal. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -80,4 +80,20 @@ function procFile(pid: number, name: string): string {
     if (["ENOENT", "ESRCH"].includes((cause as NodeJS.ErrnoException).code ?? "")) return "";
     throw cause;
   }
+}
+
+/** Microseconds that each thread has run, by its id. The id of a main thread is that of its process. */
+export function threadTimes({ pids }: { readonly pids: readonly number[] }): Map<number, number> {
+  const times = new Map<number, number>();
+  for (const pid of pids) {
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        times.set(Number(thread), parseFloat(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1")) / 1000);
+      } catch (cause) {
+        // The runtime ends idle threads at any time.
+        if (!["ENOENT", "ESRCH"].includes((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
+      }
+    }
+  }
+  return times;
 }

@@ -94,7 +94,9 @@ export class NodeMonitor implements NodeReports {
       if (!this.#isStopped) this.#timer = environment.clock.after(REFRESH_MS, this.#refresh);
     };
     this.settings.publish(() => {
-      if (this.#isStopped || node.lanes[0]?.group.isMember === true) later();
+      // By the leader's report, because a removed replica takes itself for a member for a while.
+      const isVoter = node.health.configurationOf(0).voters.includes(node.identity.nodeId);
+      if (this.#isStopped || isVoter) later();
       else node.settingsCatalog.refresh(later);
     });
   };

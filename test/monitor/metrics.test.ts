@@ -80,7 +80,7 @@ test("a user sees only the own buckets, and neither slow operations nor events n
   for (const bucket of ["mine", "theirs"]) await closed.say("USE", bucket).then(() => closed.say("GET", "k"));
   await closed.say("USER", "ADD", "root", "PASSWORD", "root-password", "ROLES", "admin,cluster");
   await closed.say("AUTH", "root", "root-password");
-  await closed.say("USER", "ADD", "ann", "PASSWORD", "ann-password", "GRANT", "mine", "", "read");
+  await closed.say("USER", "ADD", "ann", "PASSWORD", "ann-password", "GRANT", "mine", "*", "read");
   const as = (user: string) => ({ headers: { authorization: `Basic ${btoa(`${user}:${user}-password`)}` } });
   expect((await closed.request("/metrics")).status).toBe(401);
   expect(await closed.metrics(as("root"))).toContain("theirs");

@@ -131,7 +131,7 @@ test("the services of Compose are each other's peers", () => {
 });
 
 withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", (run) => {
-  expect(run(["--strict", KUBERNETES]).match(/Validated/g)).toHaveLength(5);
+  expect(run(["--strict", KUBERNETES]).match(/ passed /g)).toHaveLength(5);
 });
 
 test("the pods are each other's peers, and their probes succeed", async () => {

@@ -304,6 +304,10 @@ export class TestCluster {
     return this.#shape.founders ?? this.#shape.nodes;
   }
 
+  httpAddressOf(node: number): string {
+    return `127.0.0.1:${this.#httpPorts[node]}`;
+  }
+
   peerAddressOf(node: number): string {
     return `127.0.0.1:${this.#peerPorts[node]}`;
   }
