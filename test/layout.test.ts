@@ -61,7 +61,7 @@ const ARROWS: Record<string, readonly string[]> = {
   ],
   // The tools that look at files know every format on disk, and nothing that runs.
   tools: ["core", "log", "storage", "cluster", "env-interfaces"],
-  cli: ["client", "sim", "node", "tools", "core", "env"],
+  cli: ["client", "sim", "node", "tools", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
   embedded: ["core", "env", "wire", "server", "client", "node"],

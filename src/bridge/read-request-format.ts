@@ -11,18 +11,26 @@
  *             6 stamped, watched: the same (Feature.watchedKeys)
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  *            30 feed    the fields of FEED (Feature.changes)
+ *            40 backup  backup-read-format.ts (Feature.backups)
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
+import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
 import { blob, flag, nullable, record, u32, u64 } from "../core/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
 
-const READ = { get: 1, page: 2, sample: 3, scan: 4, stamped: 5, past: 20, feed: 30 } as const satisfies Record<
-  ReadRequest["type"],
-  number
->;
+const READ = {
+  get: 1,
+  page: 2,
+  sample: 3,
+  scan: 4,
+  stamped: 5,
+  past: 20,
+  feed: 30,
+  backup: 40,
+} as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
 const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
 
@@ -53,6 +61,9 @@ export function encodeRead(read: ReadRequest, into: ByteWriter): void {
     case "sample":
       into.u32(read.bucket);
       into.u32(read.random);
+      break;
+    case "backup":
+      encodeBackupRead(read, into);
       break;
     case "scan":
       encodeScan(read, into);
@@ -89,6 +100,8 @@ export function decodeRead(from: ByteReader): ReadRequest {
       return { type: "feed", ...FEED.read(from) };
     case READ.sample:
       return { type: "sample", bucket: from.u32(), random: from.u32() };
+    case READ.backup:
+      return decodeBackupRead(from);
     case READ.scan:
       return decodeScan(from);
     default:

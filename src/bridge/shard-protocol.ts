@@ -6,6 +6,7 @@ import type { LogIndex, NodeId, Term } from "../core/ids.ts";
 import type { ValueOf } from "../core/message-fields.ts";
 import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
+import type { BackupRead } from "./backup-read-format.ts";
 import type { PastQuery } from "./past-read-format.ts";
 import type {
   BOOT,
@@ -51,6 +52,7 @@ export type ReadRequest =
   /** Result: bytes (a visible key of the bucket, selected by `random`, a u32), or nil if there is none. */
   | { readonly type: "sample"; readonly bucket: number; readonly random: number }
   | FeedRequest
+  | BackupRead
   | ScanRequest;
 
 /**

@@ -1,11 +1,10 @@
 /** Parsers for values on the command line. Each error message names the accepted form. */
 import { InvalidArgumentError } from "commander";
+import { parseDuration } from "../core/duration.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { parseTargets, type Target } from "../client/target.ts";
 import { loginFromEnvironment } from "./login.ts";
 import { parseNumbers } from "../sim/shortening.ts";
-
-const MS_OF_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
 /** A parser of whole numbers in a range. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
@@ -25,12 +24,11 @@ export function realNumber(min: number, max: number): (text: string) => number {
   };
 }
 
-/** "500ms", "60s", "2m", "1h" in milliseconds. */
+/** "500ms", "60s", "2m", "1h", "7d" in milliseconds. The unit is required. */
 export function duration(text: string): number {
-  const match = /^(\d{1,9}(?:\.\d+)?)(ms|s|m|h)$/.exec(text);
-  const unit = MS_OF_UNIT[match?.[2] ?? ""];
-  if (match === null || unit === undefined) throw new InvalidArgumentError("It must be a time like 500ms, 60s or 2m.");
-  return Number(match[1]) * unit;
+  const ms = /[a-z]$/.test(text) ? parseDuration(text) : null;
+  if (ms === null) throw new InvalidArgumentError("It must be a time like 500ms, 60s or 2m.");
+  return ms;
 }
 
 export function separator(text: string): string {

@@ -8,6 +8,7 @@
 import { availableParallelism, tmpdir } from "node:os";
 import { Argument, Command, CommanderError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
+import { addBackup, addRestore } from "./backup/command.ts";
 import type { BenchOptions } from "./bench.ts";
 import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
@@ -44,7 +45,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
-  for (const add of [addImport, addExport, addCerts, addAudit, addTune]) add(program, finish);
+  for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
     checkSubcommand(program, args);
     // -v is common in other programs, and easily mistyped for -V.
@@ -57,7 +58,8 @@ export async function runProgram(args: readonly string[]): Promise<number> {
 
 /** Commander suggests a subcommand only if its parent has no action, so a parent without one checks the word. */
 function checkSubcommand(program: Command, [name, word = "-"]: readonly string[]): void {
-  const subcommands = program.commands.find((one) => one.name() === name)?.commands ?? [];
+  const command = program.commands.find((one) => one.name() === name);
+  const subcommands = command?.registeredArguments.length === 0 ? command.commands : [];
   if (subcommands.length === 0 || word.startsWith("-") || word === "help") return;
   const parent = new Command().exitOverride();
   for (const one of subcommands) parent.command(one.name());

@@ -127,7 +127,7 @@ export class Admission implements UsageGroup {
       return this.get({ bucket, key: rangeOf(key), metadataOnly }, terms, waiter, tag);
     }
     // A pinned moment outlives a fence, so the shard decides about reads of the past.
-    const isPast = work.kind === "read" && work.read.type === "past";
+    const isPast = work.kind === "read" && (work.read.type === "past" || work.read.type === "backup");
     const refusal = isPast ? null : this.#refusal(bucketOf(work), null);
     if (refusal !== null) return refusal;
     const { reader, proposer } = this.#core;

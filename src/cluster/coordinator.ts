@@ -16,6 +16,7 @@ import type { ByteRange } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { Transaction } from "../record/transaction-format.ts";
+import type { BackupAdmin } from "./backup-admin.ts";
 import type { DiskCondition } from "./disk-latency.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { NodeReport } from "./node-report-format.ts";
@@ -224,6 +225,7 @@ export interface Coordinator {
   scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Snapshots over all shards, and the histories of buckets. */
   readonly moments: Moments;
+  readonly backups: BackupAdmin;
   /** Some key of one shard: bytes or nil. */
   sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void;
   /** On this node, every shard: memtables to tables (`flush`), or everything compacted (`compact`). Result: ok. */

@@ -38,6 +38,8 @@ export const Feature = {
   questions: 16,
   /** Settings that concern the whole cluster are an entry of the catalog. */
   clusterSettings: 17,
+  /** The read of backups, and their reports in the catalog. */
+  backups: 19,
 } as const;
 export type Feature = (typeof Feature)[keyof typeof Feature];
 

@@ -8,6 +8,7 @@ import { collectLocks } from "./commit/lock-calls.ts";
 import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import { OK, type Result } from "../record/result.ts";
+import { BackupAdmin } from "./backup-admin.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { Feature, type Features } from "./features.ts";
@@ -21,6 +22,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   readonly shardCount: number;
   readonly pointsPerShard: number;
   readonly moments: NodeMoments;
+  readonly backups = new BackupAdmin(this.dispatcher);
   readonly interactive: NodeTransactions;
   readonly features: Features;
   readonly changes: NodeChanges;

@@ -106,6 +106,7 @@ export class WriteGrowth {
       case CommandType.renewPins:
       case CommandType.setBucket:
       case CommandType.changeSettings:
+      case CommandType.reportBackup:
       case CommandType.setReplication:
         return;
       default:

@@ -71,6 +71,7 @@ export function applyKeyCommand(context: KeyContext): Result | null {
     case CommandType.renewPins:
     case CommandType.setBucket:
     case CommandType.changeSettings:
+    case CommandType.reportBackup:
     case CommandType.setReplication:
     case CommandType.transaction:
     case CommandType.rename:

@@ -137,6 +137,8 @@ export const CommandType = {
   changeSettings: 56,
   /** Records in the bucket's change feed that the key has expired, if it has and that is not recorded yet. Result: ok. */
   noteExpiry: 48,
+  /** Catalog (shard 0): stores the run of a backup under its id, the key (backup-runs-format.ts). Result: bytes, the database. */
+  reportBackup: 59,
 } as const;
 export type CommandType = (typeof CommandType)[keyof typeof CommandType];
 

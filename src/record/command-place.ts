@@ -56,6 +56,7 @@ const PLACES: Record<keyof typeof CommandType, Place> = {
   setBucket: "system",
   changeSettings: "system",
   setReplication: "system",
+  reportBackup: "system",
 };
 
 const PLACE_OF = new Map<CommandType, Place>(

@@ -1,6 +1,7 @@
 /** The list of all commands. */
 import { type CommandEntry, CommandTable, type KeyCommand } from "./command-table.ts";
 import { ACL_COMMANDS } from "./commands/acl.ts";
+import { BACKUP_COMMANDS } from "./commands/backup.ts";
 import { BIT_FIELD_COMMANDS } from "./commands/bit-fields.ts";
 import { BIT_COMMANDS } from "./commands/bits.ts";
 import { BIT_OPERATION_COMMANDS } from "./commands/bit-operations.ts";
@@ -70,6 +71,7 @@ const ALL: readonly CommandEntry[] = [
   ...INFO_COMMANDS,
   ...REPORT_COMMANDS,
   ...MEMBER_COMMANDS,
+  ...BACKUP_COMMANDS,
   ...USER_COMMANDS,
   ...TOKEN_COMMANDS,
   ...ACL_COMMANDS,

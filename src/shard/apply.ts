@@ -28,6 +28,7 @@ import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import { encodedKeys } from "../record/transaction-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
+import { applyReportBackup } from "./apply-backup-run.ts";
 import {
   applyAlterBucket,
   applyCreateBucket,
@@ -265,6 +266,8 @@ function applyCommand(context: CommandContext): Result | null {
       return applyRetireMember(context);
     case CommandType.forgetMember:
       return applyForgetMember(context);
+    case CommandType.reportBackup:
+      return applyReportBackup(context);
     case CommandType.changeSettings:
       return applyChangeSettings(context);
     case CommandType.setReplication:

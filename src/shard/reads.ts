@@ -13,6 +13,7 @@ import { NIL, type Result } from "../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../record/version.ts";
 import { ValuePointer } from "../storage/value-pointer-format.ts";
 import { readFeed } from "./changes/feed-reads.ts";
+import { answerBackupRead } from "./backup-reads.ts";
 import { successorOf } from "./key-range.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -52,6 +53,8 @@ export function answerRead(
       store.undecided.checkBucket(read.bucket);
       return sample(store, read.bucket, new Random(read.random), nowMs);
     }
+    case "backup":
+      return answerBackupRead(store, read, nowMs);
     case "scan":
       return beginScan(store, read, nowMs);
     default:

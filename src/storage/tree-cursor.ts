@@ -6,7 +6,7 @@
  */
 import { type TwoWayCursor, VersionKind } from "../record/version.ts";
 import { DamagedRunCursor } from "./damaged-run-cursor.ts";
-import { type KeyPrefix, mayHoldPrefix } from "./key-prefix.ts";
+import { type KeyPrefix, runsWithin } from "./key-prefix.ts";
 import type { Layout, Run } from "./layout.ts";
 import { TwoWayMergeCursor } from "./merge-cursor.ts";
 import { RunCursor } from "./run-cursor.ts";
@@ -26,7 +26,7 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
     within: KeyPrefix | null,
     hasDamage: boolean,
   ) {
-    const runs = within === null ? layout.runs : layout.runs.filter((run) => mayHoldPrefix(run, within));
+    const runs = within === null ? layout.runs : runsWithin(layout.runs, within);
     const cursorOf = (run: Run): TwoWayCursor =>
       hasDamage && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
     super([...above, ...runs.map(cursorOf)]);

@@ -14,6 +14,7 @@ const ROOT = join(import.meta.dir, "../..");
 const DOCUMENTS = [
   "../README.md",
   "import.md",
+  "backup.md",
   "transactions.md",
   "commands.md",
   "security.md",
@@ -23,7 +24,7 @@ const DOCUMENTS = [
 ];
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {
-  case $1 in cli|import|export) set -- "$@" --target "$ENVELOPEDB";; esac
+  case $1 in cli|import|export|backup|restore) set -- "$@" --target "$ENVELOPEDB";; esac
   "${process.execPath}" "${ROOT}/src/main.ts" "$@"
 }
 `;

@@ -114,6 +114,8 @@ const OPTION_PAGES: Readonly<Record<string, string>> = {
   "audit verify": "docs/security.md",
   import: "docs/import.md",
   export: "docs/import.md",
+  backup: "docs/backup.md",
+  restore: "docs/backup.md",
   sim: "docs/simulation.md",
 };
 
@@ -157,7 +159,7 @@ test("commands in examples have the options that they are given", async () => {
   expect(own.length).toBeGreaterThan(20);
   for (const line of own) {
     const [name = "", sub = ""] = line.split(" ");
-    const path = ["cluster", "audit"].includes(name) && /^[a-z]+$/.test(sub) ? [name, sub] : [name];
+    const path = ["backup", "cluster", "audit"].includes(name) && /^[a-z]+$/.test(sub) ? [name, sub] : [name];
     const options = known.get(path.join(" ")) ?? (await offered(path, "-"));
     known.set(path.join(" "), options);
     const given = line.replace(/#.*/, "").match(/(?<= )--[a-z-]+/g) ?? [];

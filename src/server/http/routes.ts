@@ -3,6 +3,7 @@ import { z } from "zod";
 import { type HttpReply, jsonReply } from "./http-reply.ts";
 import { openApiDocument } from "./openapi.ts";
 import { type Route, route } from "./route.ts";
+import { BACKUP_ROUTES } from "./routes/backups.ts";
 import { BATCH_ROUTES } from "./routes/batches.ts";
 import { BUCKET_ROUTES } from "./routes/buckets.ts";
 import { HEALTH_ROUTES } from "./routes/health.ts";
@@ -21,6 +22,7 @@ export const ROUTES: readonly Route[] = [
   ...BATCH_ROUTES,
   ...SESSION_ROUTES,
   ...USER_ROUTES,
+  ...BACKUP_ROUTES,
   ...HEALTH_ROUTES,
   ...MONITOR_ROUTES,
   route({

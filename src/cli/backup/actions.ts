@@ -1,0 +1,222 @@
+/** What the subcommands of `backup`, and `restore`, do and print. Each returns its exit code. */
+import { EnvelopeError } from "../../core/errors.ts";
+import { visibleJson, visibleLines } from "../../core/visible-text.ts";
+import { Progress } from "../progress.ts";
+import { type TargetFlags, targetsOf } from "../target-options.ts";
+import { textTable } from "../text-table.ts";
+import { Archive } from "./archive.ts";
+import { DirectoryLocation } from "./directory-location.ts";
+import type { Location } from "./location.ts";
+import {
+  type Backup,
+  backupName,
+  filesOf,
+  newBackupId,
+  partsOf,
+  sha256Of,
+  type Span,
+  stampTime,
+} from "./manifest-format.ts";
+import { Pin } from "./pin.ts";
+import { prune, type Pruned, type Retention } from "./prune.ts";
+import { chainFrom, orDamage, Repository } from "./repository.ts";
+import { RestorePoint } from "./restore-point.ts";
+import { restore, type RestoreWish } from "./restore.ts";
+import type { RetryOptions } from "./retries.ts";
+import { Run, type Task } from "./run.ts";
+import { S3Location } from "./s3-location.ts";
+import { repeat, type Schedule } from "./schedule.ts";
+import { seriesOf, takeBackup } from "./take-backup.ts";
+import { verifyBackups } from "./verify-backups.ts";
+
+export interface CommonFlags {
+  readonly location: string;
+  readonly signal: AbortSignal;
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+  /** Milliseconds, like all durations. */
+  readonly giveUpAfter: number;
+  readonly json: boolean;
+}
+
+interface ScheduledFlags extends CommonFlags, TargetFlags {
+  readonly every?: number;
+  readonly schedule?: Schedule;
+}
+
+export async function runBackup(
+  flags: ScheduledFlags & Retention & { bucket: string[]; full: boolean },
+): Promise<number> {
+  await repeat(scheduleOf(flags), flags.signal, async (nextMs) => {
+    using task = taskOf("backup", flags);
+    const id = newBackupId();
+    const series = await Run.perform(task, { id, kind: "backup", nextMs, targets: targetsOf(flags) }, async (run) => {
+      await using pin = await Pin.take(run.link, false);
+      const backup = await takeBackup(run, pin, { id, names: flags.bucket, isFull: flags.full });
+      printBackup(flags, backup, run);
+      return seriesOf(backup);
+    });
+    if (flags.keep === undefined && flags.keepFor === undefined) return;
+    const pruned = await prune(task, flags, series);
+    if (pruned.removed.length > 0) task.progress.note(prunedText(pruned));
+  });
+  return 0;
+}
+
+export async function runArchive(flags: ScheduledFlags & { hold: number; stop: boolean }): Promise<number> {
+  if (flags.hold < 2 * (flags.every ?? 0))
+    throw new EnvelopeError("INVALID_ARGUMENT", "--hold must be at least twice --every");
+  const archive = new Archive(flags.hold, flags.stop);
+  await repeat(scheduleOf(flags), flags.signal, async (nextMs) => {
+    using task = taskOf("archive", flags);
+    const id = `archive-${sha256Of(task.repository.location.shown).slice(0, 8)}`;
+    await Run.perform(task, { id, kind: "archive", nextMs, targets: targetsOf(flags) }, async (run) => {
+      const { segment, backup } = await archive.advance(run);
+      task.progress.endLine();
+      if (backup !== null) return printBackup(flags, backup, run);
+      const result = { moment: stampTime(segment.to), writes: run.keys, storedBytes: run.storedBytes };
+      print(flags, result, `archived up to ${result.moment}: ${run.keys} writes, ${sizeText(run.storedBytes)} stored`);
+    });
+  });
+  return 0;
+}
+
+export async function runRestore(flags: CommonFlags & TargetFlags & RestoreWish): Promise<number> {
+  if (flags.as !== undefined && flags.bucket.length !== 1)
+    throw new EnvelopeError("INVALID_ARGUMENT", "--as needs exactly one --bucket");
+  using task = taskOf("restore", flags);
+  const point = await RestorePoint.find(task.repository, flags);
+  await Run.perform(
+    task,
+    { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) },
+    async (run) => {
+      const restored = await restore(run, point, flags);
+      const { buckets, access, accessSkipped } = restored;
+      const result = {
+        id: point.backup.id,
+        moment: new Date(point.timeMs).toISOString(),
+        writes: run.keys,
+        ...restored,
+      };
+      const lines = [
+        `restored the state of ${result.moment} from backup ${result.id}: ${run.keys} writes to ${buckets.length} buckets`,
+        ...(access.length === 0 ? [] : [`${access.length} users and roles restored; tokens have to be issued again`]),
+        ...(accessSkipped === 0 ? [] : [`${accessSkipped} users and roles exist already, and were left as they are`]),
+      ];
+      print(flags, result, lines.join("\n"));
+    },
+  );
+  return 0;
+}
+
+export async function runList(flags: CommonFlags): Promise<number> {
+  using task = taskOf("list", flags);
+  const { repository } = task;
+  const backups: (ReturnType<typeof summaryOf> & { readonly logUntil: string | null })[] = [];
+  const problems: string[] = [];
+  const logs = new Map<string, readonly Span[]>();
+  for (const id of await repository.backupIds()) {
+    const backup = await orDamage(repository.backup(id));
+    if (backup instanceof EnvelopeError) {
+      problems.push(backup.message);
+      continue;
+    }
+    const spans = logs.get(backup.database) ?? (await repository.spans(backup.database));
+    logs.set(backup.database, spans);
+    const end = chainFrom(backup.stamp, spans).at(-1)?.to;
+    backups.push({ ...summaryOf(backup), logUntil: end === undefined ? null : stampTime(end) });
+  }
+  const rows = backups.map(({ id, database, moment, logUntil, keys, fileBytes, buckets }) => [
+    id,
+    database,
+    moment,
+    logUntil ?? "-",
+    String(keys),
+    sizeText(fileBytes),
+    buckets?.join(", ") ?? "all",
+  ]);
+  const table = textTable([["id", "database", "moment", "log until", "keys", "size", "buckets"], ...rows]);
+  const lines = [rows.length === 0 ? `no backups in ${repository.location.shown}` : table, ...problems];
+  print(flags, { backups, problems }, lines.join("\n"));
+  return problems.length === 0 ? 0 : 1;
+}
+
+export async function runVerify(flags: CommonFlags & { backup?: string }): Promise<number> {
+  using task = taskOf("verify", flags);
+  const verdicts = await verifyBackups(task, flags.backup);
+  const ok = verdicts.every(({ problems }) => problems.length === 0);
+  const lines = verdicts.map(({ subject, problems }) =>
+    [`${subject}: ${problems.length === 0 ? "ok" : "DAMAGED"}`, ...problems].join("\n  "),
+  );
+  print(flags, { ok, verdicts }, lines.join("\n"));
+  return ok ? 0 : 1;
+}
+
+/** Also `backup remove`, which names a backup. */
+export async function runPrune(flags: CommonFlags & Retention & { backup?: string }): Promise<number> {
+  using task = taskOf("prune", flags);
+  const named = flags.backup === undefined ? [] : await task.repository.chosenIds(flags.backup);
+  for (const id of named) await task.repository.location.remove(backupName(id));
+  const { removed, freedBytes } = await prune(task, flags, null);
+  const pruned = { removed: [...named, ...removed], freedBytes };
+  print(flags, pruned, prunedText(pruned));
+  return 0;
+}
+
+function taskOf(label: string, flags: CommonFlags): Task & Disposable {
+  const progress = new Progress(label, "keys", process.stderr);
+  const retries = {
+    giveUpAfterMs: flags.giveUpAfter,
+    signal: flags.signal,
+    onRetry: (reason: string) => progress.noteRetry(reason),
+  };
+  const repository = new Repository(locationOf(flags, retries));
+  return { ...retries, progress, repository, [Symbol.dispose]: () => progress.endLine() };
+}
+
+function locationOf(
+  { location, s3Endpoint: endpoint, s3Region: region }: CommonFlags,
+  retries: RetryOptions,
+): Location {
+  const options = { ...(endpoint === undefined ? {} : { endpoint }), ...(region === undefined ? {} : { region }) };
+  if (location.startsWith("s3:")) return new S3Location(location, options, retries);
+  if (location !== "" && !location.includes("://")) return new DirectoryLocation(location);
+  throw new EnvelopeError("INVALID_ARGUMENT", "a location is a directory or s3://bucket/prefix");
+}
+
+function scheduleOf({ every, schedule }: ScheduledFlags): Schedule | null {
+  return every === undefined ? (schedule ?? null) : (afterMs) => afterMs + every;
+}
+
+function summaryOf(backup: Backup) {
+  const { id, database, stamp, shards, isWhole, buckets } = backup;
+  return {
+    ...{ id, database, moment: stampTime(stamp), shards },
+    buckets: isWhole ? null : buckets.map(({ name }) => name),
+    keys: buckets.reduce((sum, { keys }) => sum + keys, 0),
+    bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
+    fileBytes: partsOf(backup)
+      .flatMap(filesOf)
+      .reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
+
+function printBackup(flags: CommonFlags, backup: Backup, { storedBytes }: Run): void {
+  const summary = summaryOf(backup);
+  const { id, moment, keys, bytes, fileBytes } = summary;
+  const sizes = `${sizeText(bytes)} in files of ${sizeText(fileBytes)}, ${sizeText(storedBytes)} new`;
+  print(flags, { ...summary, storedBytes }, `backup ${id} of ${moment}: ${keys} keys, ${sizes}`);
+}
+
+function prunedText({ removed, freedBytes }: Pruned): string {
+  return `${removed.length} backups removed, ${sizeText(freedBytes)} freed`;
+}
+
+function print({ json }: CommonFlags, result: object, text: string): void {
+  process.stdout.write(`${json ? visibleJson(JSON.stringify(result)) : visibleLines(text)}\n`);
+}
+
+function sizeText(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return power === 0 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${"KMGT"[power - 1]}iB`;
+}

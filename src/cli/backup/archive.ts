@@ -1,0 +1,135 @@
+/**
+ * Archives the log for restores to a point in time. A segment holds what the commands between two pinned moments have written, over
+ * all shards: versions with their times, not the commands, whose results depend on the number of shards and on their locks and
+ * sessions. All writes of a transaction have one stamp, so no time divides one.
+ *
+ * The shards keep every version since the pin of the last segment. That pin is released only after the next segment is stored.
+ */
+import type { Row } from "../../core/backup-row-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { LocationLock } from "./location-lock.ts";
+import {
+  type Backup,
+  encodeManifest,
+  fileName,
+  newBackupId,
+  type Segment,
+  segmentName,
+  type Span,
+  stampMs,
+  stampTime,
+} from "./manifest-format.ts";
+import { overlapped } from "./overlapped.ts";
+import { joinRows, packRows, splitIntoParts } from "./parts.ts";
+import { Pin } from "./pin.ts";
+import { orDamage } from "./repository.ts";
+import { outcomeOf } from "./retries.ts";
+import type { Run } from "./run.ts";
+import { bucketOfRow, bucketsIn } from "./saved-catalog.ts";
+import { readCatalog, takeBackup } from "./take-backup.ts";
+
+export interface Archived {
+  readonly segment: Segment;
+  /** The backup with which the archive has begun now. */
+  readonly backup: Backup | null;
+}
+
+export class Archive {
+  readonly #holdMs: number;
+  readonly #isEnding: boolean;
+  /** The last segment that this process wrote. It saves listing the location each time. */
+  #last: Segment | null = null;
+
+  /** `holdMs`: how long the shards wait for the next segment. `isEnding`: there will be none. */
+  constructor(holdMs: number, isEnding: boolean) {
+    this.#isEnding = isEnding;
+    this.#holdMs = holdMs;
+  }
+
+  /** Archives everything up to now. */
+  async advance(run: Run): Promise<Archived> {
+    const { repository, progress } = run.task;
+    await using lock = await LocationLock.take(repository.location, `archive-${run.database}`);
+    const rival = await lock.rival(`archive-${run.database}`);
+    if (rival !== null) throw new EnvelopeError("CONFLICT", `another process is archiving this database (${rival})`);
+    const known = this.#last?.database === run.database ? this.#last : null;
+    this.#last = null;
+    let segment = known === null ? null : await this.#continue(run, known);
+    const stored = segment === null ? await lastSegment(run) : null;
+    if (stored !== null) {
+      segment = await this.#continue(run, stored);
+      if (segment === null)
+        progress.note(`the archive has a gap: writes since ${stampTime(stored.to)} are no longer kept`);
+    }
+    const archived = segment === null ? await this.#begin(run) : { segment, backup: null };
+    this.#last = archived.segment;
+    return archived;
+  }
+
+  async #begin(run: Run): Promise<Archived> {
+    if (this.#isEnding) throw new EnvelopeError("HISTORY_GONE", "there is no archive to stop");
+    await using pin = await Pin.take(run.link, true);
+    const backup = await takeBackup(run, pin, { id: newBackupId(), names: [], isFull: false });
+    return { backup, segment: await this.#commit(run, pin, pin, []) };
+  }
+
+  /** Null if the shards no longer keep the writes since `last`. */
+  async #continue(run: Run, last: Segment): Promise<Segment | null> {
+    await using since = new Pin(run.link, last.pin, this.#holdMs);
+    await using pin = await Pin.take(run.link, true);
+    const files = await outcomeOf(writeFiles(run, pin, since));
+    if (files instanceof EnvelopeError) {
+      if (files.code === "HISTORY_GONE") return null;
+      throw files;
+    }
+    const segment = await this.#commit(run, pin, since, files);
+    await since.release();
+    return segment;
+  }
+
+  async #commit(run: Run, pin: Pin, since: Pin, files: Segment["files"]): Promise<Segment> {
+    const segment = { ...spanBetween(run, since, pin), pin: pin.token, files };
+    if (!this.#isEnding) await pin.keep(this.#holdMs);
+    await run.task.repository.location.write(segmentName(segment), encodeManifest(segment));
+    run.momentMs = stampMs(pin.stamp);
+    return segment;
+  }
+}
+
+/** Null if there is nothing that could be continued. */
+async function lastSegment({ task: { repository, progress }, database }: Run): Promise<Segment | null> {
+  const span = (await repository.spans(database)).at(-1);
+  if (span === undefined) return null;
+  if ((await repository.newest((backup) => backup.database === database && backup.isWhole)) === null) return null;
+  const segment = await orDamage(repository.segment(span));
+  if (!(segment instanceof EnvelopeError)) return segment;
+  progress.note(`the archive has a gap: ${segment.message}`);
+  return null;
+}
+
+async function writeFiles(run: Run, pin: Pin, since: Pin): Promise<Segment["files"]> {
+  const changes = await readCatalog(pin, since);
+  const buckets = [...bucketsIn(await readCatalog(since, null)), ...changes.flatMap((row) => bucketOfRow(row) ?? [])];
+  const shards = await pin.shardsOf([...new Set(buckets.map(({ id }) => id))], since);
+  async function* versionsOf(bucket: number): AsyncGenerator<readonly Row[]> {
+    for (const shard of shards.get(bucket)!) yield* run.counted(pin.rows(shard, bucket, since));
+  }
+  async function* parts(): AsyncGenerator<{ bucket: number; rows: readonly Row[] }> {
+    for await (const rows of splitIntoParts([changes])) yield { bucket: SYSTEM_BUCKET, rows };
+    for (const bucket of shards.keys()) {
+      for await (const rows of splitIntoParts(versionsOf(bucket))) yield { bucket, rows };
+    }
+  }
+  const files = overlapped(parts(), async ({ bucket, rows }) => {
+    const { file, packed } = await packRows(joinRows(rows));
+    await run.task.repository.location.write(fileName(file, spanBetween(run, since, pin)), packed);
+    run.storedBytes += file.bytes;
+    return { ...file, bucket };
+  });
+  return Array.fromAsync(files);
+}
+
+function spanBetween({ database }: Run, since: Pin, pin: Pin): Span {
+  return { database, from: since.stamp, to: pin.stamp };
+}

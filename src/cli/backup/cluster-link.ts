@@ -1,0 +1,124 @@
+/**
+ * The connection of a backup to the cluster. It learns the addresses of all members, and repeats a command at the next one after
+ * a failure, so only commands that may be executed twice go through it.
+ */
+import { type Reply, replyText } from "../../client/reply.ts";
+import type { Argument } from "../../client/request.ts";
+import { RespClient } from "../../client/resp-client.ts";
+import { parseTarget, type Target } from "../../client/target.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { type RetryOptions, withRetries } from "./retries.ts";
+
+export const LINK_TIMES = { connectTimeoutMs: 3_000, replyTimeoutMs: 15_000 };
+const PASSING = new Set(["TRYAGAIN", "UNKNOWN", "BUSY", "RATELIMIT", "NOQUORUM"]);
+const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
+const ROLES_ADVICE = "a backup needs the roles reader and cluster, a restore admin and cluster";
+const REFUSALS = new Map<string, readonly [ErrorCode, string]>([
+  ["NOAUTH", ["UNAUTHENTICATED", LOGIN_ADVICE]],
+  ["NOPERM", ["FORBIDDEN", ROLES_ADVICE]],
+  ["DISKFULL", ["DISKFULL", "make room on the nodes"]],
+  ["NOPIN", ["HISTORY_GONE", "start again"]],
+]);
+
+export class ClusterLink implements Disposable {
+  /** The first one is tried first. */
+  readonly targets: Target[];
+  shardCount = 0;
+  readonly #retries: RetryOptions;
+  #client: Promise<RespClient> | null = null;
+
+  private constructor(targets: readonly Target[], retries: RetryOptions) {
+    this.targets = [...targets];
+    this.#retries = retries;
+  }
+
+  /** Fails at once if no target can be reached. */
+  static async open(targets: readonly Target[], retries: RetryOptions): Promise<ClusterLink> {
+    const link = new ClusterLink(targets, retries);
+    try {
+      await link.#connect();
+      const [shards, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
+      link.shardCount = Number(shards);
+      const { tls, login } = targets[0]!;
+      const others = addresses.filter((address) => !targets.some((target) => target.address === address));
+      // Another machine's loopback address would lead to some other server.
+      const isHere = targets.every(({ address }) => isLoopback(address));
+      const usable = others.filter((address) => isHere || !isLoopback(address));
+      link.targets.push(...usable.map((address) => ({ ...parseTarget(address, login), tls })));
+      return link;
+    } catch (cause) {
+      link[Symbol.dispose]();
+      throw cause;
+    }
+  }
+
+  /** Throws error replies. */
+  command(...args: Argument[]): Promise<Reply> {
+    return withRetries(this.#retries, () => this.once(args));
+  }
+
+  commandIn(bucket: string, ...args: Argument[]): Promise<Reply> {
+    return withRetries(this.#retries, () => this.once(["USE", bucket], args));
+  }
+
+  /** Sends commands on one connection without retries, each after the one before has succeeded. Returns the last reply. */
+  async once(...commands: readonly Argument[][]): Promise<Reply> {
+    const opening = this.#connect();
+    try {
+      const client = await opening;
+      let reply: Reply = { kind: "null" };
+      for (const args of commands) {
+        if (client.target === null) throw new EnvelopeError("UNAVAILABLE", "the connection to the cluster was lost");
+        reply = checked(await client.command(...args), args);
+      }
+      return reply;
+    } catch (cause) {
+      if (this.#client === opening) {
+        this[Symbol.dispose]();
+        this.targets.push(this.targets.shift()!);
+      }
+      throw cause;
+    }
+  }
+
+  [Symbol.dispose](): void {
+    // A failure to connect has reached the caller that waited for it.
+    this.#client?.then(
+      (client) => client.close(),
+      () => undefined,
+    );
+    this.#client = null;
+  }
+
+  #connect(): Promise<RespClient> {
+    this.#client ??= connectTo([...this.targets], LINK_TIMES.replyTimeoutMs);
+    return this.#client;
+  }
+}
+
+export function connectTo(targets: readonly Target[], replyTimeoutMs: number): Promise<RespClient> {
+  return RespClient.connect({
+    targets,
+    ...LINK_TIMES,
+    replyTimeoutMs,
+    protocol: 2,
+    bucket: null,
+    onPush: () => undefined,
+  });
+}
+
+export function textsOf(reply: Reply): string[] {
+  return reply.kind === "array" ? reply.items.map((item) => replyText(item) ?? "") : [];
+}
+
+function isLoopback(address: string): boolean {
+  return /^(127\.|localhost:|\[::1\])/.test(address);
+}
+
+function checked(reply: Reply, args: readonly Argument[]): Reply {
+  if (reply.kind !== "error") return reply;
+  const refusal = `the server refuses ${args.slice(0, 2).join(" ")}: ${reply.message}`;
+  if (PASSING.has(reply.code)) throw new EnvelopeError("UNAVAILABLE", refusal);
+  const [code = "IO", advice] = REFUSALS.get(reply.code) ?? [];
+  throw new EnvelopeError(code, advice === undefined ? refusal : `${refusal} (${advice})`);
+}

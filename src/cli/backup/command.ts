@@ -1,0 +1,120 @@
+/** The subcommands `backup` and `restore`: their options. */
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { duration, wholeNumber } from "../options.ts";
+import { stopSignals } from "../stop-signals.ts";
+import { addTargetOptions } from "../target-options.ts";
+import type { Schedule } from "./schedule.ts";
+
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
+
+type Finish = (code: number) => void;
+type Action = keyof typeof import("./actions.ts");
+
+export function addBackup(parent: Command, finish: Finish): void {
+  const backup = addRetention(addTargetOptions(onLocation(parent.command("backup"), "runBackup", finish)))
+    .description("back up all shards as of one moment, while the database runs")
+    .enablePositionalOptions()
+    .addOption(bucketOption())
+    .option("--full", "write every file again, even if the location has it", false)
+    .addOption(everyOption().conflicts("schedule"))
+    .option("--schedule <cron>", 'keep running, and repeat at these times, for example "0 3 * * *"', cronSchedule);
+  addTargetOptions(onLocation(backup.command("archive"), "runArchive", finish))
+    .description("archive the log up to now, for restores to a point in time; begins with a backup")
+    .addOption(everyOption().conflicts("stop"))
+    .addOption(
+      new Option("--hold <time>", "how long the nodes keep writes for the next run")
+        .argParser(durationWithin("1m", "7d"))
+        .default(duration("6h"), "6h"),
+    )
+    .option("--stop", "archive for the last time, and let the nodes keep no more writes", false);
+  onLocation(backup.command("list"), "runList", finish).description("list the backups, newest first");
+  onLocation(backup.command("verify"), "runVerify", finish)
+    .description("check every file of the backups and of the archived log")
+    .option("--backup <id>", "only this backup");
+  addRetention(onLocation(backup.command("prune"), "runPrune", finish)).description(
+    "remove old backups and unused files",
+  );
+  onLocation(backup.command("remove"), "runPrune", finish)
+    .description("remove one backup")
+    .requiredOption("--backup <id>", "the backup to remove");
+}
+
+export function addRestore(parent: Command, finish: Finish): void {
+  addTargetOptions(onLocation(parent.command("restore"), "runRestore", finish))
+    .description("restore a backup into a running database with any number of shards and nodes")
+    .option("--backup <id>", "the backup to restore (default: the newest)")
+    .option("--to-time <time>", "continue with the archived log: 2030-01-31T12:00:00Z, or latest", pointInTime)
+    .addOption(bucketOption())
+    .option("--as <name>", "another name for the bucket")
+    .option("--replace", "delete the keys that the buckets have now, and overwrite users and roles", false)
+    .option("--no-users", "leave out users and roles");
+}
+
+function onLocation(command: Command, action: Action, finish: Finish): Command {
+  const patience = new Option("--give-up-after <time>", "stop after this time without the cluster or S3");
+  return command
+    .argument("<location>", "a directory, or s3://bucket/prefix [AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY]")
+    .addOption(
+      new Option("--s3-endpoint <url>", "of a store other than Amazon's").env("AWS_ENDPOINT_URL").argParser(endpoint),
+    )
+    .option("--s3-region <name>", "region of the S3 bucket [AWS_REGION]")
+    .addOption(patience.argParser(durationWithin("0s", "1d")).default(60_000, "60s"))
+    .option("--json", "print the result as one line of JSON", false)
+    .action(async (location: string, flags) => {
+      const actions = await import("./actions.ts");
+      finish(await actions[action]({ ...flags, location, signal: stopSignals([], (code) => process.exit(code)) }));
+    });
+}
+
+function addRetention(command: Command): Command {
+  return command
+    .option("--keep <count>", "keep so many of the newest backups, and remove others", wholeNumber(1, 1_000_000))
+    .option("--keep-for <time>", "keep the backups of this last time, for example 30d, and remove others", duration);
+}
+
+function bucketOption(): Option {
+  return new Option("--bucket <name>", "only this bucket, without users; may be repeated")
+    .argParser((name, names: readonly string[]) => [...new Set([...names, name])])
+    .default([], "all");
+}
+
+function everyOption(): Option {
+  return new Option("--every <time>", "keep running, and repeat at this interval").argParser(
+    durationWithin("100ms", "366d"),
+  );
+}
+
+function durationWithin(least: string, most: string): (text: string) => number {
+  return (text) => {
+    const ms = duration(text);
+    if (ms >= duration(least) && ms <= duration(most)) return ms;
+    throw new InvalidArgumentError(`It must be from ${least} to ${most}.`);
+  };
+}
+
+function endpoint(text: string): string {
+  if (/^https?:\/\//.test(text) && URL.canParse(text)) return text;
+  throw new InvalidArgumentError("It must be a URL like https://host:port.");
+}
+
+function cronSchedule(text: string): Schedule {
+  const schedule: Schedule = (afterMs) => Bun.cron.parse(text, afterMs)?.getTime() ?? Number.POSITIVE_INFINITY;
+  try {
+    if (Number.isFinite(schedule(Date.now()))) return schedule;
+  } catch (cause) {
+    throw new InvalidArgumentError(`It must have the five fields of cron: ${(cause as Error).message}`);
+  }
+  throw new InvalidArgumentError("That day does not exist.");
+}
+
+/** A time without a zone is refused, because a wrong guess would restore another state. */
+function pointInTime(text: string): number {
+  if (text === "latest") return Number.POSITIVE_INFINITY;
+  if (/^\d{13}$/.test(text)) return Number(text);
+  const day = ISO_TIME.exec(text)?.[1];
+  const ms = Date.parse(text.replace(" ", "T"));
+  if (day !== undefined && Number.isFinite(ms) && new Date(day).toISOString().startsWith(day)) return ms;
+  throw new InvalidArgumentError(
+    "It must be a time with a zone (2030-01-31T12:00:00Z), milliseconds since 1970, or latest.",
+  );
+}

@@ -1,0 +1,136 @@
+/**
+ * The names and manifests in a location. A manifest is written after all files that it names, so it is what makes a backup or a
+ * segment exist.
+ *
+ *   backups/<id>.json                        manifest of a backup
+ *   files/<SHA-256>.zst                      rows (core/backup-row-format.ts), shared by all backups
+ *   log/<database>-<from>-<to>.json          manifest of a segment: the writes with stamps after `from`, up to `to`
+ *   log/<database>-<from>-<to>.<SHA-256>.zst its rows
+ *
+ * A manifest is one line, {"format":1,"sha256":"…","content":{…}}, with the checksum of the content's text. Stamps are 16
+ * hexadecimal digits, so they compare as text.
+ */
+import { z } from "zod";
+import { equalBytes, text, utf8 } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+
+const FORMAT = 1;
+export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;
+export const BACKUP_NAME = /^backups\/(\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4})\.json$/;
+/** Also matches what an interrupted write has left. */
+export const SHARED_NAME = /^files\/[0-9a-f]{64}\.zst/;
+const LOG_NAME = /^log\/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})\./;
+
+const COUNT = z.int().min(0);
+const HEX = z.string().regex(/^[0-9a-f]{16}$/);
+const SHA256 = z.string().regex(/^[0-9a-f]{64}$/);
+const FILE = z.object({ sha256: SHA256, bytes: COUNT });
+
+/** Consecutive keys of one shard: the rows of `base`, with those of `patch` in their place. */
+const PART = z.object({
+  /** Of the resulting rows. */
+  sha256: SHA256,
+  /** CRC-32 of the first and the last key, by which the next backup finds the part. */
+  ends: z.tuple([COUNT, COUNT]),
+  base: FILE,
+  patch: FILE.optional(),
+});
+
+export const BACKUP = z.object({
+  id: z.string(),
+  database: HEX,
+  stamp: HEX,
+  shards: COUNT,
+  /** False: only chosen buckets, and no users. */
+  isWhole: z.boolean(),
+  /** Settings of buckets, users and roles. */
+  catalog: z.array(PART),
+  buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
+});
+
+export const SEGMENT = z.object({
+  database: HEX,
+  /** Equal to `to` in the first segment of an archive. */
+  from: HEX,
+  to: HEX,
+  /** The pin of `to`, from which the archive continues. */
+  pin: z.string(),
+  /** Bucket 0 is the catalog. Within a bucket the versions of a key are neighbours, newest first. */
+  files: z.array(FILE.extend({ bucket: COUNT })),
+});
+
+export type StoredFile = z.infer<typeof FILE>;
+export type Part = z.infer<typeof PART>;
+export type Backup = z.infer<typeof BACKUP>;
+export type Segment = z.infer<typeof SEGMENT>;
+export type Span = Pick<Segment, "database" | "from" | "to">;
+
+export function newBackupId(): string {
+  return `${new Date().toISOString().replace(/[-:]/g, "")}-${crypto.randomUUID().slice(0, 4)}`;
+}
+
+export function backupName(id: string): string {
+  return `${Folder.backups}/${id}.json`;
+}
+
+export function segmentName({ database, from, to }: Span, extension = "json"): string {
+  return `${Folder.log}/${database}-${from}-${to}.${extension}`;
+}
+
+/** Of a segment's file, or without a span of a backup's. */
+export function fileName({ sha256 }: StoredFile, span?: Span): string {
+  return span === undefined ? `${Folder.files}/${sha256}.zst` : segmentName(span, `${sha256}.zst`);
+}
+
+/** The segment to which a file belongs. */
+export function spanOf(name: string): Span | null {
+  const [, database, from = "", to = ""] = LOG_NAME.exec(name) ?? [];
+  return database === undefined ? null : { database, from, to };
+}
+
+export function partsOf({ catalog, buckets }: Backup): readonly Part[] {
+  return [...catalog, ...buckets.flatMap(({ parts }) => parts)];
+}
+
+export function filesOf({ base, patch }: Part): readonly StoredFile[] {
+  return patch === undefined ? [base] : [base, patch];
+}
+
+export function stampMs(stamp: string): number {
+  return Number.parseInt(stamp.slice(0, 12), 16);
+}
+
+export function stampTime(stamp: string): string {
+  return new Date(stampMs(stamp)).toISOString();
+}
+
+export function sha256Of(bytes: Uint8Array | string): string {
+  return Bun.SHA256.hash(bytes, "hex");
+}
+
+export function encodeManifest(content: unknown): Uint8Array {
+  const json = JSON.stringify(content);
+  return utf8(`{"format":${FORMAT},"sha256":"${sha256Of(json)}","content":${json}}\n`);
+}
+
+/** Throws CORRUPTION or NEWER_FORMAT, which name `path`. */
+export function decodeManifest<Content>(bytes: Uint8Array, schema: z.ZodType<Content>, path: string): Content {
+  let document: { readonly format?: unknown; readonly content?: unknown } | null;
+  try {
+    document = JSON.parse(text(bytes));
+  } catch (cause) {
+    throw cause instanceof SyntaxError ? damaged(path, "it is not JSON") : cause;
+  }
+  const { format, content = null } = document ?? {};
+  if (typeof format === "number" && format > FORMAT) {
+    throw new EnvelopeError("NEWER_FORMAT", `${path} has format ${format}; use the release that wrote it`);
+  }
+  if (!equalBytes(encodeManifest(content), bytes)) throw damaged(path, "its checksum is wrong");
+  const parsed = schema.safeParse(content);
+  if (parsed.success) return parsed.data;
+  throw damaged(path, `its field ${parsed.error.issues[0]?.path.join(".")} is invalid`);
+}
+
+export function damaged(path: string, why: string): EnvelopeError {
+  return new EnvelopeError("CORRUPTION", `${path} is damaged: ${why}`);
+}

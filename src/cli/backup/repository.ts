@@ -1,0 +1,141 @@
+/** Reads the backups and segments of a location. Every read checks its checksum, and every error names its file. */
+import { zstdDecompressSync } from "node:zlib";
+import { decodeRows, type Row } from "../../core/backup-row-format.ts";
+import { plainBytes } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Location } from "./location.ts";
+import {
+  BACKUP,
+  BACKUP_NAME,
+  type Backup,
+  backupName,
+  damaged,
+  decodeManifest,
+  fileName,
+  Folder,
+  type Part,
+  SEGMENT,
+  type Segment,
+  segmentName,
+  sha256Of,
+  type Span,
+  spanOf,
+  type StoredFile,
+} from "./manifest-format.ts";
+import { joinRows, patched } from "./parts.ts";
+import { outcomeOf } from "./retries.ts";
+
+/** More than a full part followed by the longest key and value. */
+const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+
+export class Repository {
+  readonly location: Location;
+
+  constructor(location: Location) {
+    this.location = location;
+  }
+
+  /** Newest first. */
+  async backupIds(): Promise<string[]> {
+    const files = await this.location.list(Folder.backups);
+    return files
+      .flatMap(({ name }) => BACKUP_NAME.exec(name)?.[1] ?? [])
+      .sort()
+      .reverse();
+  }
+
+  /** The backup with this id, or without one all. Throws MISSING_FILE if there is none. */
+  async chosenIds(id: string | undefined): Promise<string[]> {
+    const ids = (await this.backupIds()).filter((one) => id === undefined || one === id);
+    if (ids.length > 0) return ids;
+    const what = id === undefined ? "complete backup" : `backup ${id}; backup list shows the ids`;
+    throw new EnvelopeError("MISSING_FILE", `${this.location.shown} has no ${what}`);
+  }
+
+  async backup(id: string): Promise<Backup> {
+    const path = this.pathOf(backupName(id));
+    const backup = decodeManifest(await this.#read(backupName(id)), BACKUP, path);
+    if (backup.id !== id) throw damaged(path, "it is the manifest of another backup");
+    return backup;
+  }
+
+  /** The newest backup that is readable and accepted. */
+  async newest(accepts: (backup: Backup) => boolean): Promise<Backup | null> {
+    for (const id of await this.backupIds()) {
+      const backup = await orDamage(this.backup(id));
+      if (!(backup instanceof EnvelopeError) && accepts(backup)) return backup;
+    }
+    return null;
+  }
+
+  /** The segments of a database, oldest first. */
+  async spans(database: string): Promise<Span[]> {
+    const names = (await this.location.list(Folder.log)).map(({ name }) => name).sort();
+    return names.flatMap((name) => {
+      const span = spanOf(name);
+      return span?.database === database && segmentName(span) === name ? [span] : [];
+    });
+  }
+
+  async segment(span: Span): Promise<Segment> {
+    const name = segmentName(span);
+    const segment = decodeManifest(await this.#read(name), SEGMENT, this.pathOf(name));
+    if (segmentName(segment) !== name) throw damaged(this.pathOf(name), "it is the manifest of another segment");
+    return segment;
+  }
+
+  async partRows({ sha256, base, patch }: Part): Promise<Row[]> {
+    if (patch === undefined) return this.rows(base);
+    const rows = patched(await this.rows(base), await this.rows(patch));
+    if (sha256Of(joinRows(rows)) === sha256) return rows;
+    throw damaged(this.pathOf(fileName(patch)), `it does not fit ${fileName(base)}`);
+  }
+
+  async rows(file: StoredFile, span?: Span): Promise<Row[]> {
+    const path = this.pathOf(fileName(file, span));
+    const packed = await this.packed(file, span);
+    let bytes: Uint8Array;
+    try {
+      bytes = zstdDecompressSync(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
+    } catch (cause) {
+      throw damaged(path, (cause as Error).message);
+    }
+    return decodeRows(plainBytes(bytes), path);
+  }
+
+  async packed(file: StoredFile, span?: Span): Promise<Uint8Array> {
+    const name = fileName(file, span);
+    const bytes = await this.#read(name);
+    if (bytes.length !== file.bytes) throw damaged(this.pathOf(name), `${bytes.length} bytes instead of ${file.bytes}`);
+    if (sha256Of(bytes) !== file.sha256) throw damaged(this.pathOf(name), "its checksum is wrong");
+    return bytes;
+  }
+
+  pathOf(name: string): string {
+    return `${this.location.shown}/${name}`;
+  }
+
+  async #read(name: string): Promise<Uint8Array> {
+    const bytes = await this.location.read(name);
+    if (bytes === null) throw new EnvelopeError("MISSING_FILE", `${this.pathOf(name)} is missing`);
+    return bytes;
+  }
+}
+
+/** Returns the errors that concern one file, and throws those that concern the location. */
+export async function orDamage<Result>(read: Promise<Result>): Promise<Result | EnvelopeError> {
+  const outcome = await outcomeOf(read);
+  const ofFile = ["CORRUPTION", "MISSING_FILE", "NEWER_FORMAT", "IO"];
+  if (outcome instanceof EnvelopeError && !ofFile.includes(outcome.code)) throw outcome;
+  return outcome;
+}
+
+/** The segments that continue a backup with this stamp without a gap. */
+export function chainFrom(stamp: string, spans: readonly Span[]): Span[] {
+  const chain: Span[] = [];
+  for (const span of spans) {
+    const reached = chain.at(-1)?.to ?? stamp;
+    if (span.from <= reached && span.to > reached) chain.push(span);
+  }
+  return chain;
+}

@@ -1,0 +1,122 @@
+/** The state that a restore produces: a backup, and for a point in time the segments that follow it. */
+import type { Row } from "../../core/backup-row-format.ts";
+import { equalBytes, text } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type Backup, type Part, type Segment, stampMs, stampTime, type StoredFile } from "./manifest-format.ts";
+import { overlapped } from "./overlapped.ts";
+import { chainFrom, type Repository } from "./repository.ts";
+
+export interface PointWish {
+  /** The id of a backup; default: the newest that fits. */
+  readonly backup?: string;
+  /** Milliseconds since 1970; Infinity: the end of the archive. Default: the moment of the backup. */
+  readonly toTime?: number;
+  /** Empty: all. */
+  readonly bucket: readonly string[];
+}
+
+export class RestorePoint {
+  readonly backup: Backup;
+  readonly timeMs: number;
+  readonly #repository: Repository;
+  readonly #segments: readonly Segment[];
+
+  private constructor(repository: Repository, backup: Backup, segments: readonly Segment[], timeMs: number) {
+    this.backup = backup;
+    this.timeMs = timeMs;
+    this.#repository = repository;
+    this.#segments = segments;
+  }
+
+  /** Throws HISTORY_GONE if the location does not cover the time. */
+  static async find(repository: Repository, wish: PointWish): Promise<RestorePoint> {
+    const backup = await chooseBackup(repository, wish);
+    const { toTime } = wish;
+    if (toTime === undefined) return new RestorePoint(repository, backup, [], stampMs(backup.stamp));
+    const spans = await repository.spans(backup.database);
+    const chain = chainFrom(backup.stamp, spans);
+    const end = chain.at(-1)?.to ?? backup.stamp;
+    const afterGap = spans.find(({ from }) => from > end);
+    if (toTime > stampMs(end) && (Number.isFinite(toTime) || afterGap !== undefined)) {
+      const why =
+        afterGap === undefined
+          ? "later writes have not been archived (backup archive)"
+          : `${repository.pathOf(`log/${backup.database}-${end}-*.json`)} is missing`;
+      throw new EnvelopeError(
+        "HISTORY_GONE",
+        `backup ${backup.id} and its log reach only to ${stampTime(end)}: ${why}`,
+      );
+    }
+    const needed = chain.filter(({ from }) => stampMs(from) <= toTime);
+    const segments = await Array.fromAsync(overlapped(needed, (span) => repository.segment(span)));
+    return new RestorePoint(repository, backup, segments, Math.min(toTime, stampMs(end)));
+  }
+
+  async catalog(): Promise<Row[]> {
+    const rows = (await Array.fromAsync(this.writes(SYSTEM_BUCKET))).flat();
+    return [...new Map(rows.map((row) => [text(row.key), row])).values()].filter(({ value }) => value !== null);
+  }
+
+  /** How many times `writes` yields. */
+  fileCount(bucket: number): number {
+    return this.#parts(bucket).length + this.#logFiles(bucket).length;
+  }
+
+  /** The writes that, in this order, turn an empty bucket into the one with this id. */
+  async *writes(bucket: number): AsyncGenerator<readonly Row[]> {
+    const repository = this.#repository;
+    yield* overlapped(this.#parts(bucket), (part) => repository.partRows(part));
+    const files = overlapped(this.#logFiles(bucket), async ([file, segment]) => ({
+      segment,
+      rows: await repository.rows(file, segment),
+    }));
+    // Of each key and segment the newest version up to the time counts. If that is older than the backup, the backup has it too.
+    let last: { readonly segment: Segment; readonly key: Uint8Array } | null = null;
+    for await (const { segment, rows } of files) {
+      yield rows.filter(({ key, timeMs }) => {
+        if (timeMs > this.timeMs || (last?.segment === segment && equalBytes(last.key, key))) return false;
+        last = { segment, key };
+        return true;
+      });
+    }
+  }
+
+  #parts(bucket: number): readonly Part[] {
+    if (bucket === SYSTEM_BUCKET) return this.backup.catalog;
+    return this.backup.buckets.find(({ id }) => id === bucket)?.parts ?? [];
+  }
+
+  #logFiles(bucket: number): (readonly [StoredFile, Segment])[] {
+    return this.#segments.flatMap((segment) =>
+      segment.files.filter((file) => file.bucket === bucket).map((file) => [file, segment] as const),
+    );
+  }
+}
+
+/** A damaged manifest is an error, so that an older backup is never restored unasked. */
+async function chooseBackup(repository: Repository, wish: PointWish): Promise<Backup> {
+  const { toTime = Number.POSITIVE_INFINITY, bucket: names } = wish;
+  const { shown } = repository.location;
+  let chosen: Backup | null = null;
+  for (const id of await repository.chosenIds(wish.backup)) {
+    const backup = await repository.backup(id);
+    const hasBuckets = backup.isWhole || names.every((name) => backup.buckets.some((one) => one.name === name));
+    if (stampMs(backup.stamp) > toTime || !hasBuckets) continue;
+    if (chosen === null || backup.isWhole) chosen = backup;
+    if (backup.isWhole || names.length > 0) break;
+  }
+  if (chosen === null) {
+    const what = names.length === 0 ? "" : ` of ${names.join(", ")}`;
+    const when = Number.isFinite(toTime) ? ` from before ${new Date(toTime).toISOString()}` : "";
+    throw new EnvelopeError("HISTORY_GONE", `no backup${what}${when} was found in ${shown}; see backup list`);
+  }
+  const { database } = chosen;
+  if (wish.backup === undefined && (await repository.newest((other) => other.database !== database)) !== null) {
+    throw new EnvelopeError(
+      "INVALID_ARGUMENT",
+      `${shown} has backups of several databases: choose one with --backup (the newest is ${chosen.id})`,
+    );
+  }
+  return chosen;
+}

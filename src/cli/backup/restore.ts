@@ -1,0 +1,156 @@
+/**
+ * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing is changed
+ * before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings. Users come last.
+ */
+import { ReliablePipeline } from "../../client/reliable-pipeline.ts";
+import { encodeRequest } from "../../client/request.ts";
+import type { Row } from "../../core/backup-row-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { Progress } from "../progress.ts";
+import { shownKey } from "../transfer/escaped-bytes.ts";
+import { setRequest } from "../transfer/key-entry.ts";
+import { applySettings, hasKeys, makeEmpty } from "./bucket-setup.ts";
+import { LINK_TIMES, textsOf } from "./cluster-link.ts";
+import { joinRows } from "./parts.ts";
+import type { PointWish, RestorePoint } from "./restore-point.ts";
+import { checkInterrupt } from "./retries.ts";
+import type { Run } from "./run.ts";
+import { bucketOfRow, bucketsIn, isNumbered, type SavedBucket } from "./saved-catalog.ts";
+
+const WINDOW = 2_048;
+
+export interface RestoreWish extends PointWish {
+  /** Another name for the one chosen bucket. */
+  readonly as?: string;
+  readonly replace: boolean;
+  readonly users: boolean;
+}
+
+export interface Restored {
+  /** Without numbered buckets that are empty. */
+  readonly buckets: readonly string[];
+  /** Users and roles, as `user/name` and `role/name`. */
+  readonly access: readonly string[];
+  /** How many others exist already, and were left as they are. */
+  readonly accessSkipped: number;
+}
+
+export async function restore(run: Run, point: RestorePoint, wish: RestoreWish): Promise<Restored> {
+  const { backup } = point;
+  run.momentMs = point.timeMs;
+  const catalog = await point.catalog();
+  const names = backup.isWhole || wish.bucket.length > 0 ? wish.bucket : backup.buckets.map(({ name }) => name);
+  const isWhole = names.length === 0;
+  const saved = bucketsIn(catalog, names, `the state of ${new Date(point.timeMs).toISOString()}`);
+  const buckets = saved.map((bucket) => ({ ...bucket, name: wish.as ?? bucket.name }));
+  await checkFiles(run, point, buckets);
+  if (!wish.replace) await refuseFilled(run, buckets);
+  await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");
+  run.task.progress.finish(run.keys);
+  // The first user ends the rights of a connection without a login.
+  await run.end();
+  const accessRows = isWhole && wish.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
+  const access = await explained(restoreUsers(run, accessRows, wish), "All buckets are restored, but not all users");
+  const shown = buckets.filter(({ name, id }) => !isNumbered(name) || point.fileCount(id) > 0);
+  return { buckets: shown.map(({ name }) => name), access, accessSkipped: accessRows.length - access.length };
+}
+
+/** Also checks that the database accepts the longest key and value. */
+async function checkFiles(run: Run, point: RestorePoint, buckets: readonly SavedBucket[]): Promise<void> {
+  const progress = new Progress("check", "keys", process.stderr);
+  const fileCount = buckets.reduce((sum, { id }) => sum + point.fileCount(id), 0);
+  const longest = { keyBytesMax: 0, valueBytesMax: 0 };
+  let readCount = 0;
+  let rowCount = 0;
+  using _line = { [Symbol.dispose]: () => progress.endLine() };
+  for (const { id } of buckets) {
+    for await (const rows of point.writes(id)) {
+      checkInterrupt(run.task.signal);
+      for (const { key, value } of rows) {
+        longest.keyBytesMax = Math.max(longest.keyBytesMax, key.length);
+        longest.valueBytesMax = Math.max(longest.valueBytesMax, value?.length ?? 0);
+      }
+      rowCount += rows.length;
+      progress.update(rowCount, ++readCount / fileCount);
+    }
+  }
+  progress.finish(rowCount);
+  run.expectedKeys = rowCount;
+  for (const [setting, needed] of Object.entries(longest)) {
+    const limit = Number(textsOf(await run.link.command("CONFIG", "GET", setting))[1]);
+    if (limit < needed)
+      throw new EnvelopeError("TOO_LARGE", `${setting} is ${limit}; raise it to ${needed} for this backup`);
+  }
+}
+
+async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[]): Promise<void> {
+  const present = new Set(textsOf(await link.command("BUCKET", "LIST")));
+  for (const { name } of buckets) {
+    if (!present.has(name) || !(await hasKeys(link, name))) continue;
+    const advice = "--replace deletes them first; --bucket NAME --as OTHER restores beside them";
+    throw new EnvelopeError("BUCKET_EXISTS", `bucket ${name} has keys, so nothing was restored: ${advice}`);
+  }
+}
+
+async function loadAll(
+  run: Run,
+  point: RestorePoint,
+  buckets: readonly SavedBucket[],
+  isWhole: boolean,
+): Promise<void> {
+  for (const bucket of buckets) {
+    checkInterrupt(run.task.signal);
+    await makeEmpty(run.link, bucket);
+    await load(run, bucket.name, point.writes(bucket.id));
+    await applySettings(run.link, bucket);
+  }
+  for (const { name, profile } of isWhole ? buckets : []) {
+    const selected = buckets.find((other) => other.name === profile.selects);
+    if (selected !== undefined) await run.link.command("BUCKET", "NUMBER", selected.name, name);
+  }
+}
+
+async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row[]>): Promise<void> {
+  const refusals: string[] = [];
+  const pipeline = new ReliablePipeline<{ request: Uint8Array; key: Uint8Array }>({
+    ...run.task,
+    ...LINK_TIMES,
+    targets: [...run.link.targets],
+    bucket,
+    windowMax: WINDOW,
+    onAnswer: ({ key }, reply) => {
+      if (reply.kind === "error") refusals.push(`bucket ${bucket} refuses ${shownKey(key)}: ${reply.message}`);
+    },
+  });
+  try {
+    for await (const rows of writes) {
+      for (const { key, value, expiryMs } of rows) {
+        if (!pipeline.hasRoom) await pipeline.room();
+        pipeline.push({
+          key,
+          request: value === null ? encodeRequest(["DEL", key]) : setRequest({ key, value, expiryMs }),
+        });
+      }
+      run.count(rows);
+      if (refusals.length > 0) break;
+    }
+    await pipeline.drained();
+  } finally {
+    pipeline.close();
+  }
+  if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
+}
+
+async function restoreUsers({ link }: Run, rows: readonly Row[], { replace }: RestoreWish): Promise<string[]> {
+  if (rows.length === 0) return [];
+  return textsOf(await link.command("BACKUP", "USERS", replace ? "REPLACE" : "KEEP", joinRows(rows)));
+}
+
+/** Adds to an error what state it leaves. */
+async function explained<Result>(work: Promise<Result>, state: string): Promise<Result> {
+  try {
+    return await work;
+  } catch (cause) {
+    throw cause instanceof EnvelopeError ? new EnvelopeError(cause.code, `${cause.message}. ${state}`) : cause;
+  }
+}

@@ -1,0 +1,108 @@
+/** Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. */
+import type { Row } from "../../core/backup-row-format.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { connectTo, textsOf } from "./cluster-link.ts";
+import { LocationLock } from "./location-lock.ts";
+import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-format.ts";
+import { PartWriter } from "./part-writer.ts";
+import { splitIntoParts } from "./parts.ts";
+import type { Pin } from "./pin.ts";
+import { checkInterrupt, outcomeOf } from "./retries.ts";
+import type { Run } from "./run.ts";
+import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
+
+const LOCK_POLL_MS = 500;
+/** A shorter backup needs no estimate. */
+const COUNT_AFTER_MS = 500;
+
+export interface BackupWish {
+  readonly id: string;
+  /** Empty: all buckets, and the users. */
+  readonly names: readonly string[];
+  readonly isFull: boolean;
+}
+
+/** Backups of one series are successive states of the same thing. Schedules and retention work within a series. */
+export function seriesOf({ database, isWhole, buckets }: Backup): string {
+  return seriesName(database, isWhole ? [] : buckets.map(({ name }) => name));
+}
+
+function seriesName(database: string, names: readonly string[]): string {
+  return [database, ...names.toSorted()].join("/");
+}
+
+export async function readCatalog(pin: Pin, since: Pin | null): Promise<Row[]> {
+  return (await Array.fromAsync(pin.rows(0, SYSTEM_BUCKET, since))).flat();
+}
+
+export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<Backup> {
+  const { repository, progress, signal } = run.task;
+  const { location } = repository;
+  run.momentMs = stampMs(pin.stamp);
+  await using lock = await LocationLock.take(location, "backup");
+  for (let rival = await lock.rival("prune"); rival !== null; rival = await lock.rival("prune")) {
+    checkInterrupt(signal);
+    progress.noteRetry(`old backups are being removed (${rival})`);
+    await Bun.sleep(LOCK_POLL_MS);
+  }
+  const backup = await writeFiles(run, pin, wish);
+  await lock.confirm();
+  await location.write(backupName(backup.id), encodeManifest(backup));
+  await lock.confirm().catch(async (cause: unknown) => {
+    await location.remove(backupName(backup.id));
+    throw cause;
+  });
+  progress.finish(run.keys);
+  return backup;
+}
+
+async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupWish): Promise<Backup> {
+  const { database, link, task } = run;
+  const isWhole = names.length === 0;
+  const entries = await readCatalog(pin, null);
+  const chosen = bucketsIn(entries, names, "the database");
+  const previous = await task.repository.newest((backup) => seriesOf(backup) === seriesName(database, names));
+  const writer = await PartWriter.open(task.repository, isFull);
+  using _estimate = estimateKeys(run, chosen, previous);
+  const ids = chosen.map((bucket) => bucket.id);
+  const shards = await pin.shardsOf(ids, null);
+  async function* partsOf(bucket: number): AsyncGenerator<readonly Row[]> {
+    for (const shard of shards.get(bucket)!) yield* splitIntoParts(run.counted(pin.rows(shard, bucket, null)));
+  }
+  const kept = entries.filter((row) => isWhole || names.includes(bucketOfRow(row)?.name ?? ""));
+  const catalog = await writer.write(splitIntoParts([kept]), previous?.catalog ?? []);
+  const earlier = new Map(previous?.buckets.map(({ name, parts }) => [name, parts]));
+  const buckets: Backup["buckets"] = [];
+  for (const bucket of chosen) {
+    const { keys, bytes } = run;
+    const parts = await writer.write(partsOf(bucket.id), earlier.get(bucket.name) ?? []);
+    buckets.push({ name: bucket.name, id: bucket.id, keys: run.keys - keys, bytes: run.bytes - bytes, parts });
+    run.storedBytes = writer.storedBytes;
+  }
+  return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets };
+}
+
+/** The previous backup is the estimate. Without one, or if the database has outgrown it, a second connection counts the keys. */
+function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backup | null): Disposable {
+  run.expectedKeys = previous?.buckets.reduce((sum, { keys }) => sum + keys, 0) ?? null;
+  const cleanUp = new DisposableStack();
+  const count = async (): Promise<void> => {
+    const client = await connectTo([...run.link.targets], 0);
+    if (cleanUp.disposed) return client.close();
+    cleanUp.defer(() => client.close());
+    let sum = 0;
+    for (const { name } of buckets) {
+      const info = textsOf(await client.command("BUCKET", "INFO", name));
+      sum += Number(info[info.lastIndexOf("keys") + 1] ?? 0);
+    }
+    run.expectedKeys = sum;
+  };
+  const timer = setInterval(() => {
+    if (run.keys <= (run.expectedKeys ?? 0)) return;
+    clearInterval(timer);
+    run.expectedKeys = null;
+    void outcomeOf(count());
+  }, COUNT_AFTER_MS);
+  cleanUp.defer(() => clearInterval(timer));
+  return cleanUp;
+}
