@@ -88,6 +88,8 @@ export interface ConnectionFigures {
   readonly open: number;
   /** Those of the open ones that use the binary protocol. */
   readonly binary: number;
+  /** Of the HTTP port, besides the open ones. */
+  readonly http: number;
   readonly max: number;
   readonly accepted: number;
   readonly refused: number;

@@ -98,6 +98,7 @@ function connectionFigures(port: ClientPort): ConnectionFigures {
   return {
     open: port.connectionCount,
     binary: port.binaryCount,
+    http: port.httpConnectionCount,
     max: port.settings.connectionsMax,
     accepted: traffic.acceptedCount,
     refused: traffic.refusedCount,

@@ -76,6 +76,8 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly traffic = new Traffic();
   /** Connections of the HTTP port that count towards `connectionsMax`. */
   otherConnectionCount = 0;
+  /** All connections of the HTTP port. */
+  httpConnectionCount = 0;
   #refusingCount = 0;
   /** Commands of closed connections. */
   #pastCommandCount = 0;

@@ -45,6 +45,7 @@ test(`every operation of random pipelines counts once, by protocol, command and 
     expect(total(metrics, "operation_duration_seconds_bucket", { protocol, command, bucket, le: "+Inf" })).toBe(count);
   }
   expect(metrics).not.toContain("absent");
+  expect(total(metrics, "connections", { protocol: "http" })).toBe(1);
 });
 
 test("storage and transactions show what they have done", async () => {
@@ -96,6 +97,12 @@ test("a user sees only the own buckets, and neither slow operations nor events n
     expect(await closed.say("REPORT", name).catch(String)).toContain("NOPERM");
   }
   expect((await closed.request("/v1/settings", { ...as("ann"), method: "PATCH", body: "{}" })).status).toBe(403);
+  await closed.say("AUTH", "root", "root-password");
+  await closed.say("CONFIG", "SET", "requestsPerSecond", "1", "rateDelayMs", "0");
+  const statuses = [];
+  while (statuses.length < 20 && !statuses.includes(429))
+    statuses.push((await closed.request("/metrics", as("ann"))).status);
+  expect(statuses).toContain(429);
 });
 
 test("series are bounded, and a dropped bucket frees its own without lowering the totals", () => {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { NOT_YET, stageMicros } from "../../src/cluster/answer-times.ts";
 import { SlowLog } from "../../src/server/monitor/slow-log.ts";
-import { serveNode } from "./served-node.ts";
+import { serveNode, until } from "./served-node.ts";
 
 test("SLOWLOG has Redis's entries, limits and settings, and no secrets", async () => {
   await using node = await serveNode({}, { debugCommands: true });
@@ -53,6 +53,19 @@ test("the stages of a real write add up to its time", async () => {
   expect(command).toBe("INCR");
   for (const stage of ["queue", "sync", "apply", "reply"]) expect(stages[stage], stage).toBeGreaterThan(0);
   expect(Object.values(stages).reduce((sum, one) => sum + one)).toBe(micros);
+});
+
+test("a command whose client was cut off is logged too", async () => {
+  await using node = await serveNode({}, { slowLogMicros: 1, debugCommands: true });
+  const socket = await Bun.connect({
+    hostname: "127.0.0.1",
+    port: Number(node.client.split(":")[1]),
+    socket: { data() {} },
+  });
+  socket.write("DEBUG SLEEP 60\r\n");
+  await until(async () => (await node.say("CLIENT", "LIST")).includes("cmd=debug"));
+  socket.terminate();
+  await until(async () => (await node.report("slow")).some(({ command }) => command.startsWith("DEBUG")));
 });
 
 const ENTRY = { source: "entry", proposedMs: 12, syncedMs: 15, committedMs: 19, answeredMs: 24 } as const;

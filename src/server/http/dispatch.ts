@@ -25,7 +25,7 @@ export class Dispatch {
   /** Never rejects. */
   async answer(exchange: Exchange): Promise<void> {
     try {
-      await exchange.send(await this.#replyTo(exchange).catch((cause) => errorResponse(this.#expected(cause))));
+      await exchange.send(await this.#replyTo(exchange).catch((cause) => this.#errorReply(exchange, cause)));
     } catch (cause) {
       if (!exchange.isGone) this.#expected(cause);
       exchange.cut();
@@ -59,6 +59,12 @@ export class Dispatch {
     const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
     if (result instanceof HttpReply) return result;
     return result === undefined ? new HttpReply(route.status ?? 204) : jsonReply(route.status ?? 200, result);
+  }
+
+  #errorReply(exchange: Exchange, cause: unknown): HttpReply {
+    const error = this.#expected(cause);
+    exchange.timer.failed(error.code);
+    return errorResponse(error);
   }
 
   /** A defect of a route fails its request only. */

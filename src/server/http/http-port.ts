@@ -77,6 +77,7 @@ export class HttpPort implements ConnectionHome {
   }
 
   #count(): void {
+    this.port.httpConnectionCount = this.#connections.size;
     this.port.otherConnectionCount = Math.max(0, this.#connections.size - SPARE_CONNECTIONS);
   }
 

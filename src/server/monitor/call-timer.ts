@@ -45,6 +45,11 @@ export class CallTimer {
     if (isStream) this.end();
   }
 
+  /** The call is answered with this error. */
+  failed(code: string): void {
+    this.#error = code;
+  }
+
   end(): void {
     const [operations, client, request] = [this.#operations, this.#client, this.#request];
     if (client === null) return;

@@ -17,7 +17,7 @@ const LOWER_A = 0x61;
 /** Commands on data whose keys have no fixed place among the arguments. */
 const KINDS: ReadonlyMap<string, OperationKind> = new Map([
   ...["scan", "keys", "dbsize", "randomkey", "read", "eval_ro", "evalsha_ro"].map((name) => [name, "read"] as const),
-  ...["exec", "eval", "evalsha", "flushdb"].map((name) => [name, "write"] as const),
+  ...["exec", "commit", "eval", "evalsha", "flushdb"].map((name) => [name, "write"] as const),
 ]);
 
 /** Commands beside those on data whose arguments are shown. The others may contain passwords or tokens. */
@@ -81,6 +81,11 @@ export class CommandTimer {
     this.#beforeLast = null;
     this.#times = null;
     if (run === null) this.#last = null;
+  }
+
+  /** Ends all runs, because a client that gives up has often waited longest. */
+  closed(): void {
+    this.sent({ isOpen: () => false });
   }
 
   #otherRun(name: string, bucket: string, entry: CommandInfo, request: RequestArguments): TimedRun {

@@ -11,6 +11,14 @@ import { boundedName, type Operations } from "./operations.ts";
 import { RunsById } from "./runs-by-id.ts";
 import type { TimedRun } from "./timed-run.ts";
 
+/** The steps of a transaction only read; its writes wait for the commit. */
+const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
+  scan: "read",
+  step: "read",
+  range: "read",
+  commit: "write",
+};
+
 export class RequestTimer {
   readonly #operations: Operations;
   readonly #client: TimedConnection;
@@ -110,7 +118,7 @@ function nameOf(request: BinaryRequest, kind: OperationKind): string {
 function kindOf(request: BinaryRequest): OperationKind {
   if (request.type === "operation") return isRead(request.operation) ? "read" : "write";
   if (request.type === "batch") return request.operations.every(isRead) ? "read" : "write";
-  return request.type === "scan" ? "read" : "other";
+  return KINDS[request.type] ?? "other";
 }
 
 function isRead({ type }: KeyOperation): boolean {

@@ -108,6 +108,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected release(): void {
+    this.#intake.timer.closed();
     this.replies.release();
     this.transactions.drop();
     this.subscriptions?.clear();

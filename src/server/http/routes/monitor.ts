@@ -5,6 +5,8 @@ import type { ClusterReport, Reports } from "../../../core/node-figures.ts";
 import { metricsOf } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
 import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
+import { Right } from "../../../record/access-format.ts";
+import type { Caller } from "../caller.ts";
 import type { NodeReports } from "../../node-control.ts";
 import type { HttpNode } from "../http-node.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
@@ -46,7 +48,8 @@ export const MONITOR_ROUTES: readonly Route[] = [
     summary: "The metrics of this node as Prometheus text, or as OpenMetrics if Accept prefers that",
     access: "login",
     replyType: "text/plain",
-    handle: ({ node, caller, headers }) => {
+    handle: async ({ node, caller, headers }) => {
+      await withinRate(caller);
       const format = acceptedFormat(headers.accept ?? "");
       const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
       return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
@@ -59,8 +62,10 @@ export const MONITOR_ROUTES: readonly Route[] = [
     summary: "Counters, latencies and shards of every node",
     access: "login",
     reply: ofAllNodes(FIGURES),
-    handle: async ({ node, caller }) =>
-      jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal)),
+    handle: async ({ node, caller }) => {
+      await withinRate(caller);
+      return jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal));
+    },
   }),
   listRoute("getClusterSlowOperations", "slow", "The slow operations of every node, newest first", SLOW),
   listRoute("getClusterEvents", "events", "The recent log lines of every node, newest first", EVENT),
@@ -85,6 +90,11 @@ export const MONITOR_ROUTES: readonly Route[] = [
     handle: changeSettings,
   }),
 ];
+
+/** Counts as a command of an ordinary user. Operators do not wait, because they must see a congested node. */
+async function withinRate(caller: Caller): Promise<void> {
+  if (!caller.login.principal.mayEverywhere(Right.cluster)) await caller.command("PING");
+}
 
 function listRoute(id: string, name: keyof Reports, summary: string, item: z.ZodType): Route {
   return route({
