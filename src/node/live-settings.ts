@@ -103,6 +103,7 @@ export class LiveSettings implements SettingsControl {
   publish(done: () => void): void {
     const { values } = this.#home.catalog;
     const due = [...this.#own].filter(([name]) => this.#isShared(name));
+    if (due.length === 0) return done();
     this.change(new Map(due.map(([name, { value }]) => [name, values.get(name) ?? value])), done);
   }
 

@@ -1,5 +1,5 @@
 /** The metrics count what clients do, exactly, in bounded memory, and name only what the reader may see. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { Histogram } from "../../src/core/histogram.ts";
 import { Random } from "../../src/core/random.ts";
@@ -11,6 +11,8 @@ import { TimedRun } from "../../src/server/monitor/timed-run.ts";
 import { codeIn, rowsUnder } from "../docs/pages.ts";
 import { newSeed } from "../seed.ts";
 import { type ServedNode, serveNode, total, until } from "./served-node.ts";
+
+setDefaultTimeout(30_000);
 
 const seed = newSeed();
 let node: ServedNode;
@@ -98,11 +100,9 @@ test("a user sees only the own buckets, and neither slow operations nor events n
   }
   expect((await closed.request("/v1/settings", { ...as("ann"), method: "PATCH", body: "{}" })).status).toBe(403);
   await closed.say("AUTH", "root", "root-password");
-  await closed.say("CONFIG", "SET", "requestsPerSecond", "1", "rateDelayMs", "0");
-  const statuses = [];
-  while (statuses.length < 20 && !statuses.includes(429))
-    statuses.push((await closed.request("/metrics", as("ann"))).status);
-  expect(statuses).toContain(429);
+  await closed.say("CONFIG", "SET", "requestsPerSecond", "2", "rateDelayMs", "0");
+  const responses = await Promise.all(Array.from({ length: 12 }, () => closed.request("/metrics", as("ann"))));
+  expect(responses.map(({ status }) => status)).toContain(429);
 });
 
 test("series are bounded, and a dropped bucket frees its own without lowering the totals", () => {

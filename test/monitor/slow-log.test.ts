@@ -80,9 +80,10 @@ test.each([
   expect(Object.values(stageMicros(10, 11, times, 30))).toEqual(expected.map((ms) => ms * 1000));
 });
 
-test("when everything is slow all are counted, and a thousand a second are described", () => {
+test("when everything is slow all are counted, and 128 a second and outliers get an entry", () => {
   const log = new SlowLog();
   log.configure(1, 10_000);
-  for (let i = 0; i < 4000; i++) log.add(1, i / 2, () => ({}));
-  expect([log.slowCount, log.length]).toEqual([4000, 2000]);
+  const admitted = Array.from({ length: 4000 }, (_, i) => log.admits(1, 20, i / 2)).filter(Boolean);
+  expect([log.slowCount, admitted.length]).toEqual([4000, 256]);
+  expect([39, 40, 40].map((ms) => log.admits(1, ms, 1999.9))).toEqual([false, true, false]);
 });

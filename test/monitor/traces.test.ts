@@ -64,7 +64,7 @@ test("a collector's refusal is counted and logged", async () => {
 test("the queue for a silent collector is bounded", () => {
   const clock = Object.assign(new RealClock(), { after: () => ({ cancel() {} }) });
   const spans = new SpanExport({}, async () => null, clock, console);
-  for (let i = 0; i < QUEUED_OPERATIONS_MAX + 7; i++) spans.add({}, null, () => ({}));
+  for (let i = 0; i < QUEUED_OPERATIONS_MAX + 7; i++) spans.add({}, null, {});
   expect(spans.counts.dropped).toBe(7);
 });
 

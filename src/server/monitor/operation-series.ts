@@ -24,6 +24,8 @@ export class OperationSeries {
   /** Of removed series, so that the totals never fall. */
   readonly #removed = { read: NO_LATENCIES, write: NO_LATENCIES, other: NO_LATENCIES };
   #bucketSeriesCount = 0;
+  /** Saves the look-ups while one command prevails. */
+  #last: Series | null = null;
 
   constructor(exists: (bucket: string) => boolean) {
     this.#exists = exists;
@@ -32,10 +34,14 @@ export class OperationSeries {
   /** `command` is a name of the program, never a client's text. Do not keep the result. */
   of(protocol: Protocol, command: string, kind: OperationKind, bucket: string): Series {
     const label = kind === "other" ? "" : bucket;
-    return this.#series[protocol].get(label)?.get(command) ?? this.#add(protocol, command, kind, label);
+    const last = this.#last;
+    if (last !== null && last.command === command && last.bucket === label && last.protocol === protocol) return last;
+    this.#last = this.#series[protocol].get(label)?.get(command) ?? this.#add(protocol, command, kind, label);
+    return this.#last;
   }
 
   read(): Pick<NodeFigures, "operations" | "totals"> {
+    this.#last = null;
     const operations: OperationFigures[] = [];
     const totals = { ...this.#removed };
     for (const buckets of Object.values(this.#series)) {

@@ -70,7 +70,9 @@ export class Operations {
   end(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): void {
     const ms = nowMs - run.arrivedMs;
     this.series.of(protocol, run.command, run.kind, run.bucket).times.add(ms, run.count);
-    if (ms >= this.slow.thresholdMs || run.trace !== null) this.#report(run, protocol, client, nowMs);
+    if (this.slow.admits(run.count, ms, nowMs)) this.slow.add(this.#describe(run, protocol, client, nowMs));
+    if (run.trace?.isSampled === true)
+      this.spans?.add(run.trace, run.error, this.#describe(run, protocol, client, nowMs));
     if (this.#spareCount === SPARE_RUNS_MAX) return;
     run.times = null;
     run.trace = null;
@@ -81,10 +83,10 @@ export class Operations {
     this.#spareCount += 1;
   }
 
-  #report(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): void {
+  #describe(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): Omit<SlowOperation, "id"> {
     const { arrivedMs, command, count, times, trace } = run;
     const ms = nowMs - arrivedMs;
-    const describe = (): Omit<SlowOperation, "id"> => ({
+    return {
       timeMs: Math.round(this.clock.wallMs() - ms),
       micros: Math.round(ms * 1000),
       stageMicros: stageMicros(arrivedMs, run.takenMs, times, nowMs),
@@ -98,9 +100,7 @@ export class Operations {
       clientName: client.shown.name.slice(0, NAME_LENGTH_MAX),
       user: client.login.principal.name,
       traceId: trace?.traceId ?? null,
-    });
-    if (ms >= this.slow.thresholdMs) this.slow.add(count, nowMs, describe);
-    if (trace?.isSampled === true) this.spans?.add(trace, run.error, describe);
+    };
   }
 }
 

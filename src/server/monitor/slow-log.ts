@@ -2,7 +2,7 @@
 import type { SlowOperation } from "../../core/node-figures.ts";
 
 /** When everything is slow, describing every operation would make it slower still. */
-const ENTRIES_PER_SECOND_MAX = 1000;
+const ENTRIES_PER_SECOND_MAX = 128;
 
 export class SlowLog {
   /** Infinite: nothing is slow. */
@@ -15,6 +15,8 @@ export class SlowLog {
   #nextId = 0;
   #secondEndsMs = 0;
   #countInSecond = 0;
+  /** Of the entries of this second. */
+  #longestMs = 0;
 
   /** A negative threshold switches the log off. With 0 it keeps every operation. */
   configure(thresholdMicros: number, entriesMax: number): void {
@@ -27,15 +29,23 @@ export class SlowLog {
     return this.#entries.length;
   }
 
-  /** Counts slow operations. `describe` is called only if they are kept. */
-  add(count: number, nowMs: number, describe: () => Omit<SlowOperation, "id">): void {
+  /** Counts operations that took `ms`. True if they should get an entry; an outlier does even beyond the limit. */
+  admits(count: number, ms: number, nowMs: number): boolean {
+    if (ms < this.thresholdMs) return false;
     this.slowCount += count;
     if (nowMs >= this.#secondEndsMs) {
       this.#secondEndsMs = nowMs + 1000;
       this.#countInSecond = 0;
+      this.#longestMs = 0;
     }
-    if (this.thresholdMs > 0 && ++this.#countInSecond > ENTRIES_PER_SECOND_MAX) return;
-    this.#entries.push({ id: this.#nextId++, ...describe() });
+    const hasRoom = this.thresholdMs === 0 || ++this.#countInSecond <= ENTRIES_PER_SECOND_MAX;
+    if (!hasRoom && ms < 2 * this.#longestMs) return false;
+    this.#longestMs = Math.max(this.#longestMs, ms);
+    return true;
+  }
+
+  add(operation: Omit<SlowOperation, "id">): void {
+    this.#entries.push({ id: this.#nextId++, ...operation });
     if (this.#entries.length > this.#entriesMax) this.#entries.shift();
   }
 

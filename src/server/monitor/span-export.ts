@@ -36,9 +36,9 @@ export class SpanExport {
     this.#failureLine = new RepeatedLine(clock, log, "warn", "spans could not be exported");
   }
 
-  add(trace: TraceContext, error: string | null, describe: () => TracedOperation["operation"]): void {
+  add(trace: TraceContext, error: string | null, operation: TracedOperation["operation"]): void {
     if (this.#queue.length === QUEUED_OPERATIONS_MAX) this.counts.dropped += 1;
-    else this.#queue.push({ trace, error, operation: describe() });
+    else this.#queue.push({ trace, error, operation });
     if (this.#timer === null) this.#sendAfter(GATHER_MS);
   }
 
