@@ -12,9 +12,11 @@ export async function inParallel<Item>(
 ): Promise<void> {
   const iterator = items[Symbol.iterator]();
   const failures: unknown[] = [];
+  let isExhausted = false;
   const lane = async (): Promise<void> => {
     while (failures.length === 0) {
       const next = iterator.next();
+      isExhausted = next.done === true;
       if (next.done === true) return;
       try {
         await run(next.value);
@@ -23,6 +25,8 @@ export async function inParallel<Item>(
       }
     }
   };
-  await Promise.all(Array.from({ length: PARALLEL_MAX }, lane));
+  const lanes: Promise<void>[] = [];
+  while (!isExhausted && lanes.length < PARALLEL_MAX) lanes.push(lane());
+  await Promise.all(lanes);
   if (failures.length > 0) throw failures[0];
 }

@@ -17,6 +17,8 @@ import { askAll, awaited, type BucketKey, type Host, KEY_COST_BYTES, nameOf, thr
 import type { TransactionTerms } from "./interactive.ts";
 
 const CHECKED_KEYS_MAX = 16;
+/** If the keys of the first read change this often while they are read, it takes a moment. */
+const TRIES_MAX = 3;
 /** A transaction that reads more cannot write. */
 const KEYS_MAX = 100_000;
 const RANGES_MAX = 1024;
@@ -45,15 +47,15 @@ export class ReadSet {
   }
 
   /** Reads keys for the first time. Throws CONFLICT if an earlier read is outdated. */
-  *read(keys: readonly BucketKey[]): Steps<readonly Found[]> {
+  *read(keys: readonly BucketKey[], tries = 1): Steps<readonly Found[]> {
     const isFew = this.#moment === null && this.keys.size + keys.length <= CHECKED_KEYS_MAX;
     const view = isFew ? null : yield* this.view();
     const found = yield* this.#fetch(keys, view, false);
     const reads = keys.map((key, i) => readOf(key, found[i]!));
-    if (view === null && !(yield* this.#holdTogether([...this.keys.values(), ...reads]))) {
+    if (view === null && !(yield* this.#holdTogether(reads))) {
       if (this.keys.size > 0) throw conflict();
-      yield* this.view();
-      return yield* this.read(keys);
+      if (tries === TRIES_MAX) yield* this.view();
+      return yield* this.read(keys, tries + 1);
     }
     for (const read of reads) this.#add(read);
     return found;
@@ -71,9 +73,7 @@ export class ReadSet {
     else this.#moment = taken;
     const view = coordinator.moments.at(this.#moment!.stamp);
     if (this.#isClosed) this.close();
-    const earlier = [...this.keys.values()];
-    const found = yield* this.#fetch(earlier, view, true);
-    if (!earlier.every((read, i) => isCurrent(read, found[i]!))) throw conflict();
+    if (!(yield* this.#areCurrent([...this.keys.values()], view))) throw conflict();
     return view;
   }
 
@@ -133,8 +133,20 @@ export class ReadSet {
     return found;
   }
 
-  *#holdTogether(conditions: readonly Read[]): Steps<boolean> {
-    if (conditions.length < 2) return true;
+  *#areCurrent(reads: readonly Read[], view: PastView | null): Steps<boolean> {
+    const found = yield* this.#fetch(reads, view, true);
+    return reads.every((read, i) => isCurrent(read, found[i]!));
+  }
+
+  /**
+   * Whether new and earlier reads were true at one instant. A key that is read twice with the same stamp had it all the time
+   * between. An absent key may have come and gone, so that needs a transaction.
+   */
+  *#holdTogether(fresh: readonly Read[]): Steps<boolean> {
+    const conditions = [...this.keys.values(), ...fresh];
+    // The instant of a single new read lies between the two reads of all others.
+    const others = fresh.length === 1 ? conditions.slice(0, -1) : conditions;
+    if (others.every(({ kind }) => kind === "stamp")) return yield* this.#areCurrent(others, null);
     const { coordinator } = this.#host;
     const bucket = coordinator.bucket(conditions[0]!.bucket);
     const result = yield* awaited<Result>((done) =>
