@@ -21,8 +21,11 @@ const WATCH_MS_MAX = 600_000;
 const MARKS_PER_TERM = 2n ** 32n;
 
 export const WATCHED_CHANGED = errorResult("CONFLICT", "a watched key has changed; nothing was done");
+/** Each costs every write a look-up. */
+const EMPTIED_MAX = 4;
 
 interface WatchedKey {
+  readonly bucket: number;
   readonly mark: bigint;
   readonly watcherCount: number;
   readonly sinceMs: number;
@@ -31,6 +34,8 @@ interface WatchedKey {
 export class WatchedKeys {
   /** By hash; the key that was watched last is at the end. */
   readonly #keys = new Map<number, WatchedKey>();
+  /** Former ids of emptied buckets. Their absent keys stay watched, but in any bucket, because the new id is not known here. */
+  #emptied: readonly number[] = [];
   #term = 0;
   #nextMark = 0n;
 
@@ -42,13 +47,14 @@ export class WatchedKeys {
   /** Watches a key from now on. Returns its mark, which is valid until a write may create the key. */
   watch(term: number, bucket: number, key: Uint8Array, nowMs: number): bigint {
     if (term !== this.#term) this.#begin(term);
+    if (!this.any) this.#emptied = [];
     const hash = murmur3(key, 0, key.length, bucket);
     const known = this.#keys.get(hash);
     const mark = known?.mark ?? this.#nextMark++;
     this.#keys.delete(hash);
     const [oldest] = this.#keys.size >= KEYS_MAX ? this.#keys.keys() : [];
     if (oldest !== undefined) this.#keys.delete(oldest);
-    this.#keys.set(hash, { mark, watcherCount: (known?.watcherCount ?? 0) + 1, sinceMs: nowMs });
+    this.#keys.set(hash, { bucket, mark, watcherCount: (known?.watcherCount ?? 0) + 1, sinceMs: nowMs });
     return mark;
   }
 
@@ -62,7 +68,14 @@ export class WatchedKeys {
   }
 
   hasMark(term: number, bucket: number, key: Uint8Array, mark: bigint): boolean {
-    return term === this.#term && this.#keys.get(murmur3(key, 0, key.length, bucket))?.mark === mark;
+    const isMarkedIn = (id: number): boolean => this.#keys.get(murmur3(key, 0, key.length, id))?.mark === mark;
+    return term === this.#term && (isMarkedIn(bucket) || this.#emptied.some(isMarkedIn));
+  }
+
+  /** The bucket is being emptied, which does not change its absent keys. */
+  emptied(bucket: number): void {
+    if (this.#emptied.includes(bucket) || !this.#keys.values().some((key) => key.bucket === bucket)) return;
+    this.#emptied = [...this.#emptied, bucket].slice(-EMPTIED_MAX);
   }
 
   /** Whether a write may be proposed. If so, the keys that it may create are forgotten. */
@@ -126,6 +139,7 @@ export class WatchedKeys {
   /** A write may create the key. */
   forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
     this.#keys.delete(murmur3(bytes, start, end, bucket));
+    for (const id of this.#emptied) this.#keys.delete(murmur3(bytes, start, end, id));
   }
 }
 

@@ -130,6 +130,27 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect([await bucket.get("n"), Math.max(...attempts)]).toEqual([50, isLocking ? 1 : 2]);
   });
 
+  test("locks in random orders and modes never block each other for good", async () => {
+    const random = new Random(newSeed());
+    const bucket = await newBucket();
+    const runs = names(20).map(() => {
+      const plan = names(3).map(() => ({ key: `k${random.below(6)}`, shared: random.chance(0.5) }));
+      return db.transaction(async (tx) => {
+        for (const { key, shared } of plan)
+          await tx.lock([key], { bucket, shared }).then(() => tx.bucket(bucket).increment(key));
+      });
+    });
+    await Promise.all(runs);
+    expect((await bucket.getMany(names(6))).reduce((sum, n) => sum! + (n ?? 0), 0)).toBe(60);
+  });
+
+  test("a function that polls a key for ever ends by its timeout", async () => {
+    const poll = async (tx: Transaction): Promise<void> => {
+      while (!(await tx.bucket("0").has("never")));
+    };
+    expect(await failure(db.transaction(poll, { timeoutMs: 30 }))).toMatchObject(undone("DEADLINE_EXCEEDED"));
+  });
+
   test("it ends although plain writes keep changing its key", async () => {
     const bucket = await newBucket({ n: 0 });
     let [plainCount, isOver] = [0, false];

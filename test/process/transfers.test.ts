@@ -1,4 +1,8 @@
-/** Interactive transactions on three real nodes with four shards, while a leader is killed. */
+/**
+ * Interactive transactions on three real nodes with four shards, while a leader is killed. The long run:
+ *
+ *   EDB_TRANSFERS=10000 bun --config=bunfig.long.toml test process/transfers
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Transaction } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
@@ -6,9 +10,9 @@ import { textClient, until } from "../interactive/text-client.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
 
-const TRANSFERS = 10_000;
-const CLIENTS = 192;
-const ACCOUNTS = Array.from({ length: 4_000 }, (_, i) => `account:${i}`);
+const TRANSFERS = Number(process.env["EDB_TRANSFERS"] ?? 2_000);
+const CLIENTS = 64;
+const ACCOUNTS = Array.from({ length: 1_000 }, (_, i) => `account:${i}`);
 const BALANCE = 100;
 
 let cluster: TestCluster;
@@ -27,7 +31,7 @@ async function total(tx: Transaction): Promise<number> {
   return sum;
 }
 
-test("a failover during 10,000 transfers: each is done once, every sum is right, no lock is left", async () => {
+test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is right, no lock is left`, async () => {
   const random = new Random(newSeed());
   const nodes = cluster.targets.split(",");
   await using db = await connect({ nodes, timeoutMs: 60_000 });
@@ -50,10 +54,10 @@ test("a failover during 10,000 transfers: each is done once, every sum is right,
   };
   const sums: number[] = [];
   const audits = async (): Promise<void> => {
-    for (; ended < TRANSFERS; await Bun.sleep(250)) await db.transaction(async (tx) => sums.push(await total(tx)));
+    for (; ended < TRANSFERS; await Bun.sleep(50)) await db.transaction(async (tx) => sums.push(await total(tx)));
   };
   const failover = async (): Promise<number> => {
-    await until(() => ended > TRANSFERS / 3);
+    await until(() => ended > TRANSFERS / 4);
     const leader = await cluster.leader();
     // Only their leases can end these locks in the shards of the other leaders.
     using abandoned = textClient(nodes[leader]!);

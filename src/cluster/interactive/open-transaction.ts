@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
@@ -57,6 +57,7 @@ export class OpenTransaction implements InteractiveTransaction {
   readonly #reads: ReadSet;
   readonly #locks: LockSet;
   readonly #timer: Timer;
+  readonly #deadlineMs: number;
   readonly #calls: Call[] = [];
   #lineage: Lineage;
   #draft: Draft | null;
@@ -77,10 +78,8 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#reads = new ReadSet(host, this.#ordering, terms);
     this.#locks = new LockSet(host, lineage.owner);
     this.#draft = new Draft(host);
-    this.#timer = time.after(terms.timeoutMs, () => {
-      this.rollBack(`ran out of time after ${terms.timeoutMs} ms`);
-      terms.expired?.();
-    });
+    this.#timer = time.after(terms.timeoutMs, () => this.#expire());
+    this.#deadlineMs = time.monotonicMs() + terms.timeoutMs;
   }
 
   get heldBytes(): number {
@@ -211,11 +210,13 @@ export class OpenTransaction implements InteractiveTransaction {
     }
     this.#timer.cancel();
     this.#end(COMMITTED);
-    return OK;
+    return writes.length === 0 || once !== undefined ? OK : okAt(coordinator.bucket(writes[0]!.bucket).durability);
   }
 
   /** Throws if it has ended, or takes too much memory. */
   #openDraft(): Draft {
+    // Inside a process, a loop of calls that are answered at once would keep the timer from running.
+    if (this.#ending === null && this.#host.node.time.monotonicMs() > this.#deadlineMs) this.#expire();
     throwIfError(this.#ending);
     const bytesMax = HELD_BYTES_MAX + HELD_VALUES_MAX * this.#host.node.commonValueBytesMax;
     if (this.heldBytes > bytesMax)
@@ -287,6 +288,11 @@ export class OpenTransaction implements InteractiveTransaction {
     const { owner, conflictCount } = this.#lineage;
     const needsMoment = conflictCount > 0 && code === "CONFLICT" && !this.#isCommitting;
     this.#lineage = { owner, conflictCount: conflictCount + 1, locks: [...locks.wanted.values()], needsMoment };
+  }
+
+  #expire(): void {
+    this.rollBack(`ran out of time after ${this.#terms.timeoutMs} ms`);
+    this.#terms.expired?.();
   }
 
   #end(ending: Result): void {

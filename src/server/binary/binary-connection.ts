@@ -233,6 +233,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     if (this.share.command(operationCount * ARGUMENTS_PER_OPERATION, body.length)) return true;
     // These two are no requests, and have no answer.
     if (request.type === "credit" || request.type === "cancel") return true;
+    // A refusal would leave the locks of the transaction to its timeout.
+    if (request.type === "rollback") return true;
     this.reply(requestId, failure("RATE_LIMITED", "too many requests a second; it was not executed", "safe"));
     return false;
   }
