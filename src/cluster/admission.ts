@@ -42,7 +42,7 @@ export class Admission implements UsageGroup {
   readonly #events: GroupEvents;
   readonly #usage: BucketUsage;
   readonly #load: ApplyLoad;
-  readonly #watched = new WatchedKeys();
+  readonly #watched: WatchedKeys;
   /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
   #isWeighed = false;
   readonly #commitSteps: StepAdmission;
@@ -54,6 +54,7 @@ export class Admission implements UsageGroup {
     this.#core = core;
     this.#clock = clock;
     this.#events = events;
+    this.#watched = new WatchedKeys(options.catalog);
     this.#usage = new BucketUsage(this, clock, options.usage);
     this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
     this.#load = new ApplyLoad(group.port.memtables);

@@ -147,6 +147,11 @@ export class Catalog {
     return this.#quotas.get(bucket) ?? null;
   }
 
+  /** Whether an earlier id of a name and its present one are known to mean the same bucket. The seed is a bucket's first id. */
+  isSameBucket(earlier: number, present: number): boolean {
+    return this.#live.values().some(({ id, seed }) => id === present && seed <= earlier);
+  }
+
   /** The name's bucket with this id is gone. A newer one is not affected, because such news may arrive late. */
   forget(name: string, id: number): void {
     const ref = this.#live.get(name);

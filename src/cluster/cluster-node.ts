@@ -283,6 +283,7 @@ export class ClusterNode implements NodeParts {
       uncommittedBytesMax: this.settings.uncommittedBytesMax,
       logRetainBytes: this.settings.logRetainBytes,
       tailBytesMax: this.settings.tailBytesMax,
+      catalog: this.catalog,
       usage: { quotas: this.catalog, shardCount: this.identity.shardCount, limits: this.limits.of(shard) },
     };
     const events = {

@@ -11,6 +11,7 @@ import type { RaftOptions } from "../raft/ready.ts";
 import type { Result } from "../record/result.ts";
 import type { FrameType } from "../wire/peer-frame-format.ts";
 import type { UsageLimits } from "./bucket-usage.ts";
+import type { Catalog } from "./catalog.ts";
 import type { LeaderCall } from "./operation.ts";
 
 /** The options of the core, except those that the driver itself provides. */
@@ -21,6 +22,8 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   /** Log that is kept for members that are behind, once it is in tables. */
   readonly logRetainBytes: number;
   readonly usage: UsageLimits;
+  /** Without it, emptying a bucket ends the watches of its absent keys. */
+  readonly catalog?: Pick<Catalog, "isSameBucket">;
 };
 
 export interface GroupEvents {

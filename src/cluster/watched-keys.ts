@@ -12,6 +12,7 @@ import { type Command, CommandReader, CommandType, MODIFIER_XX } from "../record
 import { RANGE_HEADER_BYTES } from "../record/part-format.ts";
 import { errorResult } from "../record/result.ts";
 import { type EncodedTransaction, mayHaveConditions, transactionIn } from "../record/transaction-format.ts";
+import type { Catalog } from "./catalog.ts";
 
 /** About 8 MB. Beyond this the oldest key is forgotten. */
 const KEYS_MAX = 65_536;
@@ -36,8 +37,13 @@ export class WatchedKeys {
   readonly #keys = new Map<number, WatchedKey>();
   /** Former ids of emptied buckets. Their absent keys stay watched, but in any bucket, because the new id is not known here. */
   #emptied: readonly number[] = [];
+  readonly #catalog: Pick<Catalog, "isSameBucket"> | undefined;
   #term = 0;
   #nextMark = 0n;
+
+  constructor(catalog?: Pick<Catalog, "isSameBucket">) {
+    this.#catalog = catalog;
+  }
 
   /** Whether there are any; otherwise writes need no check. */
   get any(): boolean {
@@ -69,10 +75,13 @@ export class WatchedKeys {
 
   hasMark(term: number, bucket: number, key: Uint8Array, mark: bigint): boolean {
     const isMarkedIn = (id: number): boolean => this.#keys.get(murmur3(key, 0, key.length, id))?.mark === mark;
-    return term === this.#term && (isMarkedIn(bucket) || this.#emptied.some(isMarkedIn));
+    return (
+      term === this.#term &&
+      (isMarkedIn(bucket) || this.#emptied.some((id) => isMarkedIn(id) && this.#catalog?.isSameBucket(id, bucket)))
+    );
   }
 
-  /** The bucket is being emptied, which does not change its absent keys. */
+  /** The bucket is being dropped or emptied. The latter does not change its absent keys. */
   emptied(bucket: number): void {
     if (this.#emptied.includes(bucket) || !this.#keys.values().some((key) => key.bucket === bucket)) return;
     this.#emptied = [...this.#emptied, bucket].slice(-EMPTIED_MAX);

@@ -67,6 +67,15 @@ test("LOCKS shows who waits for whom, and the younger transaction gives way", as
   expect([await upgraded, await older("COMMIT")]).toEqual(["OK", "OK"]);
 });
 
+test("a plain write waits for a lock, and later commands of its connection stay behind it", async () => {
+  using holder = textClient(address);
+  using other = textClient(address);
+  await all(holder, "BEGIN; LOCK EXCLUSIVE d; INCR d");
+  const replies = all(other, "SET d first; MSET d second d1 1 d2 1 d3 1 d4 1 d5 1 d6 1 d7 1; GET d");
+  await until(async () => !String(await holder("INFO everything")).includes("transaction_lock_waiters:0"));
+  expect([await holder("COMMIT"), await replies]).toEqual(["OK", ["OK", "OK", "second"]]);
+});
+
 test("an abandoned transaction ends with its connection or its time", async () => {
   using gone = textClient(address);
   using idle = textClient(address);

@@ -31,6 +31,8 @@ const CASES: readonly (readonly [carriedOut: boolean, ...commands: string[]])[] 
   [false, "MSETNX k 1 another 1", "DEL k another"],
   [false, "MULTI", "SET k 1", "DEL k", "EXEC"],
   [false, "SET k 1", "FLUSHDB"],
+  [true, "SET other 1", "FLUSHDB"],
+  [false, "SET other 1", "FLUSHDB", "SET k 1", "DEL k"],
 ];
 
 async function text(client: RespClient, line: string): Promise<string> {

@@ -128,7 +128,7 @@ export class LockGate {
 
   blocks(work: Work, source: number): boolean {
     const claim = claimOf(work) ?? NO_CLAIM;
-    if (claim.lock === null && this.#bySource.has(source)) return true;
+    if (claim.lock === null ? this.#bySource.has(source) : this.#followsDelayed(source, this.#lastNumber)) return true;
     if (claim === NO_CLAIM) return this.#awaitedBy(work).length > 0;
     return this.#conflicts(work, claim, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
   }
@@ -210,6 +210,11 @@ export class LockGate {
     return work.kind === "write" && claim.lock === null ? (this.#delay?.(work, claim) ?? null) : null;
   }
 
+  /** A lock must not pass a delayed write of its connection, which may have the same key. */
+  #followsDelayed(source: number, number: number): boolean {
+    return this.#bySource.get(source)?.some((other) => other.isDelayed !== null && other.number <= number) === true;
+  }
+
   /** It keeps its place in the queue. */
   #endDelay(parked: Parked): void {
     parked.isDelayed = null;
@@ -225,6 +230,7 @@ export class LockGate {
     if (parked.isDelayed !== null) return false;
     const { blocked, claim, awaited, number } = parked;
     if (claim.lock === null && (this.#bySource.get(blocked.source)?.[0] ?? parked) !== parked) return false;
+    if (claim.lock !== null && this.#followsDelayed(blocked.source, number)) return false;
     return !awaited.some((lock) => this.#table.held.owners.has(lock)) && !this.#conflicts(blocked.work, claim, number);
   }
 

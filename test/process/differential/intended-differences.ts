@@ -67,7 +67,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   },
   {
     // The leader of the shard decides by what it proposes, not by what came of it. The generator keeps them apart.
-    what: "the bucket was emptied, a RENAME, COPY, BITOP or MSETNX that did nothing named it",
+    what: "a RENAME, COPY, BITOP or MSETNX that did nothing named it",
   },
   {
     // As above.
