@@ -350,6 +350,8 @@ export class ShardGroup extends GroupState {
   #onInstalled(boot: ShardBoot): void {
     const core = this.core;
     assert(core !== null, "a shard that installs has been opened");
+    // A waiting read would see the whole snapshot, with writes that its connection has sent later.
+    core.reader.expire(Number.POSITIVE_INFINITY);
     core.raft.snapshotInstalled(raftBoot(boot, this.#context.options.firstMembers));
     core.disk.restart(boot.commitIndex);
     core.proposer.clock.observe(boot.stampHigh, boot.stampLow);
