@@ -8,11 +8,16 @@ import type {
   Bucket,
   CallOptions,
   DeleteOptions,
+  Difference,
+  DifferenceOptions,
   Entry,
   Expiry,
   Key,
   KeyEntry,
+  KeyVersion,
   Metadata,
+  PastBucket,
+  PastTime,
   PutOptions,
   ReadOptions,
   ScanOptions,
@@ -22,6 +27,7 @@ import type {
   Watcher,
   WatchOptions,
   WatchTarget,
+  VersionsOptions,
   Written,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -41,6 +47,9 @@ import {
   wireExpiry,
 } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
+import { differences, keyVersions } from "./past/history.ts";
+import { pastBucket } from "./past/past-bucket.ts";
+import { PastCalls, pointOf } from "./past/past-calls.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
 import { scanPages, wireScan } from "./scan.ts";
 import type { Values } from "./values.ts";
@@ -151,6 +160,24 @@ export class TypedBucket<T> implements Bucket<T> {
         }
       }
     }
+  }
+
+  at(time: PastTime): PastBucket<T> {
+    const point = pointOf(time);
+    const calls = new PastCalls(this.calls.caller, this.name, () => point);
+    return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
+  }
+
+  versions(key: Key, options: VersionsOptions = {}): AsyncIterableIterator<KeyVersion<T>> {
+    return keyVersions(this.calls, this.values, key, options);
+  }
+
+  changes(
+    from: PastTime,
+    to: PastTime = Date.now(),
+    options: DifferenceOptions = {},
+  ): AsyncIterableIterator<Difference<T>> {
+    return differences(this.calls, this.values, from, to, options);
   }
 
   protected pages(options: ScanOptions): AsyncIterable<readonly ScanReplyEntry[]> {

@@ -36,6 +36,8 @@ export interface Call {
   /** The node that can answer without forwarding; null if any will do. */
   leader(): string | null;
   request(deadlineMs: number, once: Once | null): BinaryRequest;
+  /** The first error among the results of the batch, other than TOO_LARGE, counts as the reply, so the call may be repeated. */
+  readonly failsAsWhole?: true;
 }
 
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
@@ -151,7 +153,7 @@ export class Caller {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw impatienceError(patience, isLeftOpen, last);
       }
-      const verdict = judge(outcome, isRepeatable);
+      const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
       if (verdict.kind === "done") return verdict.reply;
       const { error } = verdict;
       if (error.code === "SESSION_GONE" && granted !== null && doubt === null) throw new SessionLost();
@@ -217,6 +219,12 @@ export class Caller {
       patience.release();
     }
   }
+}
+
+function asWhole(outcome: Outcome): Outcome {
+  if (outcome.kind !== "reply" || outcome.reply.type !== "results") return outcome;
+  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE");
+  return reply === undefined ? outcome : { kind: "reply", reply };
 }
 
 /** Internal to a call: its session has been lost, and the call was not executed under it. */

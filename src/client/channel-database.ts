@@ -15,17 +15,20 @@ import type {
   Database,
   DatabaseStatus,
   Transaction,
+  Snapshot,
 } from "./database.ts";
 import { Transactions } from "./transaction/transactions.ts";
 import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
+import { HeldSnapshot } from "./past/held-snapshot.ts";
 import { Values } from "./values.ts";
 
 export class ChannelDatabase implements Database {
   readonly buckets: Buckets;
   readonly #caller: Caller;
   readonly #transactions: Transactions;
+  readonly #snapshots = new Set<Snapshot>();
 
   constructor(caller: Caller) {
     this.#caller = caller;
@@ -36,6 +39,10 @@ export class ChannelDatabase implements Database {
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
     const values = new Values(options);
     return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
+  }
+
+  snapshot(options: CallOptions = {}): Promise<Snapshot> {
+    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
   }
 
   async status(options: CallOptions = {}): Promise<DatabaseStatus> {
@@ -60,8 +67,8 @@ export class ChannelDatabase implements Database {
     return this.#transactions.run(work, options);
   }
 
-  close(): Promise<void> {
-    return this.#transactions.close();
+  async close(): Promise<void> {
+    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

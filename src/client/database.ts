@@ -5,6 +5,8 @@
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call may be
  * repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which is a JSON value.
  * Runs on Bun, Node and Deno.
+ *
+ * Length: it is the whole public interface, whose types refer to each other.
  */
 import type { Codec } from "./codec.ts";
 import type { StandardSchema } from "./standard-schema.ts";
@@ -206,6 +208,13 @@ export interface Bucket<T> {
    */
   watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
 
+  /** The bucket as it was. This and the next two need the setting `history`. No request is sent by this. */
+  at(time: PastTime): PastBucket<T>;
+  /** The kept versions of a key, newest first. */
+  versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
+  /** The keys whose value or expiry differs between two moments, in key order. `to` is now by default. */
+  changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
+
   /** Sets the expiry, in milliseconds from now or as a date. False if the key does not exist. */
   expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
   /** Removes the expiry. False if the key does not exist or has none. */
@@ -215,8 +224,8 @@ export interface Bucket<T> {
 
   /**
    * Entries in the order of their keys as bytes, over all shards. Pages are fetched as they are consumed; leaving the loop
-   * ends it at the server. No snapshot: a key that exists throughout is returned, concurrent writes may be seen or not.
-   * `timeoutMs` is for each page.
+   * ends it at the server. On a single node it shows one moment. In a cluster a key that exists throughout is returned, and
+   * concurrent writes may be seen or not; `snapshot` gives one moment there. `timeoutMs` is for each page.
    */
   scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;
   scan(options: ScanOptions & { readonly versions: true }): AsyncIterableIterator<VersionedEntry<T>>;
@@ -277,6 +286,58 @@ export interface Transaction {
   lock(keys: readonly Key[], options?: LockOptions): Promise<void>;
 }
 
+/** A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond. */
+export type PastTime = Date | number | Version;
+
+export type CountOptions = CallOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
+
+/** A bucket at one moment. Keys expire as of then. Every call may be rejected with HISTORY_GONE. */
+export interface PastBucket<T>
+  extends Pick<
+    Bucket<T>,
+    "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan"
+  > {
+  count(options?: CountOptions): Promise<number>;
+}
+
+/** All buckets at one moment. It keeps replaced values until it is closed, at most for the setting `snapshotAgeMs`. */
+export interface Snapshot extends AsyncDisposable {
+  /** It shows exactly the writes whose versions are not greater. */
+  readonly version: Version;
+  readonly time: Date;
+  bucket<T = unknown>(name: string, options?: BucketOptions<T>): PastBucket<T>;
+  /** Never rejects: if no node answers, the snapshot ends with its lease. */
+  close(): Promise<void>;
+}
+
+export interface VersionsOptions extends CallOptions {
+  readonly limit?: number;
+  /** Only older versions than this one. */
+  readonly before?: Version;
+}
+
+export interface KeyVersion<T> {
+  readonly version: Version;
+  /** When it was written. */
+  readonly time: Date;
+  readonly deleted: boolean;
+  /** Undefined for a deletion. */
+  readonly value: T | undefined;
+  readonly expiresAt: Date | null;
+}
+
+/** A key that differs between two moments. */
+export interface Difference<T> {
+  readonly type: "added" | "changed" | "deleted";
+  readonly key: string;
+  readonly keyBytes: Uint8Array;
+  /** The values at the two moments; undefined where the key did not exist. */
+  readonly before: T | undefined;
+  readonly after: T | undefined;
+}
+
+export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
+
 export interface BucketInfo {
   readonly name: string;
   readonly durability: string;
@@ -322,6 +383,8 @@ export interface Database extends AsyncDisposable {
   /** No request is sent by this; a bucket that does not exist is noticed by the first call. */
   bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
   readonly buckets: Buckets;
+  /** Takes a snapshot, which sees every write that was answered before. Close it, or declare it with `await using`. */
+  snapshot(options?: CallOptions): Promise<Snapshot>;
   status(options?: CallOptions): Promise<DatabaseStatus>;
   /**
    * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written. After a

@@ -8,13 +8,16 @@ import type {
   CallOptions,
   CommitOptions,
   Condition,
+  CountOptions,
   CreateOptions,
+  DifferenceOptions,
   Expiry,
   LockOptions,
   PutOptions,
   ReadOptions,
   ScanOptions,
   WatchOptions,
+  VersionsOptions,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import type { ConnectOptions, TlsOptions } from "./settings.ts";
@@ -57,6 +60,16 @@ const OPTIONS = {
   putMany: { ...CALL, ...EXPIRY },
   delete: { ...CALL, ...CONDITION },
   scan: SCAN,
+  count: { ...CALL, prefix: true, start: true, end: true } satisfies Names<CountOptions>,
+  changes: {
+    ...CALL,
+    prefix: true,
+    start: true,
+    end: true,
+    reverse: true,
+    limit: true,
+  } satisfies Names<DifferenceOptions>,
+  versions: { ...CALL, limit: true, before: true } satisfies Names<VersionsOptions>,
   scanSync: RANGE,
   watch: { ...CALL, since: true, previous: true } satisfies Names<WatchOptions>,
   "batch.put": { ...CONDITION, ...EXPIRY },

@@ -5,7 +5,7 @@
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
-import type { BinaryReply, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
+import type { BinaryReply, ScanAtRequest, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
 import type { Caller } from "./caller.ts";
 import type { Channel } from "./channel.ts";
 import type { ScanOptions } from "./database.ts";
@@ -17,18 +17,19 @@ import { impatienceError, judge, type Outcome } from "./retry-policy.ts";
 /** Pages in flight or waiting to be consumed. */
 const PAGES_AHEAD = 2;
 
+type AnyScan = ScanRequest | ScanAtRequest;
 type Page = Extract<BinaryReply, { type: "page" }>;
 
 /** Each key is a copy; values may be views of a frame. */
 export async function* scanPages(
   caller: Caller,
-  request: ScanRequest,
+  request: AnyScan,
   options: ScanOptions,
 ): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
   const walk = new Walk(caller, request, options);
   try {
     for (let page = await walk.next(); page !== null; page = await walk.next()) {
-      yield page.entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+      yield page.entries.map((entry) => ({ ...entry, key: entry.key.slice() }));
     }
   } finally {
     walk.end();
@@ -38,11 +39,11 @@ export async function* scanPages(
 class Walk {
   readonly #caller: Caller;
   readonly #options: ScanOptions;
-  #request: ScanRequest;
+  #request: AnyScan;
   #stream: PageStream | null = null;
   #isOver = false;
 
-  constructor(caller: Caller, request: ScanRequest, options: ScanOptions) {
+  constructor(caller: Caller, request: AnyScan, options: ScanOptions) {
     this.#caller = caller;
     this.#request = request;
     this.#options = options;
@@ -107,7 +108,7 @@ class Walk {
 }
 
 /** The scan that continues after `count` entries and the key `lastKey`. Null without such a key, or if the limit is reached. */
-export function restOfScan(scan: ScanRequest, lastKey: Uint8Array | null, count: number): ScanRequest | null {
+export function restOfScan<Scan extends AnyScan>(scan: Scan, lastKey: Uint8Array | null, count: number): Scan | null {
   if (lastKey === null || (scan.limit > 0 && count >= scan.limit)) return null;
   const bound: ScanBound = { key: lastKey, isInclusive: false };
   const limit = scan.limit === 0 ? 0 : scan.limit - count;
@@ -137,7 +138,7 @@ class PageStream {
 
   #isOver = false;
 
-  constructor(channel: Channel, request: ScanRequest, traceparent: string | undefined) {
+  constructor(channel: Channel, request: AnyScan, traceparent: string | undefined) {
     this.channel = channel;
     openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
     this.#id = channel.send(request, {

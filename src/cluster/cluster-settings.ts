@@ -23,6 +23,8 @@ export interface ClusterSettings {
   readonly requestTimeoutMs: number;
   /** Durability of writes at their answer (record/durability.ts), for buckets without their own. */
   readonly durability: number;
+  /** A single voter syncs even the pins that a restart may end. The simulator sets it: its rules take every entry as durable. */
+  readonly syncsAllPins?: boolean;
   /** The longest value; must be equal on all nodes. */
   readonly valueBytesMax: number;
   /** Bytes of proposed, uncommitted entries of a shard. */

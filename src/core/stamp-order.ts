@@ -30,3 +30,8 @@ export function stampOf({ stampHigh, stampLow }: { readonly stampHigh: number; r
 export function stampNumber({ high, low }: Stamp): bigint {
   return (BigInt(high) << 32n) | BigInt(low);
 }
+
+/** `version` has at most 64 bits. */
+export function stampOfNumber(version: bigint): Stamp {
+  return { high: Number(version >> 32n), low: Number(version & 0xffff_ffffn) };
+}

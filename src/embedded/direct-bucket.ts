@@ -9,7 +9,7 @@ import { keyBytes, wireMode } from "../client/keys.ts";
 import { checkOptions } from "../client/known-options.ts";
 import { restOfScan, scanPages, tooManyScans, wireScan } from "../client/scan.ts";
 import type { Values } from "../client/values.ts";
-import { type BucketRef, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
+import { type BucketRef, DirectMoment, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
 import type { EmbeddedBucket, SyncScanOptions } from "./database.ts";
@@ -74,17 +74,22 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     const isInOrder = this.#writes.count === 0 && !this.calls.caller.admission.isQueueing;
     const isDirect = isInOrder && options.signal === undefined && options.timeoutMs === undefined;
     if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) throw tooManyScans();
-    while (isDirect && scan !== null) {
-      const page = this.#page(scan);
-      if (page === NOT_NOW) break;
-      scan = restOfScan(scan, page.lastKey, page.entries.length);
-      if (scan !== null) reader.openScanCount += 1;
-      try {
-        await reader.pauseIfDue();
-        yield page.entries;
-      } finally {
-        if (scan !== null) reader.openScanCount -= 1;
+    const moment = new DirectMoment();
+    try {
+      while (isDirect && scan !== null) {
+        const page = this.#page(scan, moment);
+        if (page === NOT_NOW) break;
+        scan = restOfScan(scan, page.lastKey, page.entries.length);
+        if (scan !== null) reader.openScanCount += 1;
+        try {
+          await reader.pauseIfDue();
+          yield page.entries;
+        } finally {
+          if (scan !== null) reader.openScanCount -= 1;
+        }
       }
+    } finally {
+      moment.release();
     }
     if (scan !== null) yield* scanPages(this.calls.caller, scan, options);
   }
@@ -104,8 +109,13 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     return this.#reader.insist(this.#ref, () => this.#reader.get(this.#ref, key, key.length), key);
   }
 
-  #page(scan: ScanRequest): DirectPage | typeof NOT_NOW {
-    return this.#reader.page(this.#ref, scan, scan.limit === 0 ? PAGE_ENTRIES : Math.min(scan.limit, PAGE_ENTRIES));
+  #page(scan: ScanRequest, moment: DirectMoment | null = null): DirectPage | typeof NOT_NOW {
+    return this.#reader.page(
+      this.#ref,
+      scan,
+      scan.limit === 0 ? PAGE_ENTRIES : Math.min(scan.limit, PAGE_ENTRIES),
+      moment,
+    );
   }
 
   #pageBlocking(scan: ScanRequest): DirectPage {

@@ -20,7 +20,7 @@ import { errorFrom } from "../client/retry-policy.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import type { NodeGate } from "../env/node-gate.ts";
 import { realSetImmediate } from "../env/unfaked-timer.ts";
-import { type BucketRef, type DirectPage, NOT_NOW, type PageQuery } from "../node/local-reads.ts";
+import { type BucketRef, type DirectMoment, type DirectPage, NOT_NOW, type PageQuery } from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";
 import { bucketNameProblem } from "../server/binary/bucket-requests.ts";
 import { problemWith } from "../server/binary/key-commands.ts";
@@ -63,11 +63,16 @@ export class DirectReader {
   }
 
   /** Throws CORRUPTION. */
-  page(bucket: BucketRef, query: PageQuery, entriesMax: number): DirectPage | typeof NOT_NOW {
+  page(
+    bucket: BucketRef,
+    query: PageQuery,
+    entriesMax: number,
+    moment: DirectMoment | null,
+  ): DirectPage | typeof NOT_NOW {
     const { reads } = this.#core;
     if (reads === null || !this.#isReadable(bucket)) return NOT_NOW;
     try {
-      const page = reads.page(bucket, query, entriesMax);
+      const page = reads.page(bucket, query, entriesMax, moment);
       if (page === NOT_NOW || !this.#gate.isOpen) return NOT_NOW;
       this.#countRead(entriesMax, page.byteCount);
       return page;

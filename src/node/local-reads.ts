@@ -11,9 +11,19 @@ import { recoverCommits } from "../cluster/commit/recovery.ts";
 import type { BucketRef } from "../cluster/coordinator.ts";
 import { expiryBy } from "../cluster/own-times.ts";
 import { TokenTable } from "../core/token-table.ts";
-import { type DirectPage, type PageQuery, type ReadableShard, readPage, readValue } from "../shard/direct-reads.ts";
+import { DirectMoment } from "../shard/direct-moment.ts";
+import {
+  type DirectPage,
+  type PageQuery,
+  presentOf,
+  type ReadableShard,
+  readPage,
+  readValue,
+} from "../shard/direct-reads.ts";
 
 export type { BucketRef, DirectPage, PageQuery };
+
+export { DirectMoment };
 
 export const NOT_NOW = Symbol("not now");
 
@@ -54,13 +64,29 @@ export class LocalReads {
     return parts === null ? NOT_NOW : readValue(parts, id, key, keyEnd, this.#node.time);
   }
 
-  /** Throws CORRUPTION. */
-  page({ id }: BucketRef, query: PageQuery, entriesMax: number): DirectPage | typeof NOT_NOW {
+  /** With `moment`, later pages show the moment of the first one. Throws CORRUPTION. */
+  page(
+    { id }: BucketRef,
+    query: PageQuery,
+    entriesMax: number,
+    moment: DirectMoment | null,
+  ): DirectPage | typeof NOT_NOW {
     const { time, lanes } = this.#node;
+    if (moment?.check(id) === true && !this.isWorking) {
+      const pointOf = (shard: number) => moment.points[shard]!;
+      return this.#inOwnTime(readPage(moment.shards, id, query, entriesMax, pointOf));
+    }
     if (lanes.some(({ group }) => group.locks.any && group.locks.writersOf(id).length > 0)) return NOT_NOW;
     const shards = this.#shards.map((shard) => shard.currentParts);
     if (!shards.every((parts) => parts !== null)) return NOT_NOW;
-    const page = readPage(shards, id, query, entriesMax, time);
+    const present = shards.map((parts) => presentOf(parts, time));
+    const page = readPage(shards, id, query, entriesMax, (shard) => present[shard]!);
+    if (page.lastKey !== null) moment?.take(shards, id, present);
+    return this.#inOwnTime(page);
+  }
+
+  #inOwnTime(page: DirectPage): DirectPage {
+    const { time } = this.#node;
     if (time.aheadMs === 0) return page;
     const entries = page.entries.map((entry) => ({ ...entry, expiryMs: expiryBy(entry.expiryMs, -time.aheadMs) }));
     return { ...page, entries };

@@ -181,6 +181,8 @@ export interface ConnectedClient extends CommandClient, ListedClient, Pick<Recei
   setReadMode(choice: ReadChoice): void;
   /** Runs a command that another one contains, in its place. */
   runInner(request: RequestArguments): void;
+  /** Checks arguments and rights of a contained command that the caller runs. False: it has been answered. */
+  acceptsInner(request: RequestArguments): boolean;
 }
 
 /** The port for clients, and the node behind it, as commands see them. */

@@ -21,7 +21,7 @@ import { LCS_COMMANDS } from "./commands/lcs.ts";
 import { PART_COMMANDS } from "./commands/parts.ts";
 import { LOGIN_COMMANDS } from "./commands/login.ts";
 import { PUBSUB_COMMANDS } from "./commands/pubsub.ts";
-import { READ_COMMANDS } from "./commands/read.ts";
+import { readCommands } from "./commands/read.ts";
 import { RENAMING_COMMANDS } from "./commands/renaming.ts";
 import { REPORT_COMMANDS } from "./commands/reports.ts";
 import { MEMBER_COMMANDS } from "./commands/members.ts";
@@ -30,6 +30,7 @@ import { SCAN_COMMANDS } from "./commands/scan.ts";
 import { SCRIPTING_COMMANDS } from "./commands/scripting.ts";
 import { SENTINEL_COMMANDS } from "./commands/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/server.ts";
+import { SNAPSHOT_COMMANDS } from "./commands/snapshots.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
 import { TRANSACTION_COMMANDS } from "./commands/transactions.ts";
 import { TOKEN_COMMANDS } from "./commands/tokens.ts";
@@ -58,7 +59,8 @@ const ALL: readonly CommandEntry[] = [
   ...BUCKET_COMMANDS,
   ...CONNECTION_COMMANDS,
   ...LOGIN_COMMANDS,
-  ...READ_COMMANDS,
+  ...readCommands(COMMANDS_ON_KEYS),
+  ...SNAPSHOT_COMMANDS,
   ...CLIENT_COMMANDS,
   ...PUBSUB_COMMANDS,
   ...COMMAND_COMMANDS,

@@ -7,6 +7,8 @@ import type { ErrorCode } from "../core/errors.ts";
 import type { Result } from "../record/result.ts";
 
 export function errorReply(code: ErrorCode, message: string): string {
+  // Clients have to tell this refusal from the other errors with the word ERR.
+  if (code === "HISTORY_GONE") return `${wordFor(code)} ${code} ${message}`;
   return `${wordFor(code)} ${message}`;
 }
 

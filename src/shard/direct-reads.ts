@@ -13,6 +13,7 @@ import { isVisible } from "../record/version.ts";
 import { keyRange } from "./key-range.ts";
 import type { Recovered } from "./recovery.ts";
 import { ShardIterator } from "./shard-iterator.ts";
+import type { ReadPoint } from "./snapshots.ts";
 
 /** This many removed keys in a row count as one entry of a page, which bounds the time that a page takes. */
 const PASSED_MAX = 16;
@@ -69,7 +70,7 @@ export function readPage(
   bucket: number,
   query: PageQuery,
   entriesMax: number,
-  clock: Clock,
+  pointOf: (shard: number) => ReadPoint,
 ): DirectPage {
   const { isReverse, keysOnly } = query;
   const range = keyRange(bucket, query.prefix, query.lower, query.upper);
@@ -78,8 +79,7 @@ export function readPage(
   let shard = 0;
   try {
     for (; shard < shards.length; shard++) {
-      const at = { stamp: MAX_STAMP, nowMs: readingMs(shards[shard]!, clock) };
-      const iterator = new ShardIterator(shards[shard]!.store, range, at, NOTHING, PASSED_MAX);
+      const iterator = new ShardIterator(shards[shard]!.store, range, pointOf(shard), NOTHING, PASSED_MAX);
       iterators.push(iterator);
       if (isReverse) iterator.last();
       else iterator.first();
@@ -105,6 +105,10 @@ export function readPage(
   } finally {
     for (const iterator of iterators) iterator[Symbol.dispose]();
   }
+}
+
+export function presentOf(parts: ReadableParts, clock: Clock): ReadPoint {
+  return { stamp: MAX_STAMP, nowMs: readingMs(parts, clock) };
 }
 
 /** For a short key this loop takes half the time of `slice`. */

@@ -35,7 +35,7 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     blockCacheHits: parts.blockCache.stats.hitCount,
     blockCacheMisses: parts.blockCache.stats.missCount,
     snapshotCount: store.snapshots.count + store.pins.momentCount,
-    oldestSnapshotAgeMs: Math.floor(store.snapshots.oldestAgeMs),
+    oldestSnapshotAgeMs: Math.floor(Math.max(store.snapshots.oldestAgeMs, store.pins.oldestAgeMs)),
     valueFileCount: tables.valueFileCount,
     valueFileBytes: tables.valueFileBytes,
     valueBytesLive: tables.valueBytesLive,

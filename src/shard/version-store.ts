@@ -96,7 +96,7 @@ export class VersionStore implements FoundValue {
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
     this.snapshots = new Snapshots(clock, limits, () => this.#keep());
-    this.pins = new Pins(limits, () => this.#keep());
+    this.pins = new Pins(clock, limits, () => this.#keep());
     this.settings.onChange(() => this.#keep());
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
     this.memtables = new MemtableSet(state, memory.arenas, firstArena);

@@ -270,6 +270,7 @@ export class SimNode {
         uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
         clusterName: CLUSTER,
         durability: SYNC,
+        syncsAllPins: true,
         peerAddress: addressOf(this.name),
         peers,
         rack: "",

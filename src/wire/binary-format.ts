@@ -68,6 +68,13 @@ export const RequestType = {
   settle: 23,
   watch: 33,
   configureBucket: 25,
+  takeSnapshot: 26,
+  renewSnapshot: 27,
+  releaseSnapshot: 28,
+  readAt: 29,
+  scanAt: 30,
+  countAt: 31,
+  versions: 32,
   trace: 39,
 } as const;
 
@@ -87,6 +94,8 @@ export const ReplyType = {
   topology: 141,
   status: 142,
   entries: 143,
+  snapshot: 148,
+  versions: 149,
   changes: 153,
   error: 255,
 } as const;

@@ -6,6 +6,8 @@
  * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to one marked as the last,
  * or an error; a watch gets changes until an error. Replies arrive in any order.
  * Requests of one connection take effect in the order of sending, per shard.
+ *
+ * Length: it declares every message of the protocol.
  */
 import type { ErrorCode, Retry } from "../core/errors.ts";
 
@@ -221,6 +223,51 @@ export function isLastReply(reply: BinaryReply): boolean {
   return reply.type === "page" ? reply.isLast : reply.type !== "changes";
 }
 
+/** A moment: the version of a snapshot that is held; or, in a bucket's history, milliseconds since 1970 or a version. */
+export interface PastPoint {
+  readonly kind: "snapshot" | "time" | "version";
+  readonly value: bigint;
+}
+
+interface InBucketAt {
+  readonly deadlineMs: number;
+  readonly bucket: string;
+  readonly at: PastPoint;
+}
+
+/** A scan of one moment, whose entries have versions. With `since` only the keys that differ between the two moments. */
+export interface ScanAtRequest extends Omit<ScanRequest, "type">, InBucketAt {
+  readonly type: "scanAt";
+  readonly since: PastPoint | null;
+}
+
+interface OnSnapshot {
+  readonly deadlineMs: number;
+  readonly version: bigint;
+  readonly id: number;
+}
+
+export type PastRequest =
+  /** `snapshot`. */
+  | { readonly type: "takeSnapshot"; readonly deadlineMs: number; readonly leaseMs: number }
+  /** `done`. */
+  | ({ readonly type: "renewSnapshot"; readonly leaseMs: number } & OnSnapshot)
+  | ({ readonly type: "releaseSnapshot" } & OnSnapshot)
+  /** `results`. The operations are reads. */
+  | ({ readonly type: "readAt"; readonly operations: readonly KeyOperation[] } & InBucketAt)
+  | ScanAtRequest
+  /** `integer`. */
+  | ({ readonly type: "countAt" } & InBucketAt & Pick<ScanRequest, "prefix" | "lower" | "upper">)
+  /** `versions`: at most `limit` (0: the node decides) that are older than `before` (0: from the newest). */
+  | {
+      readonly type: "versions";
+      readonly deadlineMs: number;
+      readonly bucket: string;
+      readonly key: Uint8Array;
+      readonly before: bigint;
+      readonly limit: number;
+    };
+
 export type BinaryRequest =
   /** The first request of a connection: `welcome`. */
   | HelloRequest
@@ -229,6 +276,7 @@ export type BinaryRequest =
   | OperationRequest
   | BatchRequest
   | TransactionRequest
+  | PastRequest
   | ScanRequest
   | WatchRequest
   /** Allows this many more pages of the scan or watch with this id. No reply. */
@@ -319,6 +367,9 @@ export interface ScanReplyEntry {
   readonly expiryMs: number;
   /** Empty if only keys were requested. */
   readonly value: Uint8Array;
+  /** Only in reads of the past. */
+  readonly version?: bigint;
+  readonly change?: "added" | "changed" | "deleted" | null;
 }
 
 export interface ErrorReply {
@@ -360,6 +411,8 @@ export type BinaryReply =
   | OperationReply
   | { readonly type: "results"; readonly results: readonly OperationReply[] }
   | { readonly type: "page"; readonly entries: readonly ScanReplyEntry[]; readonly isLast: boolean }
+  | { readonly type: "versions"; readonly entries: readonly ScanReplyEntry[]; readonly isLast: boolean }
+  | { readonly type: "snapshot"; readonly version: bigint; readonly id: number; readonly node: string }
   | { readonly type: "buckets"; readonly buckets: readonly BucketDescription[] }
   /** One page of a scan inside a transaction. `isCut`: more may follow after its last key. */
   | { readonly type: "entries"; readonly entries: readonly ScanReplyEntry[]; readonly isCut: boolean }

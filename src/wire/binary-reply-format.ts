@@ -11,8 +11,10 @@
  *   integer    [int, version uint?]
  *   flag       [bool]
  *   results    [[result…]]        result: [type of the reply, its body]
- *   page       [isLast bool, [entry…]]        entry: [key bin, expiryMs, value bin]
+ *   page       [isLast bool, [entry…]]        entry: [key bin, expiryMs, value bin], of the past also version uint, place in CHANGES
  *   entries    [isCut bool, [entry…]]
+ *   versions   as page
+ *   snapshot   [version uint, id, node str]
  *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?]
  *   session    [session]
  *   topology   [version, shardCount, pointsPerShard, [member…], [leader…]]
@@ -59,6 +61,7 @@ const TEXT_BYTES_MAX = 1024 * 1024;
 /** The reader itself refuses more items than there are bytes. */
 const ITEMS_MAX = U32_MAX;
 
+const CHANGES = [null, "added", "changed", "deleted"] as const;
 const DURABILITIES = ["sync", "interval", "os"] as const;
 /** `decide` is sent as `safe`, because older clients know only these three. The error code distinguishes them. */
 const RETRIES = ["safe", "unknown", "never"] as const satisfies readonly Retry[];
@@ -84,6 +87,13 @@ export function encodeReply(reply: BinaryReply, into: ByteWriter): void {
         encodeOperationReply(result, into);
       }
       return;
+    case "snapshot":
+      packArray(into, 3);
+      packWide(into, reply.version);
+      packInteger(into, reply.id);
+      packText(into, reply.node);
+      return;
+    case "versions":
     case "page":
       encodePage(reply.entries, reply.isLast, into);
       return;
@@ -183,6 +193,8 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [ReplyType.results, 1],
   [ReplyType.page, 2],
   [ReplyType.entries, 2],
+  [ReplyType.versions, 2],
+  [ReplyType.snapshot, 3],
   [ReplyType.buckets, 1],
   [ReplyType.session, 1],
   [ReplyType.topology, 5],
@@ -219,6 +231,10 @@ function decodeFields(type: number, from: PackReader): BinaryReply {
     }
     case ReplyType.entries:
       return { type: "entries", isCut: from.boolean(), entries: decodeList(from, decodeEntry) };
+    case ReplyType.versions:
+      return { type: "versions", isLast: from.boolean(), entries: decodeList(from, decodeEntry) };
+    case ReplyType.snapshot:
+      return { type: "snapshot", version: from.unsigned(), id: from.count(), node: from.text(TEXT_BYTES_MAX) };
     case ReplyType.buckets:
       return { type: "buckets", buckets: decodeList(from, decodeBucket) };
     case ReplyType.session:
@@ -284,19 +300,23 @@ function encodePage(entries: readonly ScanReplyEntry[], isLast: boolean, into: B
   packArray(into, 2);
   packBoolean(into, isLast);
   packArray(into, entries.length);
-  for (const { key, expiryMs, value } of entries) {
-    packArray(into, 3);
+  for (const { key, expiryMs, value, version, change = null } of entries) {
+    packArray(into, version === undefined ? 3 : 5);
     packBytes(into, key);
     packInteger(into, expiryMs);
     packBytes(into, value);
+    if (version === undefined) continue;
+    packWide(into, version);
+    packInteger(into, CHANGES.indexOf(change));
   }
 }
 
 function decodeEntry(from: PackReader): ScanReplyEntry {
   const extra = openFields(from, 3);
   const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
-  closeFields(from, extra);
-  return entry;
+  const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
+  closeFields(from, past === null ? extra : extra - 2);
+  return past === null ? entry : { ...entry, ...past };
 }
 
 function encodeBuckets(buckets: readonly BucketDescription[], into: ByteWriter): void {

@@ -24,7 +24,6 @@
  *   topology        [deadlineMs]
  *   status          [deadlineMs]
  */
-import { unreachable } from "../core/assert.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { RequestType } from "./binary-format.ts";
 import type {
@@ -51,6 +50,7 @@ import {
   placeIn,
 } from "./binary-operation-format.ts";
 import { decodeWatch, encodeWatch } from "./binary-watch-format.ts";
+import { decodePastRequest, encodePastRequest } from "./binary-past-format.ts";
 import { type PackReader, packArray, packBoolean, packBytes, packInteger, packNil, packText } from "./message-pack.ts";
 
 const U32_MAX = 0xffff_ffff;
@@ -126,14 +126,15 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
       packIntegers(into, request.deadlineMs);
       return;
     default:
-      unreachable(request);
+      encodePastRequest(request, into);
   }
 }
 
 /** Decodes the request in a frame of this type; null for an unknown type. Byte fields are views of the body. Throws PROTOCOL. */
 export function decodeRequest(type: number, from: PackReader, operationsMax: number): BinaryRequest | null {
   const known = FIELD_COUNTS.get(type);
-  if (known === undefined) return decodeTransactionRequest(type, from, operationsMax);
+  if (known === undefined)
+    return decodeTransactionRequest(type, from, operationsMax) ?? decodePastRequest(type, from, operationsMax);
   const extra = openFields(from, known);
   const request = decodeFields(type, from, operationsMax);
   const mayAsk = extra > 0 && (request.type === "operation" || request.type === "batch");

@@ -21,6 +21,7 @@ import {
   TooLargeError,
 } from "../../src/client.ts";
 import { BAD_ARGUMENTS } from "./bad-arguments.ts";
+import { histories, snapshots } from "./past-contract.ts";
 import { writtenVersions } from "./written-versions.ts";
 
 const HUNDRED = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -51,6 +52,8 @@ export function databaseContract(name: string, open: () => Promise<Database>): v
     manyKeys(newBucket, () => db);
     versions(newBucket, () => db);
     writtenVersions(newBucket, () => db);
+    snapshots(newBucket, () => db);
+    histories(newBucket, () => db);
     crowds(newBucket, () => db);
     scans(newBucket, () => db);
     buckets(newBucket, () => db);

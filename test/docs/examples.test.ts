@@ -19,6 +19,7 @@ const DOCUMENTS = [
   "commands.md",
   "security.md",
   "client.md",
+  "history.md",
   "changes.md",
   "embedded.md",
 ];

@@ -97,9 +97,7 @@ export class FakeCoordinator implements Coordinator {
   }
 
   /** Tests of the past use real nodes. */
-  get moments(): Coordinator["moments"] {
-    throw new Error("this coordinator keeps no past");
-  }
+  readonly moments = { isLocal: false } as Coordinator["moments"];
 
   get heldCount(): number {
     return this.#later.length;

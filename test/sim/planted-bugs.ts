@@ -4,6 +4,7 @@
  */
 import type { Weather } from "../../src/sim/weathers.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
+import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -32,6 +33,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "mixed",
   },
+  ...PLANTED_PAST_BUGS,
   "count a commit for an entry of an earlier term": {
     changes: [
       {

@@ -12,6 +12,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { ClusterSettings } from "../cluster-settings.ts";
 import type { Lane } from "../lane.ts";
 import type { ShardGroup } from "../shard-group.ts";
 import type { Turns } from "../turns.ts";
@@ -28,7 +29,7 @@ export interface BarrierParts {
   readonly lanes: readonly Lane[];
   readonly time: Clock;
   readonly turns: Pick<Turns, "wake" | "isStopped">;
-  readonly settings: { readonly electionMs: number };
+  readonly settings: Pick<ClusterSettings, "electionMs" | "syncsAllPins">;
 }
 
 interface Pause {
@@ -85,7 +86,7 @@ export class Barrier {
       ({ group, term, stamp }) => group.accepting && group.term === term && !isAbove(group.newestStamp, stamp),
     );
     if (!isUnchanged) return answer(LEADER_MISSING);
-    const write = pinCommand(moment);
+    const write = pinCommand(moment, this.#node.settings.syncsAllPins);
     const one = worstOf(reported.length, answer);
     const waiter = { resolve: (_: number, result: Result) => one(result) };
     for (const { group } of reported) {

@@ -59,6 +59,10 @@ export interface VersionsPage {
 }
 
 export interface Moments {
+  /** Whether this is the only node. Then a moment needs neither a pause nor a sync. */
+  readonly isLocal: boolean;
+  /** Whether scans of all shards that begin in this instant see one moment, without taking it. */
+  readonly readsTogether: boolean;
   /** The state of all shards at one instant between the call and the answer. */
   take(options: TakeOptions, done: (moment: Moment | Failure) => void): void;
   /** Begins the lease anew; ok or HISTORY_GONE. */

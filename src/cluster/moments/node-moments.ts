@@ -26,7 +26,7 @@ import type {
 } from "./moments.ts";
 import { MOMENTS_OF_OWNER_MAX, OwnerShares } from "./owner-shares.ts";
 import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
-import { renewEverywhere } from "./pin-commands.ts";
+import { logEverywhere, renewCommand } from "./pin-commands.ts";
 import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
 
@@ -63,6 +63,19 @@ export class NodeMoments implements Moments {
     });
   }
 
+  get isLocal(): boolean {
+    return this.#node.members.list().length === 1;
+  }
+
+  get readsTogether(): boolean {
+    const { lanes } = this.#node;
+    if (lanes.length === 1) return true;
+    return (
+      !this.#dispatcher.lookUps.any &&
+      lanes.every((lane) => lane.admissionFor(null) !== null && !lane.congested && !lane.group.locks.any)
+    );
+  }
+
   take(options: TakeOptions, done: (moment: Moment | Failure) => void): void {
     const { random, time, features } = this.#node;
     const { isDurable = false, keepsLater = false, owner = "" } = options;
@@ -83,14 +96,11 @@ export class NodeMoments implements Moments {
     const { time, features } = this.#node;
     if (!features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
     if (!this.#owners.admits(owner, id, time.monotonicMs(), leaseMs)) return done(OWNER_FULL);
-    renewEverywhere(
-      this.#dispatcher,
-      [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }],
-      (result) => {
-        if (result.kind === "error" && result.code === "HISTORY_GONE") this.release({ stamp, id, owner });
-        done(result);
-      },
-    );
+    const renewals = [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }];
+    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), (result) => {
+      if (result.kind === "error" && result.code === "HISTORY_GONE") this.release({ stamp, id, owner });
+      done(result);
+    });
   }
 
   release({ stamp, id, owner = "" }: Moment, done?: Done): void {
@@ -144,7 +154,8 @@ export class NodeMoments implements Moments {
     this.#releaseTimer = null;
     if (this.#releases.length === 0 || this.#node.turns.isStopped) return;
     const releasers = this.#releasers.splice(0);
-    renewEverywhere(this.#dispatcher, this.#releases.splice(0), (result) => {
+    const renewals = this.#releases.splice(0);
+    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), (result) => {
       for (const done of releasers) done(result);
     });
   };

@@ -140,8 +140,10 @@ export class PastRoutes {
     const run =
       this.#advances.get(shard) ??
       new SharedRun<Result>((done) =>
-        this.#dispatcher.submitOwn(shard, renewCommand([]).with({ once: undefined, isVersioned: true }), (result) =>
-          done(result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result),
+        this.#dispatcher.submitOwn(
+          shard,
+          renewCommand([], true).with({ once: undefined, isVersioned: true }),
+          (result) => done(result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result),
         ),
       );
     this.#advances.set(shard, run);

@@ -8,16 +8,15 @@ import type { Dispatcher } from "../dispatcher.ts";
 import { NO_BYTES, Write } from "../write.ts";
 import type { Done } from "./moments.ts";
 
-export function pinCommand(moment: PinMoment): Write {
-  return command(CommandType.pinMoment, encodeWhole(PIN_MOMENT, moment), moment.holders.some(isDurable));
+export function pinCommand(moment: PinMoment, mustSync = false): Write {
+  return command(CommandType.pinMoment, encodeWhole(PIN_MOMENT, moment), mustSync || moment.holders.some(isDurable));
 }
 
-export function renewCommand(renewals: readonly Renewal[]): Write {
-  return command(CommandType.renewPins, encodeWhole(RENEW_PINS, renewals), renewals.some(isDurable));
+export function renewCommand(renewals: readonly Renewal[], mustSync = false): Write {
+  return command(CommandType.renewPins, encodeWhole(RENEW_PINS, renewals), mustSync || renewals.some(isDurable));
 }
 
-export function renewEverywhere(dispatcher: Dispatcher, renewals: readonly Renewal[], done: Done): void {
-  const write = renewCommand(renewals);
+export function logEverywhere(dispatcher: Dispatcher, write: Write, done: Done): void {
   const one = worstOf(dispatcher.shardCount, done);
   for (let shard = 0; shard < dispatcher.shardCount; shard++) dispatcher.submitOwn(shard, write, one);
 }

@@ -20,7 +20,7 @@ import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
 import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
 import type { Done, Failure } from "./moments.ts";
-import { renewEverywhere } from "./pin-commands.ts";
+import { logEverywhere, renewCommand } from "./pin-commands.ts";
 
 /** A pause ends by itself after this time, or after PAUSE_TRIPS round trips if that is longer. */
 const PAUSE_MS = 50;
@@ -152,11 +152,8 @@ export class Taker {
   /** Some shards may have the pins. Where this fails too, the leases end them. */
   #unpin(stamp: Stamp, holders: readonly Holder[]): void {
     if (this.#node.turns.isStopped) return;
-    renewEverywhere(
-      this.#dispatcher,
-      holders.map(({ holder }) => ({ stamp, holder, leaseMs: 0 })),
-      () => undefined,
-    );
+    const renewals = holders.map(({ holder }) => ({ stamp, holder, leaseMs: 0 }));
+    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), () => undefined);
   }
 
   #fail({ askers, others }: Attempt, failure: Result): void {

@@ -68,6 +68,8 @@ const NEEDS: Readonly<Record<string, Need>> = {
   command: LOGIN,
   info: LOGIN,
   read: LOGIN,
+  snapshot: LOGIN,
+  versions: READ_KEYS,
   wait: LOGIN,
   waitaof: LOGIN,
   lastsave: LOGIN,

@@ -22,6 +22,7 @@ import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { KeyRequests } from "./key-requests.ts";
+import { PastRequests } from "./past-requests.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import type { Guard } from "./guard.ts";
 import { type PendingRequest, PendingRequests } from "./pending-requests.ts";
@@ -54,6 +55,7 @@ export class BinarySession {
   readonly #sink: ReplySink;
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
+  readonly #past: PastRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -69,6 +71,7 @@ export class BinarySession {
     this.#pending = new PendingRequests(services.clock, (pending) => this.#expire(pending));
     this.transactions = new TransactionRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.watches = new ClientWatches(services.coordinator, this.#pending, sink, guard);
+    this.#past = new PastRequests(services.coordinator, services.limits, this.#pending, sink);
     this.keys = new KeyRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.scans = new ClientScans(services.coordinator, this.#pending, sink);
   }
@@ -201,6 +204,15 @@ export class BinarySession {
       case "rollback":
       case "settle":
         return this.transactions.handle(id, request, deadlineMs);
+      case "readAt":
+        return this.keys.readAt(id, request, deadlineMs);
+      case "takeSnapshot":
+      case "renewSnapshot":
+      case "releaseSnapshot":
+      case "countAt":
+      case "versions":
+        return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
+      case "scanAt":
       case "scan":
         return this.scans.start(id, request, deadlineMs);
       case "watch":

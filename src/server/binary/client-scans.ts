@@ -4,12 +4,14 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
-import type { ScanRequest } from "../../wire/binary-messages.ts";
+import type { ScanAtRequest, ScanRequest } from "../../wire/binary-messages.ts";
+import { viewAt, whenOf } from "../past-points.ts";
+import { OneMomentScan } from "./one-moment-scan.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import { failure, readRetry } from "./replies.ts";
-import { ScanStream } from "./scan-stream.ts";
+import { type ScanSource, ScanStream } from "./scan-stream.ts";
 
 const TOO_MANY = failure("OVERLOADED", `a connection has at most ${SCANS_OF_CONNECTION_MAX} scans at a time`);
 const ENDING = failure("SHUTTING_DOWN", "this connection is closing; continue the scan on another one", "safe");
@@ -35,13 +37,14 @@ export class ClientScans {
     return total;
   }
 
-  start(id: number, request: ScanRequest, deadlineMs: number): void {
+  start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number): void {
     const problem = bucketNameProblem(request.bucket);
     if (problem !== null) return this.#sink.reply(id, problem);
     if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#sink.reply(id, TOO_MANY);
     const pending = this.#pending.beginOther(id, deadlineMs, false);
     const bucket = this.#coordinator.bucket(request.bucket);
-    const stream = new ScanStream(this.#coordinator, bucket, detached(request), {
+    const source = this.#sourceOf(request);
+    const stream = new ScanStream(source, bucket, detachedRange(request), {
       mayLeave: () => !this.#sink.isFull,
       page: (entries, isLast) => {
         if (!isLast || this.#pending.answer(pending)) this.#sink.reply(id, { type: "page", entries, isLast });
@@ -51,6 +54,7 @@ export class ClientScans {
       },
       starved: () => this.#end(id),
       ended: () => {
+        if (source instanceof OneMomentScan) source.end();
         this.#pending.end(pending.tag);
         this.#count -= 1;
         this.#sink.eased();
@@ -85,6 +89,14 @@ export class ClientScans {
     for (const id of [...this.#streams.keys()]) this.#end(id);
   }
 
+  #sourceOf(request: ScanRequest | ScanAtRequest): ScanSource {
+    const { moments } = this.#coordinator;
+    if (request.type === "scan")
+      return moments.isLocal ? new OneMomentScan(this.#coordinator, request.limit) : this.#coordinator;
+    const { at, since } = request;
+    return since === null ? viewAt(moments, at) : moments.differences(whenOf(since), whenOf(at));
+  }
+
   #end(id: number): void {
     const pending = this.#pending.find(id);
     if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, ENDING);
@@ -92,7 +104,7 @@ export class ClientScans {
 }
 
 /** Copies the bytes, which belong to the received chunk. */
-function detached(scan: ScanRequest): ScanRequest {
+export function detachedRange<Range extends Pick<ScanRequest, "prefix" | "lower" | "upper">>(scan: Range): Range {
   const { prefix, lower, upper } = scan;
   return {
     ...scan,

@@ -14,7 +14,9 @@ import type {
   BinaryReply,
   KeyOperation,
   OperationRequest,
+  PastRequest,
 } from "../../wire/binary-messages.ts";
+import { viewAt } from "../past-points.ts";
 import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
 import { FIRST_BUCKET } from "../session.ts";
 import { atomicReplies, BatchReplies } from "./batch.ts";
@@ -31,7 +33,7 @@ import {
   WriteCommand,
   type WriteOperation,
 } from "./key-commands.ts";
-import type { PendingRequests } from "./pending-requests.ts";
+import type { PendingRequest, PendingRequests } from "./pending-requests.ts";
 import { failure, formOf, operationReply, type ReplyForm, writtenReply } from "./replies.ts";
 import type { ReplySink } from "./reply-sink.ts";
 
@@ -40,6 +42,8 @@ const GATHERED_BYTES_MAX = 256 * 1024;
 const STALE_MS_MAX = 86_400_000;
 /** Room in a frame besides values. */
 const REPLY_SLACK_BYTES = 4096;
+
+const PAST_IS_FINAL = failure("INVALID_ARGUMENT", "only get, metadata and getField can be done at a moment");
 
 const KEY = new WholeRange();
 const VALUE = new WholeRange();
@@ -195,14 +199,37 @@ export class KeyRequests implements Waiter {
       for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
       return this.#transact(operations, request, this, pending.tag);
     }
+    const replies = this.#repliesOf(pending);
+    this.#chooseMode(mode, staleMs);
+    for (let place = 0; place < operations.length; place++) this.#batchPart(request, replies, place);
+  }
+
+  /** A batch of reads at a moment. */
+  readAt(id: number, request: Extract<PastRequest, { type: "readAt" }>, deadlineMs: number): void {
+    const { bucket: name, operations } = request;
+    const problem = bucketNameProblem(name) ?? (operations.every(isReadOperation) ? null : PAST_IS_FINAL);
+    if (problem !== null || operations.length === 0)
+      return this.#sink.reply(id, problem ?? { type: "results", results: [] });
+    const replies = this.#repliesOf(this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf)));
+    const view = viewAt(this.#coordinator.moments, request.at);
+    for (const [place, operation] of operations.entries()) {
+      const wrong = problemWith(operation, this.#limits, false);
+      if (wrong !== null) replies.refuse(place, wrong);
+      else {
+        replies.submitting(place);
+        view.get({ name }, new Uint8Array(operation.key), operation.type === "metadata", replies, place);
+      }
+    }
+  }
+
+  #repliesOf(pending: PendingRequest): BatchReplies {
     const replies = new BatchReplies(pending.forms, this.#reads, this.#replyBytesMax, (results) =>
       this.#pending.finish(pending, this.#sink, { type: "results", results }),
     );
     pending.stop = () => {
       replies.isDropped = true;
     };
-    this.#chooseMode(mode, staleMs);
-    for (let place = 0; place < operations.length; place++) this.#batchPart(request, replies, place);
+    return replies;
   }
 
   #batchPart(request: BatchRequest, replies: BatchReplies, place: number): void {

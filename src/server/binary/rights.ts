@@ -18,12 +18,17 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
       return ask(rightsOf(request.operation), request.bucket, request.operation.key);
     case "watch":
       return ask(bucketRights("scan"), request.bucket, request.key);
+    case "versions":
+      return ask(keyRights("get"), request.bucket, request.key);
+    case "readAt":
     case "batch":
     case "step":
       return request.operations.every((operation) => ask(rightsOf(operation), request.bucket, operation.key));
     case "lock":
       return request.keys.every((key) => ask(keyRights("lock"), request.bucket, key));
     case "range":
+    case "scanAt":
+    case "countAt":
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
     case "createBucket":
@@ -39,6 +44,9 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "commit":
     case "rollback":
     case "settle":
+    case "takeSnapshot":
+    case "renewSnapshot":
+    case "releaseSnapshot":
     case "hello":
     case "ping":
     case "credit":

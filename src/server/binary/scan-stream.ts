@@ -3,13 +3,14 @@
  * one page in memory. So the memory of a scan does not depend on the size of the bucket or the speed of its client. Pages are
  * sent while the client has granted credits and reads them.
  *
- * The pages of a shard are read one after another, not at one moment. A key that exists throughout is returned once; one that is
+ * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one that is
  * created or removed meanwhile may be returned or not. Main thread only.
  */
 import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
 import { compareBytes } from "../../core/bytes.ts";
-import type { EntriesResult, Result } from "../../record/result.ts";
-import type { ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
+import { stampNumber } from "../../core/stamp-order.ts";
+import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
+import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
 
 const PAGE_ENTRIES = 512;
 const PAGE_ENTRIES_MAX = 10_000;
@@ -19,7 +20,7 @@ const SHARD_PAGE_BYTES = 64 * 1024;
 type Failure = Extract<Result, { readonly kind: "error" }>;
 
 /** The present, or a view of the past. */
-type ScanSource = Pick<Coordinator, "shardCount" | "scan">;
+export type ScanSource = Pick<Coordinator, "shardCount" | "scan">;
 
 interface ScanEvents {
   /** Whether a page may be sent now; otherwise `resume` is called later. */
@@ -46,7 +47,7 @@ interface Source {
 export class ScanStream implements Waiter {
   readonly #coordinator: ScanSource;
   readonly #bucket: BucketRef;
-  readonly #scan: ScanRequest;
+  readonly #scan: ScanRequest | ScanAtRequest;
   readonly #events: ScanEvents;
   readonly #sources: Source[] = [];
   readonly #pageEntries: number;
@@ -59,7 +60,7 @@ export class ScanStream implements Waiter {
   #pumping = false;
   #ended = false;
 
-  constructor(coordinator: ScanSource, bucket: BucketRef, scan: ScanRequest, events: ScanEvents) {
+  constructor(coordinator: ScanSource, bucket: BucketRef, scan: ScanRequest | ScanAtRequest, events: ScanEvents) {
     this.#coordinator = coordinator;
     this.#bucket = bucket;
     this.#scan = scan;
@@ -121,7 +122,7 @@ export class ScanStream implements Waiter {
       return;
     }
     const { entries, isCut } = result.kind === "entries" ? result : NOTHING;
-    source.entries = entries.map(detached);
+    source.entries = entries.map(this.#scan.type === "scanAt" ? replyEntry : detached);
     source.place = 0;
     source.byteCount = source.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     source.isCut = isCut;
@@ -217,4 +218,15 @@ const NOTHING: EntriesResult = { kind: "entries", entries: [], isCut: false };
 /** Copies the entry, because the result is valid only during the call. */
 function detached({ key, expiryMs, value }: ScanReplyEntry): ScanReplyEntry {
   return { key: key.slice(), expiryMs, value: value.slice() };
+}
+
+/** The same for an entry of the past, which has a version. */
+export function replyEntry({ key, expiryMs, value, stamp, change = null }: ScanEntry): ScanReplyEntry {
+  return {
+    key: key.slice(),
+    expiryMs,
+    value: value.slice(),
+    version: stamp === undefined ? 0n : stampNumber(stamp),
+    change,
+  };
 }

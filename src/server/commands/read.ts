@@ -3,24 +3,40 @@
  *
  *   READ MODE <mode>              for all later reads of single keys of this connection
  *   READ AT <mode> <command …>    for one command: GET, MGET, EXISTS, STRLEN, TTL and the like
+ *   READ AT TIME|VERSION|SNAPSHOT <moment> <command …>    reads the past (read-past.ts)
  *
  *   mode:  linearizable | lease | follower | stale <milliseconds>
  */
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import type { CommandEntry } from "../command-table.ts";
+import type { CommandEntry, CommandHandler, KeyCommand } from "../command-table.ts";
 import type { ReadChoice } from "../session.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../texts.ts";
+import { readPast } from "./read-past.ts";
 
 const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";
 
-export const READ_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("read", "Whether reads are linearizable, or how old they may be", [
-    subcommand("mode", -2, MODE_USAGE, "All reads of single keys of this connection from now on.", read),
-    subcommand("at", -2, `${MODE_USAGE} <command> [<arg> ...]`, "The reads of one command.", read),
-  ]),
-];
+/** `onKeys`: the commands that can run against any source of keys. */
+export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEntry[] {
+  const at: CommandHandler = (client, request) => {
+    const kind = request.count > 2 ? request.word(2) : "";
+    if (kind === "time" || kind === "version" || kind === "snapshot") readPast(client, request, kind, onKeys);
+    else read(client, request);
+  };
+  return [
+    containerCommand("read", "Whether reads are linearizable, or how old they may be", [
+      subcommand("mode", -2, MODE_USAGE, "All reads of single keys of this connection from now on.", read),
+      subcommand(
+        "at",
+        -2,
+        `${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`,
+        "The reads of one command.",
+        at,
+      ),
+    ]),
+  ];
+}
 
 const STALE_MS_MAX = 86_400_000n;
 const MODES = new Set(["linearizable", "lease", "follower", "stale"]);

@@ -50,7 +50,7 @@ function scanCursor(request: RequestArguments): number | null {
   return Number(BigInt.asUintN(64, value));
 }
 
-function scanOptions(request: RequestArguments): ScanOptions | string {
+export function scanOptions(request: RequestArguments): ScanOptions | string {
   const options: ScanOptions = { pattern: null, count: SCAN_COUNT_DEFAULT, type: "string" };
   for (let i = 2; i < request.count; i += 2) {
     if (i + 1 >= request.count) return SYNTAX;

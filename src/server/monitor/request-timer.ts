@@ -14,6 +14,10 @@ import type { TimedRun } from "./timed-run.ts";
 /** The steps of a transaction only read; its writes wait for the commit. */
 const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
   scan: "read",
+  readAt: "read",
+  scanAt: "read",
+  countAt: "read",
+  versions: "read",
   step: "read",
   range: "read",
   commit: "write",

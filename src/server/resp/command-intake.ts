@@ -105,6 +105,13 @@ export class CommandIntake {
     }
   }
 
+  /** Checks a contained command that its container runs. Later commands wait for it if it is exclusive. */
+  acceptsInner(request: RequestArguments): boolean {
+    const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
+    this.#exclusive ||= entry.exclusive;
+    return this.#isAcceptable(entry, request);
+  }
+
   /** Runs a command that another one contains, in its place. */
   runInner(request: RequestArguments): void {
     const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!);

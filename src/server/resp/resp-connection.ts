@@ -367,6 +367,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.coordinator.setReadMode(this.session.ordering, mode, choice.staleMs);
   }
 
+  acceptsInner(request: RequestArguments): boolean {
+    return this.#intake.acceptsInner(request);
+  }
+
   runInner(request: RequestArguments): void {
     this.#intake.runInner(request);
   }

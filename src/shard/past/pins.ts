@@ -7,6 +7,7 @@
  */
 import { isAbove, stampMs, stampNumber } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import type { Clock } from "../../env/clock.ts";
 import { isDurable, LEASE_MS_MAX, type Pin } from "../../record/pin-format.ts";
 import type { SnapshotLimits } from "../snapshots.ts";
 
@@ -19,6 +20,7 @@ interface PinnedMoment {
 }
 
 export class Pins {
+  readonly #clock: Clock;
   readonly #limits: SnapshotLimits;
   readonly #changed: () => void;
   readonly #moments = new Map<bigint, PinnedMoment>();
@@ -33,13 +35,19 @@ export class Pins {
   newestStamp: Stamp = ZERO_STAMP;
 
   /** `changed` is called when the memtable has to keep other versions than before. */
-  constructor(limits: SnapshotLimits, changed: () => void) {
+  constructor(clock: Clock, limits: SnapshotLimits, changed: () => void) {
+    this.#clock = clock;
     this.#limits = limits;
     this.#changed = changed;
   }
 
   get momentCount(): number {
     return this.#moments.size;
+  }
+
+  /** For statistics; 0 if there is none. */
+  get oldestAgeMs(): number {
+    return this.stamps.reduce((ms, stamp) => Math.max(ms, this.#clock.wallMs() - stampMs(stamp)), 0);
   }
 
   get stamps(): readonly Stamp[] {

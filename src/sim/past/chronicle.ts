@@ -10,6 +10,7 @@
  */
 import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
 import type { Moment, PastView } from "../../cluster/moments/moments.ts";
+import { worstOf } from "../../cluster/moments/pin-commands.ts";
 import { Write } from "../../cluster/write.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
 import type { Random } from "../../core/random.ts";
@@ -25,6 +26,7 @@ export type Task<Outcome = void> = Generator<(node: Coordinator, waiter: Waiter)
 const PLAIN = { name: "12" };
 const KEPT = { name: "13" };
 const KEYS = Array.from({ length: 8 }, (_, i) => ({ bucket: i % 2 === 0 ? PLAIN : KEPT, key: utf8(`chronicle${i}`) }));
+const KEPT_PLACES = [1, 3, 5, 7];
 /** Longer than any jump of a clock. */
 const LONG_MS = 100 * 86_400_000;
 const BACKWARDS = {
@@ -74,13 +76,17 @@ export class Chronicle {
       if (seen === null) continue;
       isLast = mayEnd;
       first ??= seen;
-      yield* this.#scanAgain(this.#random.chance(0.5) ? seen : first);
-      if (seen !== first)
-        yield (node, waiter) => node.moments.release(seen.moment, (result) => waiter.resolve(0, result));
       this.#seen.push(seen);
-      yield* this.#readHistory(this.#seen[this.#random.below(this.#seen.length)]!);
-      yield* this.#readPresentTwice(seen.moment.stamp);
-      yield* this.#readVersions();
+      const dice = this.#random.below(10);
+      if (dice === 0) yield* this.#scanAgain(this.#random.chance(0.5) ? seen : first);
+      if (seen !== first)
+        yield (node, waiter) => {
+          node.moments.release(seen.moment);
+          waiter.resolve(0, OK);
+        };
+      if (dice === 1) yield* this.#readHistory(this.#seen[this.#random.below(this.#seen.length)]!);
+      if (dice === 2) yield* this.#readVersions();
+      if (dice > 7) yield* this.#readPresentTwice(seen.moment.stamp);
     }
     if (first !== null) yield* this.#scanAgain(first);
   }
@@ -97,12 +103,8 @@ export class Chronicle {
     const [moment] = taken;
     if (moment === undefined) return null;
     const mostCount = this.#doneCount + 1;
-    const counts: number[] = [];
-    for (const place of KEYS.keys()) {
-      const count = yield* this.#get(place, (node) => node.moments.at(moment.stamp), isDurable);
-      if (count === null) return null;
-      counts.push(count);
-    }
+    const counts = yield* this.#get([...KEYS.keys()], (node) => node.moments.at(moment.stamp), isDurable);
+    if (counts === null) return null;
     const stepCount = counts.reduce((sum, count) => sum + count);
     if (counts.some((count, place) => count !== stepsOf(place, stepCount)))
       this.#wrong(moment.stamp, `shows a step without an earlier one: ${counts}`);
@@ -129,28 +131,26 @@ export class Chronicle {
   }
 
   *#readHistory({ moment: { stamp }, stepCount }: Seen): Task {
-    const place = this.#keptPlace();
-    const count = yield* this.#get(place, (node) => node.moments.history(stamp), true);
-    if (count !== null && count !== stepsOf(place, stepCount))
-      this.#wrong(stamp, `had ${stepCount} steps, but key ${place} has ${count} in the history`);
+    const counts = yield* this.#get(KEPT_PLACES, (node) => node.moments.history(stamp), true);
+    if (counts?.some((count, i) => count !== stepsOf(KEPT_PLACES[i]!, stepCount)))
+      this.#wrong(stamp, `had ${stepCount} steps, but the history shows ${counts}`);
   }
 
   /** The time is a little ahead, like that of a client with a fast clock. */
   *#readPresentTwice(notBefore: Stamp): Task {
-    const place = this.#keptPlace();
     let stamp: Stamp | null = null;
     const view = (node: Coordinator): PastView => {
-      stamp ??= laterStamp(notBefore, firstStampAt(node.wallMs() + 20));
+      stamp ??= laterStamp(notBefore, firstStampAt(node.wallMs() + this.#random.below(100)));
       return node.moments.history(stamp);
     };
-    const before = yield* this.#get(place, view, true);
-    const after = yield* this.#get(place, view, true);
-    if (before !== null && after !== null && before !== after)
+    const before = yield* this.#get(KEPT_PLACES, view, true);
+    const after = yield* this.#get(KEPT_PLACES, view, true);
+    if (before !== null && after !== null && before.join() !== after.join())
       this.#wrong(stamp!, `has changed in the history from ${before} to ${after}`);
   }
 
   *#readVersions(): Task {
-    const { key } = KEYS[this.#keptPlace()]!;
+    const { key } = KEYS[KEPT_PLACES[this.#random.below(KEPT_PLACES.length)]!]!;
     const result = yield (node, waiter) =>
       node.moments.versions(KEPT, key, { before: null, entriesMax: 100 }, waiter, 0);
     this.#mustBeKept(result);
@@ -159,16 +159,20 @@ export class Chronicle {
     if (hasGap) this.violations.push(`the versions of a key have a gap: ${counts}`);
   }
 
-  /** The steps that a key shows; null after an error. */
-  *#get(place: number, view: (node: Coordinator) => PastView, isKept: boolean): Task<number | null> {
-    const { bucket, key } = KEYS[place]!;
-    const result = yield (node, waiter) => view(node).get(bucket, key, false, waiter, 0);
-    if (isKept) this.#mustBeKept(result);
-    return result.kind === "error" ? null : bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
-  }
-
-  #keptPlace(): number {
-    return 2 * this.#random.below(KEYS.length / 2) + 1;
+  /** The steps that each of these keys shows; null after an error. */
+  *#get(places: readonly number[], view: (node: Coordinator) => PastView, isKept: boolean): Task<number[] | null> {
+    const counts: number[] = [];
+    const outcome = yield (node, waiter) => {
+      const one = worstOf(places.length, (worst) => waiter.resolve(0, worst));
+      const resolve = (i: number, result: Result): void => {
+        if (isKept) this.#mustBeKept(result);
+        counts[i] = bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
+        one(result);
+      };
+      for (const [i, place] of places.entries())
+        view(node).get(KEYS[place]!.bucket, KEYS[place]!.key, false, { resolve }, i);
+    };
+    return outcome.kind === "error" ? null : counts;
   }
 
   #mustBeKept(result: Result): void {

@@ -4,7 +4,7 @@ import type { Scheduler } from "../scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Chronicle, type Task } from "./chronicle.ts";
 
-const GIVE_UP_MS = 700;
+const GIVE_UP_MS = 300;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the chronicler has given up");
 
 export class Chroniclers {
@@ -43,8 +43,8 @@ export class Chroniclers {
     };
     const running = this.#nodes.filter((node) => node.coordinator !== null && !node.isRetired);
     const { coordinator = null, process = null } = running[scheduler.random.below(Math.max(1, running.length))] ?? {};
-    const thinkMs = scheduler.random.fraction() * (scheduler.random.chance(0.2) ? 40 : 1);
+    const thinkMs = scheduler.random.fraction() * (result.kind === "error" ? 40 : 4);
     if (coordinator !== null) scheduler.schedule(thinkMs, process, () => step.value(coordinator, { resolve }));
-    scheduler.schedule(this.chronicle.isClosing ? 5 * GIVE_UP_MS : GIVE_UP_MS, null, () => resolve(0, NO_ANSWER));
+    scheduler.schedule(this.chronicle.isClosing ? 10 * GIVE_UP_MS : GIVE_UP_MS, null, () => resolve(0, NO_ANSWER));
   }
 }

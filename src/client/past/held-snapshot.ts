@@ -1,0 +1,93 @@
+/** Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end soon. */
+import type { PastPoint } from "../../wire/binary-messages.ts";
+import { TypedBucket } from "../bucket.ts";
+import type { Call, Caller, ReplyOf } from "../caller.ts";
+import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";
+import { EnvelopeError, HistoryGoneError } from "../errors.ts";
+import { checkOptions } from "../known-options.ts";
+import { Values } from "../values.ts";
+import { pastBucket } from "./past-bucket.ts";
+import { PastCalls, timeOfVersion } from "./past-calls.ts";
+
+const LEASE_MS = 60_000;
+const RENEW_MS = 10_000;
+const RELEASE_MS = 1_000;
+
+export class HeldSnapshot implements Snapshot {
+  readonly version: bigint;
+  readonly time: Date;
+  readonly #caller: Caller;
+  readonly #taken: ReplyOf<"snapshot">;
+  readonly #open: Set<Snapshot>;
+  readonly #timer: ReturnType<typeof setInterval>;
+  #closed: Promise<void> | null = null;
+
+  private constructor(caller: Caller, taken: ReplyOf<"snapshot">, open: Set<Snapshot>) {
+    this.version = taken.version;
+    this.time = timeOfVersion(taken.version);
+    this.#caller = caller;
+    this.#taken = taken;
+    this.#open = open.add(this);
+    this.#timer = setInterval(() => this.#renew(), RENEW_MS);
+    this.#timer.unref?.();
+  }
+
+  /** The snapshot is in `open` until it is closed. */
+  static async take(caller: Caller, options: CallOptions, open: Set<Snapshot>): Promise<Snapshot> {
+    checkOptions("call", options);
+    const request: Call["request"] = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
+    const call: Call = { kind: "read", byteCount: 0, leader: () => null, request };
+    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+  }
+
+  bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): PastBucket<T> {
+    const values = new Values(options);
+    const calls = new PastCalls(this.#caller, name, () => this.#point());
+    return pastBucket(new TypedBucket(calls, values), calls, values);
+  }
+
+  close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#open.delete(this);
+    const { version, id } = this.#taken;
+    this.#closed ??= this.#send(
+      (deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }),
+      RELEASE_MS,
+    ).then(() => undefined);
+    return this.#closed;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** The nodes would still answer while another holder shares the moment. */
+  #point(): PastPoint {
+    if (this.#closed !== null) throw new HistoryGoneError("the snapshot was closed or has expired");
+    return { kind: "snapshot", value: this.version };
+  }
+
+  async #renew(): Promise<void> {
+    const { version, id } = this.#taken;
+    const error = await this.#send(
+      (deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }),
+      RENEW_MS,
+    );
+    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed) await this.close();
+  }
+
+  /** Returns the error, if any. The node that took the snapshot is preferred, because it counts the snapshots of each user. */
+  async #send(request: Call["request"], timeoutMs: number): Promise<EnvelopeError | null> {
+    try {
+      await this.#caller.perform(
+        { kind: "read", byteCount: 0, leader: () => this.#taken.node, request },
+        { timeoutMs },
+        ["done"],
+      );
+      return null;
+    } catch (cause) {
+      if (cause instanceof EnvelopeError) return cause;
+      throw cause;
+    }
+  }
+}

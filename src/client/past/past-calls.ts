@@ -1,0 +1,91 @@
+/** The requests that read one bucket at one moment. */
+import type { KeyOperation, OperationReply, PastPoint, ScanReplyEntry } from "../../wire/binary-messages.ts";
+import { type Call, type Caller, expected, type ReplyOf } from "../caller.ts";
+import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
+import { InvalidArgumentError, ProtocolError } from "../errors.ts";
+import { KeyCalls } from "../key-calls.ts";
+import { checkOptions } from "../known-options.ts";
+import { errorFrom } from "../retry-policy.ts";
+import { scanPages, wireScan } from "../scan.ts";
+
+export class PastCalls extends KeyCalls {
+  readonly #point: () => PastPoint;
+
+  /** `point` throws if the moment has been closed. */
+  constructor(caller: Caller, bucket: string, point: () => PastPoint) {
+    super(caller, bucket, undefined);
+    this.#point = point;
+  }
+
+  override async read<Type extends OperationReply["type"]>(
+    operation: KeyOperation,
+    options: CallOptions,
+    ...types: readonly Type[]
+  ): Promise<ReplyOf<Type>> {
+    const [reply] = await this.batch([operation], false, options);
+    if (reply === undefined) throw new ProtocolError("the node answers a read with no result");
+    if (reply.type === "error") throw errorFrom(reply);
+    return expected(reply, types);
+  }
+
+  /** There is at least one operation. */
+  override async batch(
+    operations: readonly KeyOperation[],
+    _isAtomic: boolean,
+    options: CallOptions,
+  ): Promise<readonly OperationReply[]> {
+    const at = this.#point();
+    const call: Call = {
+      kind: "read",
+      failsAsWhole: true,
+      byteCount: operations.reduce((sum, { key }) => sum + key.length, 0),
+      leader: () => this.leaderOf(operations[0]!.key),
+      request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations }),
+    };
+    return (await this.caller.perform(call, options, ["results"])).results;
+  }
+
+  pages(options: ScanOptions, since: PastPoint | null): AsyncIterable<readonly ScanReplyEntry[]> {
+    return scanPages(
+      this.caller,
+      { ...wireScan(this.bucket, options), type: "scanAt", at: this.#point(), since },
+      options,
+    );
+  }
+
+  async count(options: CountOptions = {}): Promise<number> {
+    checkOptions("count", options);
+    const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
+    const at = this.#point();
+    const request: Call["request"] = (deadlineMs) => ({
+      type: "countAt",
+      deadlineMs,
+      bucket,
+      at,
+      prefix,
+      lower,
+      upper,
+    });
+    const call: Call = { kind: "read", byteCount: 0, leader: () => null, request };
+    return Number((await this.caller.perform(call, options, ["integer"])).value);
+  }
+}
+
+export function pointOf(time: PastTime): PastPoint {
+  if (typeof time === "bigint") return { kind: "version", value: checkedVersion(time) };
+  const ms = time instanceof Date ? time.getTime() : time;
+  if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
+    throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
+  }
+  return { kind: "time", value: BigInt(Math.floor(ms)) };
+}
+
+export function checkedVersion(version: bigint): bigint {
+  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version) return version;
+  throw new InvalidArgumentError("a version is a bigint of 64 bits without a sign");
+}
+
+/** The upper 48 bits of a version are milliseconds since 1970. */
+export function timeOfVersion(version: bigint): Date {
+  return new Date(Number(version >> 16n));
+}

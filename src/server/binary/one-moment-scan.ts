@@ -1,0 +1,88 @@
+/**
+ * The pages of an ordinary scan on a single node, all of one moment. Most scans end with the first page of each shard, and these
+ * are read in one instant. A longer scan takes a moment and begins again, before anything has been sent. If it gets no moment or
+ * outlives it, it continues in the present, because a scan that has not asked for a snapshot must not fail for one. Main thread only.
+ */
+import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
+import type { Moment } from "../../cluster/moments/moments.ts";
+import type { Result } from "../../record/result.ts";
+
+/** All scans together count as one user, so that they leave room for snapshots. No user's name has a space. */
+const OWNER = "all scans";
+/** A crash in the middle of a scan leaves its pins in the log. */
+const LEASE_MS = 3_600_000;
+
+export class OneMomentScan {
+  readonly shardCount: number;
+  readonly #coordinator: Coordinator;
+  readonly #limit: number;
+  /** The first questions, one for each shard in order; null once all are there. */
+  #first: { readonly waiter: Waiter; readonly tag: number }[] | null = [];
+  #moment: Moment | null = null;
+
+  /** `limit`: entries of the whole scan; 0: all. */
+  constructor(coordinator: Coordinator, limit: number) {
+    this.shardCount = coordinator.shardCount;
+    this.#coordinator = coordinator;
+    this.#limit = limit === 0 ? Number.POSITIVE_INFINITY : limit;
+  }
+
+  /** The caller begins by asking every shard the same question. */
+  scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
+    const first = this.#first;
+    if (first === null) return this.#read(bucket, shard, scan, waiter, tag);
+    if (first.push({ waiter, tag }) < this.shardCount) return;
+    this.#first = null;
+    const all: Waiter = { resolve: (of, result) => first[of]!.waiter.resolve(first[of]!.tag, result) };
+    if (this.#coordinator.moments.readsTogether) this.#beginInPresent(bucket, scan, all);
+    else this.#beginAtMoment(bucket, scan, all);
+  }
+
+  /** Call it when no question is open any more. */
+  end(): void {
+    if (this.#moment !== null) this.#coordinator.moments.release(this.#moment);
+    this.#moment = null;
+  }
+
+  #beginInPresent(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
+    const results = new Map<number, Result>();
+    let isWhole = true;
+    const resolve = (shard: number, result: Result): void => {
+      isWhole &&= result.kind !== "entries" || !result.isCut || result.entries.length >= this.#limit;
+      const mustKeep = isWhole && results.size + 1 < this.shardCount;
+      results.set(shard, mustKeep ? copied(result) : result);
+      if (results.size < this.shardCount) return;
+      if (!isWhole) return this.#beginAtMoment(bucket, scan, waiter);
+      for (const [of, page] of results) waiter.resolve(of, page);
+    };
+    for (let shard = 0; shard < this.shardCount; shard++)
+      this.#coordinator.scan(bucket, shard, scan, { resolve }, shard);
+  }
+
+  #beginAtMoment(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
+    this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER }, (taken) => {
+      if (!("kind" in taken)) this.#moment = taken;
+      for (let shard = 0; shard < this.shardCount; shard++) this.#read(bucket, shard, scan, waiter, shard);
+    });
+  }
+
+  #read(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
+    if (this.#moment === null) return this.#coordinator.scan(bucket, shard, scan, waiter, tag);
+    const resolve = (_: number, result: Result): void => {
+      if (result.kind !== "error" || result.code !== "HISTORY_GONE") return waiter.resolve(tag, result);
+      this.end();
+      this.#read(bucket, shard, scan, waiter, tag);
+    };
+    this.#coordinator.moments.at(this.#moment.stamp).scan(bucket, shard, scan, { resolve }, 0);
+  }
+}
+
+function copied(result: Result): Result {
+  if (result.kind !== "entries") return result;
+  const entries = result.entries.map(({ key, expiryMs, value }) => ({
+    key: key.slice(),
+    expiryMs,
+    value: value.slice(),
+  }));
+  return { ...result, entries };
+}

@@ -1,0 +1,105 @@
+/** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Done } from "../../cluster/moments/moments.ts";
+import { unreachable } from "../../core/assert.ts";
+import { stampNumber, stampOfNumber } from "../../core/stamp-order.ts";
+import type { Result } from "../../record/result.ts";
+import type { BinaryLimits, BinaryReply, PastRequest } from "../../wire/binary-messages.ts";
+import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../past-points.ts";
+import { bucketNameProblem } from "./bucket-requests.ts";
+import { detachedRange } from "./client-scans.ts";
+import { problemWith } from "./key-commands.ts";
+import type { PendingRequest, PendingRequests } from "./pending-requests.ts";
+import { failure, readRetry } from "./replies.ts";
+import type { ReplySink } from "./reply-sink.ts";
+import { replyEntry } from "./scan-stream.ts";
+
+/** Counts and pages of versions that one connection may have under way; each is much work or memory. */
+const WALKS_MAX = 64;
+const TOO_MANY = failure(
+  "OVERLOADED",
+  `a connection has at most ${WALKS_MAX} requests for counts and versions at a time`,
+);
+
+type Request = Exclude<PastRequest, { readonly type: "readAt" | "scanAt" }>;
+
+export class PastRequests {
+  readonly #coordinator: Coordinator;
+  readonly #limits: BinaryLimits;
+  readonly #pending: PendingRequests;
+  readonly #sink: ReplySink;
+  #walkCount = 0;
+
+  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink) {
+    this.#coordinator = coordinator;
+    this.#limits = limits;
+    this.#pending = pending;
+    this.#sink = sink;
+  }
+
+  /** `owner`: the user to whom the client's snapshots belong. */
+  handle(id: number, request: Request, deadlineMs: number, owner: string): void {
+    const problem = this.#problem(request);
+    if (problem !== null) return this.#sink.reply(id, problem);
+    const { moments } = this.#coordinator;
+    const pending = this.#pending.beginOther(id, deadlineMs, false);
+    const done: Done = (result) => this.#pending.finish(pending, this.#sink, replyOf(result));
+    switch (request.type) {
+      case "takeSnapshot":
+        return this.#take(pending, request.leaseMs, owner);
+      case "renewSnapshot":
+        return moments.renew({ stamp: stampOfNumber(request.version), id: request.id, owner }, request.leaseMs, done);
+      case "releaseSnapshot":
+        return moments.release({ stamp: stampOfNumber(request.version), id: request.id, owner }, done);
+      case "countAt":
+      case "versions":
+        return this.#walk(request, done);
+      default:
+        unreachable(request);
+    }
+  }
+
+  #problem(request: Request): BinaryReply | null {
+    if ("leaseMs" in request) return isLease(request.leaseMs) ? null : failure("INVALID_ARGUMENT", INVALID_LEASE);
+    if (request.type === "releaseSnapshot") return null;
+    if (this.#walkCount >= WALKS_MAX) return TOO_MANY;
+    const key = request.type === "versions" ? request.key : request.prefix;
+    return (
+      bucketNameProblem(request.bucket) ?? problemWith({ type: "get", key, versioned: false }, this.#limits, false)
+    );
+  }
+
+  #take(pending: PendingRequest, leaseMs: number, owner: string): void {
+    const { moments, nodeName: node } = this.#coordinator;
+    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
+    moments.take({ leaseMs, owner }, (taken) => {
+      // At a limit, waiting does not help: the program has to release snapshots.
+      if ("kind" in taken)
+        return answer(taken.code === "OVERLOADED" ? failure(taken.code, taken.message, "never") : replyOf(taken));
+      if (pending.isAnswered) moments.release(taken);
+      answer({ type: "snapshot", version: stampNumber(taken.stamp), id: taken.id, node });
+    });
+  }
+
+  #walk(request: Extract<Request, { readonly bucket: string }>, done: Done): void {
+    const { moments } = this.#coordinator;
+    const bucket = { name: request.bucket };
+    const resolve = (_: number, result: Result): void => {
+      this.#walkCount -= 1;
+      done(result);
+    };
+    this.#walkCount += 1;
+    if (request.type === "countAt")
+      return viewAt(moments, request.at).count(bucket, detachedRange(request), { resolve }, 0);
+    const before = request.before === 0n ? null : stampOfNumber(request.before);
+    const entriesMax = Math.min(request.limit || VERSIONS_OF_PAGE_MAX, VERSIONS_OF_PAGE_MAX);
+    moments.versions(bucket, new Uint8Array(request.key), { before, entriesMax }, { resolve }, 0);
+  }
+}
+
+function replyOf(result: Result): BinaryReply {
+  if (result.kind === "error") return failure(result.code, result.message, readRetry(result.code));
+  if (result.kind === "entries")
+    return { type: "versions", entries: result.entries.map(replyEntry), isLast: !result.isCut };
+  return result.kind === "integer" ? { type: "integer", value: result.value } : { type: "done", durability: "sync" };
+}
