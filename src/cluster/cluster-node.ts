@@ -48,6 +48,9 @@ import { Transfers } from "./transfers.ts";
 import { TokenTable } from "../core/token-table.ts";
 import { Turns } from "./turns.ts";
 
+/** A step of long work leaves as much garbage as this many bytes of messages. */
+const STEP_WORK_BYTES = 256 * 1024;
+
 export class ClusterNode implements NodeParts {
   readonly environment: Environment;
   readonly identity: Identity;
@@ -155,7 +158,11 @@ export class ClusterNode implements NodeParts {
   }
 
   later(run: () => void): void {
-    this.coordinator.onRelief(run);
+    this.environment.garbage?.note(STEP_WORK_BYTES);
+    this.coordinator.onRelief(() => {
+      this.environment.garbage?.collectIfDue();
+      run();
+    });
   }
 
   get changes(): NodeParts["changes"] {

@@ -9,7 +9,7 @@ import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-
 import { SYNC } from "../record/durability.ts";
 import { encodeTransaction, type Transaction, transactionKeys } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
-import { isUnlogged, lockedJob, type LockedWork, ownedTransaction, transactionJob } from "./commit/job.ts";
+import { type Bulk, isUnlogged, lockedJob, type LockedWork, ownedTransaction, transactionJob } from "./commit/job.ts";
 import { inKeyOrder } from "./commit/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
 import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./coordinator.ts";
@@ -120,6 +120,10 @@ export class Router {
         done();
       });
     });
+  }
+
+  transactBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void {
+    this.commits.runBulk(ordering, bucket, bulk, (result) => waiter.resolve(tag, result));
   }
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork, waiter: Waiter, tag: number): void {

@@ -49,8 +49,8 @@ const WANTED_SHIFT = 2;
 const ITEM_BYTES_MIN = 6;
 const KEEP_BYTES_MAX = 64 * 1024;
 
-/** What the answer to a lock tells of a key. */
-export const Wanted = { nothing: 0, metadata: 1, value: 2 } as const;
+/** What the answer to a lock tells of a key: bits. */
+export const Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 } as const;
 
 /** What a lock does when it meets another. */
 export const Manner = {
@@ -126,7 +126,7 @@ export interface LockAnswer {
   readonly stamp: Stamp;
   /** Of the home shard; otherwise 0. */
   readonly epoch: number;
-  /** For each key stamped, nil or an error; then for each range the number of its keys. */
+  /** For each key stamped, version, nil or an error; then for each range the number of its keys. */
   readonly found: readonly Result[];
 }
 
@@ -199,6 +199,24 @@ export function decodeLock(value: Uint8Array): Lock {
     keys: readList(readKey),
     ranges: readList(readRange),
     staged: readList(readWrite),
+  };
+}
+
+/** The same lock, whose keys are decoded at each use. It keeps only the bytes, which must not change. */
+export function compactLock(lock: Lock, value: Uint8Array): Lock {
+  const { sequence, stream, part, home, leaseMs, manner, ranges } = lock;
+  return {
+    sequence,
+    stream,
+    part,
+    home,
+    leaseMs,
+    manner,
+    ranges,
+    staged: [],
+    get keys() {
+      return decodeLock(value).keys;
+    },
   };
 }
 

@@ -7,13 +7,15 @@
  *
  * Main thread only, except for implementations of CommandClient elsewhere.
  */
+import type { Bulk } from "../cluster/commit/job.ts";
 import type { BucketRef, Coordinator, Waiter } from "../cluster/coordinator.ts";
 import type { Feature } from "../cluster/features.ts";
 import type { InteractiveTransaction } from "../cluster/interactive/interactive.ts";
 import type { Write } from "../cluster/write.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ByteRange, CommandType } from "../record/command-format.ts";
-import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
+import type { Result } from "../record/result.ts";
+import type { Condition, Transaction } from "../record/transaction-format.ts";
 import type { RequestArguments } from "../wire/request-arguments.ts";
 import type { RespWriter } from "../wire/resp-writer.ts";
 import type { Access } from "./access/access.ts";
@@ -88,10 +90,10 @@ export interface Portions {
   /** The command must ask for all keys at once, because it is a part of a transaction. */
   readonly areWhole: boolean;
   /**
-   * Executes the operations as one transaction instead, with their positions as tags. False if it does not: then the caller submits
+   * Executes the operations as one transaction instead. False if it does not: then the caller submits
    * them one by one. Absent where they are part of a transaction anyway.
    */
-  together?(count: number, operationAt: (place: number) => TransactionOperation, waiter: Waiter): boolean;
+  together?(bulk: Bulk, done: (result: Result) => void): boolean;
   /** Other clients are active. */
   readonly areShared: boolean;
   /** The command takes so many microseconds by itself. */

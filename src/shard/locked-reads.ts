@@ -36,7 +36,7 @@ function readKeys(context: CommandContext, keys: readonly LockedKey[]): readonly
       continue;
     }
     const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = context.store;
-    const value = wanted === Wanted.value ? context.presentValue() : EMPTY_BYTES;
+    const value = (wanted & Wanted.value) !== 0 ? context.presentValue() : EMPTY_BYTES;
     bytesLeft -= value.length;
     if (bytesLeft < 0) return [TOO_LARGE];
     found.push({ kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value });

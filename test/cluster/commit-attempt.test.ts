@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { Catalog } from "../../src/cluster/catalog.ts";
 import { Attempt } from "../../src/cluster/commit/attempt.ts";
+import { runJob } from "../../src/cluster/commit/job-steps.ts";
 import { transactionJob } from "../../src/cluster/commit/job.ts";
 import { LockGate } from "../../src/cluster/commit/lock-gate.ts";
-import { Plan } from "../../src/cluster/commit/plan.ts";
 import { NO_BYTES, Write } from "../../src/cluster/write.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
@@ -17,7 +17,14 @@ const stamped = (result) => ({ kind: "written", stampHigh: 2, stampLow: 2, resul
 
 /** Runs an attempt on the shards 0 and 1 against these answers, round by round. */
 function attemptWith(...rounds) {
-  const node = { catalog: new Catalog(0), tokens: { shardOf: (_, key) => key[0] }, lanes: [], time: { aheadMs: 0 } };
+  const node = {
+    catalog: new Catalog(0),
+    tokens: { shardOf: (_, key) => key[0] },
+    lanes: [],
+    commonValueBytesMax: 4096,
+    settings: { requestTimeoutMs: 1 },
+    time: { aheadMs: 0 },
+  };
   const operations = [0, 1].map((shard) => ({
     kind: "write",
     type: CommandType.put,
@@ -27,24 +34,18 @@ function attemptWith(...rounds) {
     expiryMs: 0,
   }));
   const job = transactionJob("0", { conditions: [], operations }, undefined);
-  const plan = new Plan(node);
-  for (const use of job.uses()) plan.add(use);
-  plan.cut([], 4096);
   const attempt = new Attempt({
     node,
-    job,
-    plan,
     id: { stream: 1, sequence: 1 },
-    leaseMs: 1,
-    valueBytesMax: 4096,
+    isUnlogged: false,
     isPatient: false,
     epochs: [],
   });
-  const steps = attempt.run();
+  const steps = runJob(attempt, job);
   const { value: ending } = rounds.reduce((_, answers) => steps.next(answers), steps.next());
-  const closing = attempt.closing.map(
-    ({ shard, work }) => `${decodeFinish(work.value.bytes).stamp === null ? "abort" : "commit"} ${shard}`,
-  );
+  const closing = attempt
+    .close()
+    .map(({ shard, work }) => `${decodeFinish(work.value.bytes).stamp === null ? "abort" : "commit"} ${shard}`);
   return [ending.result?.code ?? ending.kind, ...closing].join(", ");
 }
 

@@ -254,6 +254,11 @@ export class FakeCoordinator implements Coordinator {
     this.#answer(waiter, tag, result ?? run(transaction));
   }
 
+  transactBulk(ordering, bucket, { count, operationAt }, waiter, tag) {
+    const operations = Array.from({ length: count }, (_, place) => operationAt(place));
+    this.transact(ordering, bucket, { conditions: [], operations, isBulk: true }, waiter, tag);
+  }
+
   watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void {
     this.readStamped(ordering, bucket, { bytes: key, start: 0, end: key.length }, true, waiter, tag);
   }

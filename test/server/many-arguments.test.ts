@@ -1,21 +1,22 @@
 /** Commands on very many keys: answered whole, in order, in portions that let others through, within bounds. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { Feature } from "../../src/cluster/features.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 import { command, exchange, RawClient, startPort } from "./started-port.ts";
 
 setDefaultTimeout(60_000);
 
 const ARGUMENTS_MAX = 1_048_576;
-/** More than one transaction takes. */
-const MANY = 140_000;
+const MANY = 100_000;
 
 function names(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `k${i}`);
 }
 
-/** Notes the most operations that were asked for and not answered. */
+/** A cluster during an upgrade, without transactions over shards. Notes the most operations that were asked for and not answered. */
 class CountingCoordinator extends FakeCoordinator {
   mostHeld = 0;
+  override features = { isAgreed: (feature) => feature !== Feature.twoPhaseCommit, peerHas: () => true };
 
   override write(...write: Parameters<FakeCoordinator["write"]>): void {
     super.write(...write);
@@ -62,11 +63,11 @@ test("while the keys of a long DEL are removed, another client is answered, and 
 });
 
 test("a client that leaves in the middle of a long MSET has no more keys set", async () => {
-  const coordinator = new FakeCoordinator();
+  const coordinator = new CountingCoordinator();
   coordinator.holding = true;
   const server = startPort({ argumentsMax: ARGUMENTS_MAX }, { coordinator });
   const client = await RawClient.open(server.port);
-  client.send(command("MSET", ...names(2 * MANY)));
+  client.send(command("MSET", ...names(20_000)));
   while (coordinator.heldCount === 0) await Bun.sleep(1);
   client.close();
   while (server.clientPort.connectionCount > 0) await Bun.sleep(1);

@@ -9,7 +9,7 @@ export const PLANTED_COMMIT_BUGS = {
     "cluster/commit/attempt",
     "null : keptForm(result));",
     `null : keptForm(result));
-    this.closing = [{ shard: this.#home, work: stepCommand(CommandType.decideCommit, decision.stream, 0, value, this.#once) }];
+    this.#finishes = [{ shard: this.#home, work: stepCommand(CommandType.decideCommit, decision.stream, 0, value, this.#once) }];
     this.#locked = [];
     this.isClean = false;
     return done(result);`,

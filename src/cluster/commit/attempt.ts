@@ -14,11 +14,9 @@
  * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood together.
  * Main thread only.
  */
-import { assert } from "../../core/assert.ts";
 import { retryOf } from "../../core/errors.ts";
 import { HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
-import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
-import { Workspace } from "../../keys/workspace.ts";
+import { TOO_LARGE } from "../../keys/evaluation.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
   type AttemptId,
@@ -27,7 +25,6 @@ import {
   encodeLock,
   lockAnswerIn,
   Manner,
-  type PartWrite,
   Wanted,
 } from "../../record/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
@@ -35,20 +32,21 @@ import { keptForm, NOT_KEPT_TEXT } from "../../record/session-format.ts";
 import { CallType } from "../call-type.ts";
 import type { RoutingParts } from "../dispatcher.ts";
 import type { ConnectionOrdering } from "../operation.ts";
-import { expiryBy } from "../own-times.ts";
-import type { CommitJob } from "./job.ts";
-import { type Part, partBytes, type Plan } from "./plan.ts";
+import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
-import { abortOf, finishesOf, resolve, type ShardWork, stepCommand, type Steps } from "./steps.ts";
+import { abortOf, finishesOf, resolve, ROUND_PARTS_MAX, type ShardWork, stepCommand, type Steps } from "./steps.ts";
 
-/** Larger transactions are staged. */
-const DECISION_BYTES_MAX = 256 * 1024;
+/** Of `requestTimeoutMs`: operations that meet the locks of a lost coordinator still succeed. */
+const LEASE_SHARE = 0.4;
+/** Added for each part, and for each MiB. */
+const PART_LEASE_MS = 100;
+const MIB = 1024 * 1024;
+/** The smallest memtable has room for this, however short the longest value is. */
+const PART_BYTES_MIN = 16 * 1024;
 /** Of a part in a decision. */
 const PART_ENTRY_BYTES = 6;
 /** What every memtable has room for beyond a key, a value and the outcome of a session (core/arena-bytes.ts). */
 const SPARE_BYTES = 2048;
-/** Keys that are worked on before other clients get a turn. */
-export const KEYS_PER_TURN = 2048;
 
 const UNDECIDED = errorResult(
   "UNKNOWN_OUTCOME",
@@ -64,102 +62,166 @@ export type Ending =
 export interface AttemptTerms {
   readonly node: RoutingParts;
   readonly ordering: ConnectionOrdering;
-  readonly job: CommitJob;
-  readonly plan: Plan;
   readonly id: AttemptId;
-  readonly leaseMs: number;
-  readonly valueBytesMax: number;
-  /** It takes its locks one after the other and waits for them. Otherwise it asks for all at once, and gives up at a conflict. */
+  readonly isUnlogged: boolean;
+  readonly once: Once | undefined;
+  /** It takes its locks one after the other and waits for them. Otherwise it may ask for all at once, and give up at a conflict. */
   readonly isPatient: boolean;
   /** The last known epoch of each shard. */
   readonly epochs: number[];
 }
 
-const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
+export const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
 
+/** job-steps.ts and bulk-steps.ts call its steps. A step returns null if the attempt continues. */
 export class Attempt {
-  /** What releases its locks. The caller delivers it. */
-  closing: readonly ShardWork[] = [];
+  readonly node: RoutingParts;
+  readonly isUnlogged: boolean;
+  readonly valueBytesMax: number;
+  readonly partBytesMax: number;
   /** False: a request may still arrive or a lock may be left, so the stream must not be used again. */
   isClean = true;
   readonly #terms: AttemptTerms;
-  readonly #parts: readonly Part[];
-  readonly #home: number;
-  /** As known before the first lock was sent. */
-  readonly #epoch: number;
   readonly #once: Once | undefined;
+  readonly #parts: Part[] = [];
   /** Parts that may have a lock. */
   #locked: Part[] = [];
-  readonly #found: Result[][] = [];
+  #finishes: readonly ShardWork[] | null = null;
   readonly #newest = new HybridClock();
+  #home = 0;
+  /** As known before the first lock was sent. */
+  #epoch = 0;
+  #leaseMs = 0;
   #readBytes = 0;
 
   constructor(terms: AttemptTerms) {
     this.#terms = terms;
-    this.#parts = terms.plan.parts;
-    this.#home = this.#parts[0]!.shard;
-    this.#epoch = terms.epochs[this.#home] ?? 0;
-    this.#once = terms.job.isUnlogged ? undefined : terms.job.options?.once;
-    // A client's retry must wait for its first request, to find that one's outcome.
-    const first = this.#parts[0]!.keys[0];
-    if (this.#once !== undefined && first !== undefined) first.isExclusive = true;
+    this.node = terms.node;
+    this.isUnlogged = terms.isUnlogged;
+    this.valueBytesMax = terms.node.commonValueBytesMax;
+    this.partBytesMax = Math.max(PART_BYTES_MIN, this.valueBytesMax);
+    this.#once = terms.isUnlogged ? undefined : terms.once;
   }
 
-  *run(): Steps<Ending> {
-    if (!this.#fits([])) return done(TOO_LARGE);
-    const ending = (yield* this.#lock()) ?? (yield* this.#terms.job.isUnlogged ? this.#read() : this.#commit());
-    if (this.#locked.length > 0) this.closing = this.#releases();
-    return ending;
+  get isAbandoned(): boolean {
+    return this.#terms.ordering.hasEnded;
   }
 
-  /** Null if all locks are taken. */
-  *#lock(): Steps<Ending | null> {
-    const { isPatient, job } = this.#terms;
-    const rounds = isPatient ? this.#parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [this.#parts];
-    for (const parts of rounds) {
-      const results = yield parts.map((part) => this.#lockRequest(part));
-      const ending = parts.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
+  /** The cluster's time by which the locked keys expire. */
+  get nowMs(): number {
+    return this.isUnlogged ? this.node.time.wallMs() : stampMilliseconds(this.#newest.high, this.#newest.low);
+  }
+
+  /** Sets the lease, before the first lock. */
+  allowFor(partCount: number, byteCount: number): void {
+    this.#leaseMs = Math.ceil(
+      LEASE_SHARE * this.node.settings.requestTimeoutMs + (partCount + byteCount / MIB) * PART_LEASE_MS,
+    );
+  }
+
+  /** Numbers the parts, locks them and fills in what they have found. */
+  *lock(parts: readonly Part[]): Steps<Ending | null> {
+    if (this.#parts.length === 0) this.#setHome(parts[0]!);
+    for (const part of parts) part.number = this.#parts.push(part) - 1;
+    if (!this.fits(parts)) return done(TOO_LARGE);
+    const isPatient = this.#terms.isPatient || parts.some(({ manner }) => manner !== Manner.patient);
+    if (!isPatient) for (const part of parts) part.manner = Manner.impatient;
+    for (const round of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
+      const results = yield round.map((part) => this.#lockRequest(part));
+      const ending = round.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
       if (ending !== undefined) return ending;
-      for (const part of parts) {
-        const found = this.#found[part.number]!;
-        if (job.isUnlogged) yield* this.#readRest(part, found);
+      for (const part of round) {
+        if (this.isUnlogged) yield* this.#readRest(part);
         const error =
-          this.#readBytes > BULK_READ_BYTES_MAX ? TOO_MUCH_READ : found.find(({ kind }) => kind === "error");
+          this.#readBytes > BULK_READ_BYTES_MAX ? TOO_MUCH_READ : part.found.find(({ kind }) => kind === "error");
         if (error !== undefined) return this.#refused(part, error);
       }
     }
     return null;
   }
 
-  #lockRequest(part: Part): ShardWork {
-    const { id, job, ordering } = this.#terms;
-    const { shard, number } = part;
-    const body = this.#encoded(part, []);
-    if (job.isUnlogged) return { shard, ordering, work: { kind: "call", type: CallType.hold, body } };
-    return {
-      shard,
-      ordering,
-      work: stepCommand(CommandType.lockPart, id.stream, number, body, number === 0 ? this.#once : undefined),
-    };
+  /** Whether these parts and the decision fit into any memtable. A command that does not would stop its shard. */
+  fits(parts: readonly Part[]): boolean {
+    if (this.isUnlogged) return true;
+    const bytesMax = this.partBytesMax + SPARE_BYTES;
+    const homeBytes = partBytes(this.#parts[0]!) + this.#parts.length * PART_ENTRY_BYTES;
+    return homeBytes <= bytesMax && parts.every((part) => partBytes(part) <= bytesMax);
   }
 
-  #encoded({ number: part, keys, ranges, manner }: Part, staged: readonly PartWrite[]): Uint8Array {
-    const {
-      id: { stream, sequence },
-      leaseMs,
-      isPatient,
-    } = this.#terms;
-    return encodeLock({
-      sequence,
-      stream,
-      part,
-      home: this.#home,
-      leaseMs,
-      manner: isPatient ? manner : Manner.impatient,
-      keys,
-      ranges,
-      staged,
+  /** Moves the writes of the parts into their locks. */
+  *stage(parts: readonly Part[]): Steps<Ending | null> {
+    if (!this.fits(parts)) return done(TOO_LARGE);
+    for (const part of parts.filter(({ writes }) => writes.length > 0)) {
+      const work = stepCommand(CommandType.stagePart, this.#terms.id.stream, part.number, this.#encoded(part));
+      part.writes.length = 0;
+      const [answer = NIL] = yield [{ shard: part.shard, work }];
+      if (answer.kind !== "ok") return this.#refused(part, answer);
+    }
+    return null;
+  }
+
+  *decide(result: Result): Steps<Ending> {
+    const { stream, sequence } = this.#terms.id;
+    const decision = { stream, sequence, stamp: this.#newest, parts: this.#parts };
+    const value = encodeDecision(decision, this.#once === undefined ? null : keptForm(result));
+    const [answer = NIL] = yield [
+      { shard: this.#home, work: stepCommand(CommandType.decideCommit, stream, 0, value, this.#once) },
+    ];
+    if (answer.kind === "written" && answer.result.kind === "ok")
+      return this.#committed(decision, { high: answer.stampHigh, low: answer.stampLow }, result);
+    if (answer.kind !== "error" || retryOf(answer.code) === "safe") return this.#refused(this.#parts[0]!, answer);
+    this.isClean = false;
+    const verdict = yield* resolve(this.#home, decision);
+    if (typeof verdict !== "string") return this.#committed(decision, verdict, result);
+    // The locks must stay while a commit is possible.
+    if (verdict === "unanswered") this.#locked = [];
+    return verdict === "aborted" ? AGAIN : done(UNDECIDED);
+  }
+
+  /** Ends the holds. Null if all have lasted. */
+  *release(): Steps<Ending | null> {
+    const releases = this.close();
+    for (let first = 0; first < releases.length; first += ROUND_PARTS_MAX) {
+      const failed = (yield releases.slice(first, first + ROUND_PARTS_MAX)).find(({ kind }) => kind !== "integer");
+      if (failed !== undefined) {
+        this.#finishes = releases.slice(first);
+        return this.#refused(this.#parts[0]!, failed);
+      }
+      if (first + ROUND_PARTS_MAX < releases.length) yield (resume) => this.node.later(resume);
+    }
+    return null;
+  }
+
+  /** The requests that end its locks: with their writes after a commit, else without. The caller delivers them. */
+  close(): readonly ShardWork[] {
+    if (this.#finishes !== null) return this.#finishes;
+    return this.#locked.splice(0).map((part) => {
+      if (!this.isUnlogged) return abortOf(part.shard, this.#terms.id, part.number);
+      const body = this.#encoded({ ...part, keys: [] });
+      return { shard: part.shard, work: { kind: "call", type: CallType.release, body } };
     });
+  }
+
+  #setHome({ shard, keys: [first] }: Part): void {
+    this.#home = shard;
+    this.#epoch = this.#terms.epochs[shard] ?? 0;
+    // A client's retry must wait for its first request, to find that one's outcome.
+    if (this.#once !== undefined && first !== undefined) first.isExclusive = true;
+  }
+
+  #lockRequest(part: Part): ShardWork {
+    const { id, ordering } = this.#terms;
+    const { shard, number } = part;
+    const body = this.#encoded(part);
+    if (this.isUnlogged) return { shard, ordering, work: { kind: "call", type: CallType.hold, body } };
+    const once = number === 0 ? this.#once : undefined;
+    return { shard, ordering, work: stepCommand(CommandType.lockPart, id.stream, number, body, once) };
+  }
+
+  #encoded({ number: part, keys, ranges, manner, writes: staged }: Part): Uint8Array {
+    const { stream, sequence } = this.#terms.id;
+    const leaseMs = this.#leaseMs;
+    return encodeLock({ sequence, stream, part, home: this.#home, leaseMs, manner, keys, ranges, staged });
   }
 
   #takeAnswer(part: Part, result: Result): Ending | null {
@@ -169,10 +231,11 @@ export class Attempt {
     const answer = lockAnswerIn(result.kind === "written" ? result.result : result);
     // The session has executed the transaction before.
     if (answer === null) return done(result);
-    this.#found[part.number] = [...answer.found];
-    for (const one of answer.found) if (one.kind === "stamped") this.#readBytes += one.value.length;
+    part.found = [...answer.found];
+    for (const one of answer.found)
+      if (one.kind === "stamped" || one.kind === "version") this.#readBytes += one.value.length;
     this.#newest.observe(answer.stamp.high, answer.stamp.low);
-    if (part.number !== 0 || this.#terms.job.isUnlogged || answer.epoch === this.#epoch) return null;
+    if (part.number !== 0 || this.isUnlogged || answer.epoch === this.#epoch) return null;
     // Another part may have been aborted before the home's lock arrived.
     this.#terms.epochs[this.#home] = answer.epoch;
     return AGAIN;
@@ -188,136 +251,32 @@ export class Attempt {
   }
 
   /** Reads the values for which the answer to a hold had no room. */
-  *#readRest({ shard, keys, manner }: Part, found: Result[]): Steps<void> {
+  *#readRest({ shard, keys, manner, found }: Part): Steps<void> {
     const isLeft = (one: Result): boolean => one.kind === "error" && one.code === "TOO_LARGE";
     if (manner === Manner.sole && !found.some(isLeft)) this.#locked = [];
     for (const { bucket, key, wanted, position } of keys) {
       if (!isLeft(found[position]!) || this.#readBytes > BULK_READ_BYTES_MAX) continue;
-      const read = { type: "stamped", bucket, key, metadataOnly: wanted !== Wanted.value, isWatched: false } as const;
+      const read = {
+        type: "stamped",
+        bucket,
+        key,
+        metadataOnly: (wanted & Wanted.value) === 0,
+        isWatched: false,
+      } as const;
       const [result = NIL] = yield [{ shard, work: { kind: "read", read } }];
       found[position] = result;
       if (result.kind === "stamped") this.#readBytes += result.value.length;
     }
   }
 
-  *#read(): Steps<Ending> {
-    const released = yield this.#releases();
-    const failed = released.find(({ kind }) => kind !== "integer");
-    if (failed !== undefined) return this.#refused(this.#parts[0]!, failed);
-    return done((yield* this.#evaluate(this.#terms.node.time.wallMs())).result);
-  }
-
-  *#commit(): Steps<Ending> {
-    const {
-      id: { stream, sequence },
-      valueBytesMax,
-    } = this.#terms;
-    const { result, writes } = yield* this.#evaluate(stampMilliseconds(this.#newest.high, this.#newest.low));
-    if (!this.#fits(writes)) return done(TOO_LARGE);
-    const byteCount = this.#parts.reduce((sum, part) => sum + partBytes(part, writes[part.number]!), 0);
-    const isStaged = this.#parts.length > 1 && byteCount > Math.min(DECISION_BYTES_MAX, valueBytesMax);
-    for (const part of isStaged ? this.#parts : []) {
-      const staged = writes[part.number]!.splice(0);
-      if (staged.length === 0) continue;
-      const [answer = NIL] = yield [
-        {
-          shard: part.shard,
-          work: stepCommand(CommandType.stagePart, stream, part.number, this.#encoded(part, staged)),
-        },
-      ];
-      if (answer.kind !== "ok") return this.#refused(part, answer);
-    }
-    const parts = this.#parts.map(({ shard, number }) => ({ shard, writes: writes[number]! }));
-    return yield* this.#decide({ sequence, stream, stamp: this.#newest, parts }, result);
-  }
-
-  *#decide(decision: Decision, result: Result): Steps<Ending> {
-    const value = encodeDecision(decision, this.#once === undefined ? null : keptForm(result));
-    const [answer = NIL] = yield [
-      { shard: this.#home, work: stepCommand(CommandType.decideCommit, decision.stream, 0, value, this.#once) },
-    ];
-    if (answer.kind === "written" && answer.result.kind === "ok")
-      return this.#committed(decision, { high: answer.stampHigh, low: answer.stampLow }, result);
-    if (answer.kind !== "error" || retryOf(answer.code) === "safe") return this.#refused(this.#parts[0]!, answer);
-    this.isClean = false;
-    const verdict = yield* resolve(this.#home, decision);
-    if (typeof verdict !== "string") return this.#committed(decision, verdict, result);
-    // The locks must stay while a commit is possible.
-    if (verdict === "unanswered") this.#locked = [];
-    return verdict === "aborted" ? AGAIN : done(UNDECIDED);
-  }
-
   #committed(decision: Decision, stamp: Stamp, result: Result): Ending {
-    this.#locked = [];
-    this.closing = finishesOf(decision, stamp);
+    this.#finishes = finishesOf(decision, stamp);
     return done(
       result.kind === "error" ? result : { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result },
     );
   }
-
-  /** The job works with this node's times, like its client. */
-  *#evaluate(nowMs: number): Steps<{ readonly result: Result; readonly writes: readonly PartWrite[][] }> {
-    const { node, job, plan, valueBytesMax } = this.#terms;
-    const { aheadMs } = node.time;
-    const writes = this.#parts.map((): PartWrite[] => []);
-    if (!job.ranges.every(({ count }, i) => this.#countOf(i) === count)) return { result: CONFLICT, writes };
-    const workspace = new Workspace(nowMs - aheadMs, valueBytesMax);
-    const nextTurn = (resume: () => void): void => node.later(resume);
-    let count = 0;
-    for (const { keys, number } of this.#parts) {
-      for (const { ref, key, wanted, position } of keys) {
-        if (wanted === Wanted.nothing) continue;
-        const found = this.#found[number]![position]!;
-        workspace.load(
-          ref.name,
-          key,
-          found.kind === "stamped" ? { ...found, expiryMs: expiryBy(found.expiryMs, -aheadMs) } : null,
-        );
-        if (++count % KEYS_PER_TURN === 0) yield nextTurn;
-      }
-    }
-    const evaluation = job.evaluate(workspace);
-    let step = evaluation.next();
-    for (; step.done !== true; step = evaluation.next()) if (++count % KEYS_PER_TURN === 0) yield nextTurn;
-    for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
-      const planned = plan.find(bucket, key);
-      assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
-      writes[planned.part]!.push({ position: planned.position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
-      if (++count % KEYS_PER_TURN === 0) yield nextTurn;
-    }
-    return { result: step.value, writes };
-  }
-
-  /** The keys in a range, over all shards. */
-  #countOf(range: number): number {
-    const counts = this.#parts.map(({ number, keys }) => this.#found[number]![keys.length + range]);
-    return counts.reduce((sum, one) => sum + (one?.kind === "integer" ? Number(one.value) : 0), 0);
-  }
-
-  /** A command that no memtable can take would stop its shard. */
-  #fits(writes: readonly (readonly PartWrite[])[]): boolean {
-    const bytesMax = this.#terms.valueBytesMax + SPARE_BYTES;
-    const listBytes = this.#parts.length * PART_ENTRY_BYTES;
-    return (
-      this.#terms.job.isUnlogged ||
-      this.#parts.every(
-        (part) => partBytes(part, writes[part.number] ?? []) + (part.number === 0 ? listBytes : 0) <= bytesMax,
-      )
-    );
-  }
-
-  /** The requests that end its locks without writing. */
-  #releases(): readonly ShardWork[] {
-    return this.#locked.splice(0).map((part) => {
-      if (!this.#terms.job.isUnlogged) return abortOf(part.shard, this.#terms.id, part.number);
-      return {
-        shard: part.shard,
-        work: { kind: "call", type: CallType.release, body: this.#encoded({ ...part, keys: [] }, []) },
-      };
-    });
-  }
 }
 
-function done(result: Result): Ending {
+export function done(result: Result): Ending {
   return { kind: "done", result };
 }

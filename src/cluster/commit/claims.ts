@@ -16,13 +16,27 @@ type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
 
 export interface Claim {
   readonly keys: readonly KeyClaim[];
+  /** Of each key. */
   readonly hashes: readonly number[];
+  readonly areExclusive: readonly boolean[];
   /** Null for an operation that takes no lock. */
   readonly lock: Lock | null;
 }
 
 export function lockClaim(lock: Lock): Claim {
   return claimOn(lock.keys, lock);
+}
+
+/** The same claim without an object for each key. `lock` is compact. */
+export function compactClaim({ hashes, areExclusive }: Claim, lock: Lock): Claim {
+  return {
+    hashes,
+    areExclusive,
+    lock,
+    get keys() {
+      return lock.keys;
+    },
+  };
 }
 
 /** Null for work that names no key of a user. The claim points into the bytes of the work. */
@@ -49,7 +63,12 @@ export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
 }
 
 function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
-  return { keys, hashes: keys.map(({ bucket, key }) => murmur3(key, 0, key.length, bucket) | 0), lock };
+  return {
+    keys,
+    hashes: keys.map(({ bucket, key }) => murmur3(key, 0, key.length, bucket) | 0),
+    areExclusive: keys.map(({ isExclusive }) => isExclusive),
+    lock,
+  };
 }
 
 /** An invalid transaction changes nothing. */
@@ -65,23 +84,26 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
   readonly #withRanges = new Set<Owner>();
 
   add(owner: Owner): void {
-    const { keys, hashes, lock } = owner.claim;
+    const { areExclusive, hashes, lock } = owner.claim;
+    // Shared by all its keys. A list of one owner is never changed.
+    const alone = [owner];
     this.owners.add(owner);
     if (lock !== null && lock.ranges.length > 0) this.#withRanges.add(owner);
-    for (let i = 0; i < keys.length; i++) {
-      const table = keys[i]!.isExclusive ? this.#exclusive : this.#shared;
+    for (let i = 0; i < hashes.length; i++) {
+      const table = areExclusive[i] ? this.#exclusive : this.#shared;
       const others = table.get(hashes[i]!);
-      if (others === undefined) table.set(hashes[i]!, [owner]);
+      if (others === undefined) table.set(hashes[i]!, alone);
+      else if (others.length === 1) table.set(hashes[i]!, [others[0]!, owner]);
       else others.push(owner);
     }
   }
 
   remove(owner: Owner): void {
-    const { keys, hashes } = owner.claim;
+    const { areExclusive, hashes } = owner.claim;
     this.owners.delete(owner);
     this.#withRanges.delete(owner);
-    for (let i = 0; i < keys.length; i++) {
-      const table = keys[i]!.isExclusive ? this.#exclusive : this.#shared;
+    for (let i = 0; i < hashes.length; i++) {
+      const table = areExclusive[i] ? this.#exclusive : this.#shared;
       const all = table.get(hashes[i]!)!;
       if (all.length === 1) table.delete(hashes[i]!);
       else all.splice(all.indexOf(owner), 1);
@@ -91,11 +113,11 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
   /** Some owner that conflicts with the claim and for which `counts` is true. */
   conflict(claim: Claim, counts: (owner: Owner) => boolean): Owner | undefined {
     if (this.owners.size === 0) return undefined;
-    const { keys, hashes, lock } = claim;
-    for (let i = 0; i < keys.length; i++) {
+    const { areExclusive, hashes, lock } = claim;
+    for (let i = 0; i < hashes.length; i++) {
       const found =
         this.#exclusive.get(hashes[i]!)?.find(counts) ??
-        (keys[i]!.isExclusive ? this.#shared.get(hashes[i]!)?.find(counts) : undefined);
+        (areExclusive[i] ? this.#shared.get(hashes[i]!)?.find(counts) : undefined);
       if (found !== undefined) return found;
     }
     for (const owner of this.#withRanges) if (counts(owner) && writesInto(claim, owner.claim)) return owner;

@@ -1,31 +1,33 @@
 /**
- * Runs this node's two-phase commits: plans each, and makes attempts (attempt.ts) until one ends it or its time is up. The first
+ * Runs this node's two-phase commits: makes attempts (attempt.ts) until one ends the transaction or its time is up. The first
  * attempt asks for all locks at once and never waits. Later ones wait for their locks in the order of the shards. So there is
  * neither deadlock nor starvation, and a client never sees a conflict of locks. Main thread only.
  */
 import { EMPTY_BYTES } from "../../core/bytes.ts";
-import { type AttemptId, Manner } from "../../record/commit-format.ts";
+import type { AttemptId } from "../../record/commit-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
-import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
+import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import type { BucketRef } from "../coordinator.ts";
 import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
 import { Feature } from "../features.ts";
 import { ABANDONED, type ConnectionOrdering } from "../operation.ts";
-import { Attempt, KEYS_PER_TURN } from "./attempt.ts";
-import type { CommitJob } from "./job.ts";
-import { Plan } from "./plan.ts";
+import { Attempt, type Ending } from "./attempt.ts";
+import { runBulk } from "./bulk-steps.ts";
+import { runJob } from "./job-steps.ts";
+import type { Bulk, CommitJob } from "./job.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 
-/** Of `requestTimeoutMs`: operations that meet the locks of a lost coordinator still succeed. */
-const LEASE_SHARE = 0.4;
-/** Added for each part, and for each MiB. */
-const PART_LEASE_MS = 100;
-const MIB = 1024 * 1024;
 /** From the third attempt on. */
 const PAUSE_MS = 10;
 const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
-/** With more keys in open transactions, further ones wait. */
+/** With more keys in open transactions, further large ones wait. The port limits the others. */
 const OPEN_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
+
+/** A job or a bulk. */
+interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
+  steps(attempt: Attempt): Steps<Ending>;
+}
 
 const NOT_AGREED = errorResult(
   "CROSS_SHARD",
@@ -53,9 +55,16 @@ export class Commits {
   }
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: (result: Result) => void): void {
-    if (this.#node.features.isAgreed(Feature.twoPhaseCommit))
-      runSteps(this.#dispatcher, this.#run(ordering, job, answer));
-    else answer(NOT_AGREED);
+    const { buckets, keyCount, isUnlogged, options } = job;
+    const steps = (attempt: Attempt): Steps<Ending> => runJob(attempt, job);
+    runSteps(this.#dispatcher, this.#run(ordering, { buckets, keyCount, isUnlogged, options, steps }, answer));
+  }
+
+  runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: (result: Result) => void): void {
+    const isUnlogged = bulk.operationAt(0).kind === "read";
+    const steps = (attempt: Attempt): Steps<Ending> => runBulk(attempt, bucket, bulk);
+    const task = { buckets: new Set([bucket.name]), keyCount: bulk.count, isUnlogged, options: undefined, steps };
+    runSteps(this.#dispatcher, this.#run(ordering, task, answer));
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -68,52 +77,37 @@ export class Commits {
     };
   }
 
-  *#run(ordering: ConnectionOrdering, job: CommitJob, answer: (result: Result) => void): Steps<void> {
-    if (this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
-    this.#openKeys += job.keyCount;
+  *#run(ordering: ConnectionOrdering, task: Task, answer: (result: Result) => void): Steps<void> {
+    if (!this.#node.features.isAgreed(Feature.twoPhaseCommit)) return answer(NOT_AGREED);
+    if (isLarge(task) && this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
+    this.#openKeys += task.keyCount;
     this.#counts.transactions_open += 1;
-    const result = yield* this.#attempts(ordering, job);
-    this.#openKeys -= job.keyCount;
+    const result = yield* this.#attempts(ordering, task);
+    this.#openKeys -= task.keyCount;
     this.#counts.transactions_open -= 1;
     this.#counts[result.kind === "error" ? "transactions_failed" : "transactions_committed"] += 1;
     if (this.#waitingForRoom.length > 0) this.#node.later(() => this.#admitWaiting());
-    answer(result.kind === "written" && job.options?.isVersioned !== true ? result.result : result);
+    answer(result.kind === "written" && task.options?.isVersioned !== true ? result.result : result);
   }
 
   #admitWaiting(): void {
     while (this.#openKeys < OPEN_KEYS_MAX && this.#waitingForRoom.length > 0) this.#waitingForRoom.shift()?.();
   }
 
-  *#attempts(ordering: ConnectionOrdering, job: CommitJob): Steps<Result> {
+  *#attempts(ordering: ConnectionOrdering, task: Task): Steps<Result> {
     const node = this.#node;
     const deadlineMs = node.time.monotonicMs() + node.settings.requestTimeoutMs;
-    const valueBytesMax = node.commonValueBytesMax;
+    const { isUnlogged } = task;
+    const once = task.options?.once;
     for (let tries = 0, fencedIn: number | undefined; !ordering.hasEnded; tries++) {
-      let plan = yield* this.#plan(job, valueBytesMax);
-      const lookUps = this.#lookUps(plan, ordering, fencedIn);
-      if (lookUps.length > 0) {
-        const error = (yield lookUps).find(({ kind }) => kind === "error");
-        if (error !== undefined) return error;
-        plan = yield* this.#plan(job, valueBytesMax);
-      }
-      if (plan.parts.length === 0) return errorResult("INVALID_ARGUMENT", "a transaction locks at least one key");
-      if (plan.lacksBucket)
-        return errorResult("NO_BUCKET", "a bucket of the transaction was dropped; nothing was done");
+      const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
+      if (error !== undefined) return error;
       const id = this.#nextId();
-      const isPatient = tries > 0 || plan.parts.some(({ manner }) => manner !== Manner.patient);
-      const attempt = new Attempt({
-        node,
-        ordering,
-        job,
-        plan,
-        id,
-        leaseMs: this.#leaseMs(plan),
-        valueBytesMax,
-        isPatient,
-        epochs: this.#epochs,
-      });
-      const ending = yield* attempt.run();
-      runSteps(this.#dispatcher, this.#close(attempt, id));
+      const attempt = new Attempt({ node, ordering, id, isUnlogged, once, isPatient: tries > 0, epochs: this.#epochs });
+      const ending = yield* task.steps(attempt);
+      // The client's next operation could time out while a large transaction is finished.
+      if (isLarge(task)) yield* this.#close(attempt, id);
+      else runSteps(this.#dispatcher, this.#close(attempt, id));
       if (ending.kind === "done") return ending.result;
       if (node.time.monotonicMs() >= deadlineMs) return ending.cause;
       fencedIn = ending.fencedIn;
@@ -123,34 +117,16 @@ export class Commits {
     return ABANDONED;
   }
 
-  *#plan(job: CommitJob, valueBytesMax: number): Steps<Plan> {
-    const plan = new Plan(this.#node);
-    let count = 0;
-    for (const use of job.uses()) {
-      plan.add(use);
-      if (++count % KEYS_PER_TURN === 0) yield (resume) => this.#node.later(resume);
-    }
-    plan.cut(job.ranges, valueBytesMax);
-    return plan;
-  }
-
   /** A read of each bucket whose id is in question. The dispatcher finds the id, after the connection's earlier operations. */
-  #lookUps(plan: Plan, ordering: ConnectionOrdering, fencedIn: number | undefined): readonly ShardWork[] {
+  #lookUps({ buckets }: Task, ordering: ConnectionOrdering, fencedIn: number | undefined): readonly ShardWork[] {
     const reads: ShardWork[] = [];
-    for (const { ref: bucket } of plan.buckets.values()) {
-      if (fencedIn === undefined && !plan.lacksBucket && !this.#dispatcher.lookUps.holds(bucket)) continue;
+    for (const name of buckets) {
+      const bucket = this.#node.catalog.ref(name);
+      if (fencedIn === undefined && !this.#dispatcher.lookUps.holds(bucket)) continue;
       const read = { type: "get", bucket: bucket.id, key: EMPTY_BYTES, metadataOnly: true } as const;
       reads.push({ shard: fencedIn ?? 0, bucket, ordering, work: { kind: "read", read } });
     }
     return reads;
-  }
-
-  #leaseMs({ parts }: Plan): number {
-    const size = parts.reduce(
-      (sum, { byteCount }) => sum + 1 + Math.min(byteCount, this.#node.settings.valueBytesMax) / MIB,
-      0,
-    );
-    return Math.ceil(LEASE_SHARE * this.#node.settings.requestTimeoutMs + size * PART_LEASE_MS);
   }
 
   #nextId(): AttemptId {
@@ -161,8 +137,12 @@ export class Commits {
   }
 
   *#close(attempt: Attempt, id: AttemptId): Steps<void> {
-    const isReleased = yield* deliver(attempt.closing);
+    const isReleased = yield* deliver(attempt.close());
     if (isReleased && attempt.isClean && id.sequence < SEQUENCE_MAX && this.#idle.length < IDLE_STREAMS_MAX)
       this.#idle.push(id);
   }
+}
+
+function isLarge({ keyCount }: Task): boolean {
+  return keyCount > TRANSACTION_OPERATIONS_MAX;
 }

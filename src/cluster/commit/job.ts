@@ -21,6 +21,8 @@ export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
   uses(): Iterable<KeyUse>;
+  /** Their names. */
+  readonly buckets: ReadonlySet<string>;
   /** Roughly. */
   readonly keyCount: number;
   readonly ranges: readonly (RangeCondition & { readonly bucket: string })[];
@@ -36,6 +38,13 @@ export interface LockedWork {
   readonly keys: readonly { readonly bucket: string; readonly key: Uint8Array; readonly isExclusive: boolean }[];
   /** All keys are loaded, and it may write the exclusive ones. After an error nothing is written. It may be called again. */
   run(workspace: Workspace): Result;
+}
+
+/** One command on very many keys: only reads, or only plain puts and deletes. */
+export interface Bulk {
+  readonly count: number;
+  /** Its bytes must not change until the command is answered or its connection has ended. */
+  operationAt(place: number): TransactionOperation;
 }
 
 const GROWTH = new WriteGrowth();
@@ -66,6 +75,7 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
   return {
     uses: () => usesOf(bucket, transaction),
+    buckets: bucketsOf(bucket, transaction),
     keyCount: transaction.conditions.length + transaction.operations.length,
     ranges: transaction.ranges?.map((range) => ({ ...range, bucket: range.bucket ?? bucket })) ?? [],
     isUnlogged: isUnlogged(transaction, options),
@@ -82,6 +92,7 @@ export function lockedJob(work: LockedWork): CommitJob {
         isExclusive,
         addedBytes: isExclusive ? key.length + 1 : 0,
       })),
+    buckets: new Set(work.keys.map(({ bucket }) => bucket)),
     keyCount: work.keys.length,
     ranges: [],
     isUnlogged: !work.keys.some(({ isExclusive }) => isExclusive),
@@ -110,12 +121,19 @@ function* evaluate(
   return { kind: "results", results };
 }
 
+function bucketsOf(own: string, { conditions, operations, ranges = [] }: Transaction): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const items of [conditions, operations, ranges]) for (const { bucket = own } of items) names.add(bucket);
+  for (const one of operations) if (one.kind === "write" && one.toBucket !== undefined) names.add(one.toBucket);
+  return names;
+}
+
 function* usesOf(ownBucket: string, { conditions, operations }: Transaction): Generator<KeyUse> {
   for (const condition of conditions) {
     const use = sharedUse(
       condition.bucket ?? ownBucket,
       condition.key,
-      condition.kind === "value" ? Wanted.value : Wanted.metadata,
+      condition.kind === "value" ? Wanted.value : Wanted.stamp,
     );
     yield condition.kind === "untouched" ? { ...use, mark: condition.mark } : use;
   }

@@ -9,6 +9,7 @@
  *
  * Main thread only.
  */
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { ZERO_STAMP } from "../../core/stamp.ts";
 import { commitKey, decodeLock, type Lock, lockAnswerResult, Manner, Wanted } from "../../record/commit-format.ts";
@@ -53,7 +54,7 @@ function hold({ group, body, answer }: ArrivedCall): void {
   const admission = group.admission!;
   const lock = decodeLock(body);
   if (isFenced(group, lock)) return answer(FENCED);
-  locks.current().add(commitKey(lock.stream, lock.part), lock, "hold");
+  locks.current().add(commitKey(lock.stream, lock.part), body, "hold", lock);
   locks.any = true;
   const reads = new ReadResults(lock.keys.length, ANSWER_BYTES_MAX, (found) => {
     const isLost = lock.manner === Manner.sole && !found.includes(TOO_MUCH_READ) && !endHold(group, lock);
@@ -62,10 +63,17 @@ function hold({ group, body, answer }: ArrivedCall): void {
   // Otherwise the release confirms the leader.
   const proof = lock.manner === Manner.sole ? "round" : "index";
   for (const [position, { bucket, key, wanted }] of lock.keys.entries()) {
-    const read = { type: "stamped", bucket, key, metadataOnly: wanted !== Wanted.value, isWatched: false } as const;
-    const refusal = admission.read({ kind: "read", read }, { minIndex, asker, proof }, reads, position);
+    const metadataOnly = (wanted & Wanted.value) === 0;
+    const terms = { minIndex, asker, proof } as const;
+    // Main can answer a plain read from memory.
+    const read: ReadRequest =
+      (wanted & Wanted.stamp) === 0
+        ? { type: "get", bucket, key, metadataOnly }
+        : { type: "stamped", bucket, key, metadataOnly, isWatched: false };
+    const refusal = admission.read({ kind: "read", read }, terms, reads, position);
     if (refusal !== null) reads.resolve(position, refusal);
   }
+  group.executeReads();
 }
 
 function release({ group, body, answer }: ArrivedCall): void {

@@ -29,7 +29,7 @@ const WAIT_SHARE = 0.8;
 
 const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for locks; it is safe to retry");
 const STILL_LOCKED = errorResult("UNAVAILABLE", "a transaction still locks the key; the operation was not executed");
-const NO_CLAIM: Claim = { keys: [], hashes: [], lock: null };
+const NO_CLAIM: Claim = { keys: [], hashes: [], areExclusive: [], lock: null };
 const ANY = (): boolean => true;
 
 /** An operation that is parked. Exactly one of its last three functions is called. */
@@ -139,8 +139,8 @@ export class LockGate {
 
   /** The locks with an exclusive key in the bucket; for the empty bucket, in any. */
   writersOf(bucket: number): readonly HeldLock[] {
-    return [...this.current().held.owners].filter(({ lock }) =>
-      lock.keys.some((key) => key.isExclusive && (key.bucket === bucket || bucket === EMPTY_BUCKET)),
+    return [...this.current().held.owners].filter(({ writtenBuckets }) =>
+      writtenBuckets.some((id) => id === bucket || bucket === EMPTY_BUCKET),
     );
   }
 

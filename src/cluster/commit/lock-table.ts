@@ -6,8 +6,11 @@
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { byteString } from "../../core/bytes.ts";
 import { slabCopy } from "../../core/slab-bytes.ts";
-import { commitKey, decodeLock, isLock, type Lock, sequenceOf } from "../../record/commit-format.ts";
-import { type Claim, ClaimTable, lockClaim } from "./claims.ts";
+import { commitKey, compactLock, decodeLock, isLock, type Lock, sequenceOf } from "../../record/commit-format.ts";
+import { type Claim, ClaimTable, compactClaim, lockClaim } from "./claims.ts";
+
+/** A lock with more keys is kept as bytes, because one command may lock a million. */
+const DECODED_KEYS_MAX = 64;
 
 /** What recovery.ts notes about a record. */
 export interface Aging {
@@ -19,6 +22,7 @@ export interface Aging {
 export interface HeldLock extends Aging {
   readonly claim: Claim;
   readonly lock: Lock;
+  readonly writtenBuckets: readonly number[];
   state: "hold" | "proposed" | "applied";
   /** Its last command is proposed. Later commands follow that in the log, but reads still have to wait. */
   isEnding: boolean;
@@ -39,10 +43,16 @@ export class LockTable {
     return held?.lock.sequence === sequence ? held : null;
   }
 
-  /** The lock must own its bytes. */
-  add(key: Uint8Array, lock: Lock, state: HeldLock["state"]): HeldLock {
+  /** `decoded` points into `value`, which must not change. */
+  add(key: Uint8Array, value: Uint8Array, state: HeldLock["state"], decoded = decodeLock(value)): HeldLock {
     const name = byteString(key);
-    const held = { claim: lockClaim(lock), lock, state, isEnding: false, seenMs: null, isRecovering: false };
+    const writtenBuckets: number[] = [];
+    for (const { bucket, isExclusive } of decoded.keys)
+      if (isExclusive && !writtenBuckets.includes(bucket)) writtenBuckets.push(bucket);
+    const isLong = decoded.keys.length > DECODED_KEYS_MAX;
+    const lock = isLong ? compactLock(decoded, value) : decoded;
+    const claim = isLong ? compactClaim(lockClaim(decoded), lock) : lockClaim(decoded);
+    const held = { claim, lock, writtenBuckets, state, isEnding: false, seenMs: null, isRecovering: false };
     this.#remove(name);
     this.#locks.set(name, held);
     this.held.add(held);
@@ -61,8 +71,7 @@ export class LockTable {
     this.decisions.delete(name);
     if (value !== null && isLock(value)) {
       if (known?.lock.sequence === sequenceOf(value) && known.state === "proposed") known.state = "applied";
-      else if (known?.lock.sequence !== sequenceOf(value))
-        this.add(key, decodeLock(slabCopy(value)), "applied").seenMs = seenMs;
+      else if (known?.lock.sequence !== sequenceOf(value)) this.add(key, slabCopy(value), "applied").seenMs = seenMs;
       return;
     }
     // The stream's next lock may be taken before the removal of its last decision is applied.

@@ -5,6 +5,7 @@
 import { byteString } from "../../core/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/commit-format.ts";
+import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../coordinator.ts";
 import type { RoutingParts } from "../dispatcher.ts";
 import type { CommitJob, KeyUse } from "./job.ts";
@@ -18,13 +19,14 @@ type Mutable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 export interface PlannedKey extends Mutable<LockedKey> {
   readonly ref: BucketRef;
   readonly shard: number;
-  /** The number of its part, and its position there. */
+  /** The index of its part in the plan, and its position there. */
   part: number;
   position: number;
 }
 
 export interface Part {
-  readonly number: number;
+  /** Within its attempt. */
+  number: number;
   readonly shard: number;
   readonly keys: PlannedKey[];
   /** All ranges of the transaction, in the first part of each shard. */
@@ -33,12 +35,20 @@ export interface Part {
   manner: number;
   /** Expected, as a transaction counts them. */
   byteCount: number;
+  /** The answer to its lock, as `LockAnswer.found`. */
+  found: Result[];
+  /** Those that are not staged. */
+  readonly writes: PartWrite[];
+}
+
+export function newPart(shard: number, ranges: readonly LockedRange[], manner: number): Part {
+  return { number: 0, shard, keys: [], ranges, manner, byteCount: 0, found: [], writes: [] };
 }
 
 export class Plan {
   /** The first is in the home shard. */
   readonly parts: Part[] = [];
-  readonly buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
+  readonly #buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
   /** The id of a bucket was unknown. */
   lacksBucket = false;
   readonly #keys: PlannedKey[] = [];
@@ -59,15 +69,15 @@ export class Plan {
       this.#keys.push(planned);
     }
     planned.isExclusive ||= isExclusive;
-    planned.wanted = Math.max(planned.wanted, wanted);
+    planned.wanted |= wanted;
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
   }
 
   /** Makes the parts, after all keys are added. */
-  cut(conditions: CommitJob["ranges"], valueBytesMax: number): void {
+  cut(conditions: CommitJob["ranges"], partBytesMax: number): void {
     const ranges = conditions.map((range) => ({ ...range, bucket: this.#bucket(range.bucket).ref.id }));
-    const bytesMax = Math.min(PART_BYTES_MAX, valueBytesMax);
+    const bytesMax = Math.min(PART_BYTES_MAX, partBytesMax);
     const open = new Map<number, Part>();
     for (const planned of this.#keys) {
       const byteCount = Math.max(planned.key.length, planned.addedBytes) + KEY_OVERHEAD_BYTES;
@@ -88,25 +98,25 @@ export class Plan {
   }
 
   find(bucket: string, key: Uint8Array): PlannedKey | undefined {
-    return this.buckets.get(bucket)?.keys.get(byteString(key));
+    return this.#buckets.get(bucket)?.keys.get(byteString(key));
   }
 
   #begin(shard: number, ranges: readonly LockedRange[], manner: number): Part {
-    const part = { number: this.parts.length, shard, keys: [], ranges, manner, byteCount: 0 };
-    this.parts.push(part);
+    const part = newPart(shard, ranges, manner);
+    part.number = this.parts.push(part) - 1;
     return part;
   }
 
   #bucket(name: string): { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> } {
-    const found = this.buckets.get(name) ?? { ref: this.#node.catalog.ref(name), keys: new Map() };
-    this.buckets.set(name, found);
+    const found = this.#buckets.get(name) ?? { ref: this.#node.catalog.ref(name), keys: new Map() };
+    this.#buckets.set(name, found);
     this.lacksBucket ||= found.ref.id === 0;
     return found;
   }
 }
 
 /** What a memtable needs for the record of a part, or for its versions. Every memtable has room for one key besides. */
-export function partBytes({ keys, ranges }: Part, writes: readonly PartWrite[]): number {
+export function partBytes({ keys, ranges, writes }: Part): number {
   let byteCount = -(keys[0]?.key.length ?? 0);
   for (const { key } of keys) byteCount += key.length + KEY_OVERHEAD_BYTES;
   for (const { low, high } of ranges) byteCount += low.length + (high?.length ?? 0) + KEY_OVERHEAD_BYTES;

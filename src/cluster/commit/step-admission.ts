@@ -40,7 +40,7 @@ export class StepAdmission {
     const { locks } = this.#group;
     const key = bytesIn(step.key);
     const value = bytesIn(step.value);
-    if (step.type === CommandType.lockPart) return this.#lock(key, decodeLock(slabCopy(value)));
+    if (step.type === CommandType.lockPart) return this.#lock(key, slabCopy(value));
     const held = locks.current().find(key, sequenceOf(value));
     if (held === null) return null;
     if (step.type === CommandType.stagePart) this.#endWatches(held, decodeLock(value).staged);
@@ -52,7 +52,8 @@ export class StepAdmission {
     return null;
   }
 
-  #lock(recordKey: Uint8Array, lock: Lock): Result | null {
+  #lock(recordKey: Uint8Array, value: Uint8Array): Result | null {
+    const lock = decodeLock(value);
     const { locks, term } = this.#group;
     if (isFenced(this.#group, lock)) return FENCED;
     for (const { bucket, key, mark, addedBytes } of lock.keys) {
@@ -63,7 +64,7 @@ export class StepAdmission {
           : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount: 0 });
       if (full !== null) return full;
     }
-    locks.current().add(recordKey, lock, "proposed");
+    locks.current().add(recordKey, value, "proposed", lock);
     locks.any = true;
     return null;
   }
@@ -78,8 +79,9 @@ export class StepAdmission {
 
   #endWatches({ lock }: HeldLock, writes: readonly PartWrite[]): void {
     if (!this.#watched.any) return;
+    const { keys } = lock;
     for (const { position } of writes) {
-      const locked = lock.keys[position];
+      const locked = keys[position];
       if (locked !== undefined) this.#watched.forget(locked.bucket, locked.key, 0, locked.key.length);
     }
   }

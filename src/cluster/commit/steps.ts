@@ -28,6 +28,8 @@ export type Steps<Outcome> = Generator<Round, Outcome, readonly Result[]>;
 
 /** An unanswered finish is repeated so often. After that recovery.ts takes over. */
 const FINISH_TRIES = 3;
+/** Parts that are ended at once. Each may keep its shard busy for some milliseconds. */
+export const ROUND_PARTS_MAX = 8;
 
 export function runSteps(
   dispatcher: Pick<Dispatcher, "submit">,
@@ -81,10 +83,14 @@ export function finishesOf({ stream, sequence, parts }: Decision, stamp: Stamp):
 
 /** Sends requests that may be repeated. True if all have succeeded. */
 export function* deliver(requests: readonly ShardWork[]): Steps<boolean> {
-  let left = requests;
-  for (let tries = 0; tries < FINISH_TRIES && left.length > 0; tries++) {
-    const results = yield left;
-    left = left.filter((_, i) => results[i]!.kind === "error");
+  let isDelivered = true;
+  for (let first = 0; first < requests.length; first += ROUND_PARTS_MAX) {
+    let left = requests.slice(first, first + ROUND_PARTS_MAX);
+    for (let tries = 0; tries < (isDelivered ? FINISH_TRIES : 1) && left.length > 0; tries++) {
+      const results = yield left;
+      left = left.filter((_, i) => results[i]!.kind === "error");
+    }
+    isDelivered &&= left.length === 0;
   }
-  return left.length === 0;
+  return isDelivered;
 }

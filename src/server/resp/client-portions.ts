@@ -1,8 +1,7 @@
 /** How a client's command on many keys takes turns with other clients, by the shares of turn-shares.ts. Main thread only. */
-import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Bulk } from "../../cluster/commit/job.ts";
 import { Feature } from "../../cluster/features.ts";
 import type { Result } from "../../record/result.ts";
-import { TRANSACTION_KEYS_MAX, type TransactionOperation } from "../../record/transaction-format.ts";
 import type { ConnectedClient, Portions } from "../command-client.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
 
@@ -22,33 +21,20 @@ export class ClientPortions implements Portions {
     return this.#client.share.shares.isContended;
   }
 
-  together(count: number, operationAt: (place: number) => TransactionOperation, waiter: Waiter): boolean {
-    const { coordinator, session } = this.#client;
-    if (
-      this.areWhole ||
-      this.#client.transactions.open !== null ||
-      count === 1 ||
-      count > TRANSACTION_KEYS_MAX ||
-      !this.#client.isAgreed(Feature.twoPhaseCommit)
-    )
-      return false;
-    const operations = [operationAt(0)];
+  together(bulk: Bulk, done: (result: Result) => void): boolean {
+    const { coordinator, session, transactions } = this.#client;
+    const { count } = bulk;
+    if (transactions.isGathering || transactions.open !== null || count === 1) return false;
+    if (!this.#client.isAgreed(Feature.twoPhaseCommit)) return false;
     // A transaction reads at the leaders, which these modes ask to avoid.
-    if (operations[0]!.kind === "read" && (session.read.mode === "follower" || session.read.mode === "stale"))
-      return false;
-    for (let place = 1; place < count; place++) operations.push(operationAt(place));
-    if (count > ARGUMENTS_AT_ONCE) this.charge(count * KEY_COST);
-    const resolve = (_: number, result: Result): void => {
-      for (let place = 0; place < count; place++)
-        waiter.resolve(place, result.kind === "results" ? result.results[place]! : result);
-    };
-    coordinator.transact(
-      session.ordering,
-      session.bucket,
-      { conditions: [], operations, isBulk: true },
-      { resolve },
-      0,
-    );
+    const avoidsLeaders = session.read.mode === "follower" || session.read.mode === "stale";
+    if (avoidsLeaders && bulk.operationAt(0).kind === "read") return false;
+    const waiter = { resolve: (_: number, result: Result) => done(result) };
+    if (count > ARGUMENTS_AT_ONCE) coordinator.transactBulk(session.ordering, session.bucket, bulk, waiter, 0);
+    else {
+      const operations = Array.from({ length: count }, (_, place) => bulk.operationAt(place));
+      coordinator.transact(session.ordering, session.bucket, { conditions: [], operations, isBulk: true }, waiter, 0);
+    }
     return true;
   }
 

@@ -152,7 +152,8 @@ export class CommandIntake {
     }
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if ((entry.exclusive || entry.ordered === true) && this.#replies.openCount > 0) this.#wait(entry);
+    else if ((entry.exclusive || entry.ordered === true || count > ARGUMENTS_AT_ONCE) && this.#replies.openCount > 0)
+      this.#wait(entry);
     else this.#run(entry, request);
   }
 

@@ -189,11 +189,12 @@ function* report({ books, random }: Desk): Errand {
   const places = Array.from({ length: REPORT_COUNT }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`report/${i}`) }));
   if (random.chance(0.3)) {
     const value = String(books.now()).padEnd(REPORT_BYTES, ".");
-    yield transact({
-      conditions: [],
-      operations: places.map((place) => write(CommandType.put, place, value)),
-      isBulk: true,
-    });
+    const operations = places.map((place) => write(CommandType.put, place, value));
+    const bulk = { count: REPORT_COUNT, operationAt: (place: number) => operations[place]! };
+    if (random.chance(0.5)) yield transact({ conditions: [], operations, isBulk: true });
+    else
+      yield (coordinator, ordering, waiter) =>
+        coordinator.transactBulk(ordering, coordinator.bucket(BUCKETS[0]), bulk, waiter, 0);
   } else if (new Set(yield* readAll(places)).size > 1)
     books.violations.push("values that were written together differ");
 }

@@ -1,8 +1,7 @@
 /**
- * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. The keys are one transaction.
- * A command on more than TRANSACTION_KEYS_MAX
- * submits them in portions, each after the answer to the one before. So other clients get their turns in between, and few
- * operations are under way:
+ * Waiters for commands on several keys: one result for each key, and one reply when all have arrived. The keys are one transaction
+ * where that is possible, and otherwise single operations. Very many operations, or results of the transaction, are taken in
+ * portions. So other clients get their turns in between, and few operations are under way:
  *
  *   run ─▶ portion ─▶ coordinator ──results──▶ more keys? ──turn──▶ next portion
  *                                                   └─ no, or an error ─▶ reply
@@ -88,11 +87,9 @@ abstract class Gather implements Waiter {
   }
 
   #together(operationAt: (place: number) => TransactionOperation): boolean {
-    this.#begun = this.#count;
-    this.#missing = this.#count;
-    if (this.portions.together?.(this.#count, operationAt, this) === true) return true;
-    this.#begun = 0;
-    return false;
+    const done = (result: Result): void =>
+      this.#run((place) => this.resolve(place, result.kind === "results" ? result.results[place]! : result));
+    return this.portions.together?.({ count: this.#count, operationAt }, done) === true;
   }
 
   resolve(place: number, result: Result): void {

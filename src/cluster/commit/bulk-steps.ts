@@ -1,0 +1,73 @@
+/**
+ * Takes a command on very many keys through one attempt. Its operations on different keys do not depend on each other. So they are
+ * sorted into portions by shard and hash, and each portion is locked, evaluated and staged by itself. The coordinator keeps only a
+ * position and a result for each key, and other clients get their turns in between. Main thread only.
+ */
+import { assert } from "../../core/assert.ts";
+import { murmur3 } from "../../core/murmur3.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { Manner } from "../../record/commit-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { BucketRef } from "../coordinator.ts";
+import { ABANDONED } from "../operation.ts";
+import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
+import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
+import { type Bulk, transactionJob } from "./job.ts";
+import { newPart } from "./plan.ts";
+import type { Steps } from "./steps.ts";
+
+/** On average. A little below the keys of a part, so that most portions are one. */
+const PORTION_KEYS = 900;
+const SORTED_PER_TURN = 16_384;
+
+export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps<Ending> {
+  const { id } = bucket;
+  if (id === 0) return done(NO_BUCKET);
+  const portions = yield* portionsOf(attempt, bucket, bulk);
+  const results = new Array<Result>(bulk.count);
+  let lastShard = -1;
+  for (const places of portions) {
+    if (attempt.isAbandoned) return done(ABANDONED);
+    const operations = places.map((place) => bulk.operationAt(place));
+    const job = transactionJob(bucket.name, { conditions: [], operations, isBulk: true }, undefined);
+    const plan = yield* planOf(attempt, job);
+    if (bucket.id !== id) return AGAIN;
+    const { shard } = plan.parts[0]!;
+    // The home's part has no keys, which leaves room for a decision that lists all parts.
+    const parts = lastShard < 0 && !job.isUnlogged ? [newPart(shard, [], Manner.first), ...plan.parts] : plan.parts;
+    for (const [i, part] of parts.entries())
+      part.manner = i === 0 && shard !== lastShard ? Manner.first : Manner.following;
+    lastShard = shard;
+    const refusal = yield* attempt.lock(parts);
+    if (refusal !== null || attempt.isAbandoned) return refusal ?? done(ABANDONED);
+    const outcome = yield* evaluateJob(attempt, plan, job);
+    assert(outcome.kind === "results", "independent operations have no condition and no limit");
+    for (const [i, place] of places.entries()) results[place] = outcome.results[i]!;
+    const failure = yield* attempt.stage(parts);
+    if (failure !== null) return failure;
+    for (const part of parts) part.keys.length = part.found.length = 0;
+    yield (resume) => attempt.node.later(resume);
+  }
+  if (attempt.isAbandoned) return done(ABANDONED);
+  const result: Result = { kind: "results", results };
+  return attempt.isUnlogged ? ((yield* attempt.release()) ?? done(result)) : yield* attempt.decide(result);
+}
+
+/** The places of the operations, in the order of the shards. Equal keys share a portion. */
+function* portionsOf(attempt: Attempt, { seed }: BucketRef, bulk: Bulk): Steps<readonly (readonly number[])[]> {
+  const { node, partBytesMax } = attempt;
+  const perShard = Math.ceil(bulk.count / node.lanes.length / PORTION_KEYS);
+  const portions = Array.from({ length: perShard * node.lanes.length }, (): number[] => []);
+  const salt = node.random.u32();
+  let byteCount = 0;
+  for (let place = 0; place < bulk.count && !attempt.isAbandoned; place++) {
+    const operation = bulk.operationAt(place);
+    const { key } = operation;
+    byteCount += key.length + (operation.kind === "write" ? operation.value.length : 0);
+    const shard = node.tokens.shardOf(seed, key, 0, key.length);
+    portions[shard * perShard + ((murmur3(key, 0, key.length, salt) >>> 0) % perShard)]!.push(place);
+    if ((place + 1) % SORTED_PER_TURN === 0) yield (resume) => node.later(resume);
+  }
+  attempt.allowFor(portions.length + (byteCount + bulk.count * KEY_OVERHEAD_BYTES) / partBytesMax, byteCount);
+  return portions.filter((places) => places.length > 0);
+}

@@ -1,0 +1,94 @@
+/** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
+import { assert } from "../../core/assert.ts";
+import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
+import { Workspace } from "../../keys/workspace.ts";
+import { Wanted } from "../../record/commit-format.ts";
+import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
+import { expiryBy } from "../own-times.ts";
+import { type Attempt, done, type Ending } from "./attempt.ts";
+import type { CommitJob } from "./job.ts";
+import { partBytes, Plan } from "./plan.ts";
+import type { Steps } from "./steps.ts";
+
+/** Keys that are worked on before other clients get a turn. */
+const KEYS_PER_TURN = 2048;
+/** Larger transactions are staged. */
+const DECISION_BYTES_MAX = 256 * 1024;
+
+export const NO_BUCKET = errorResult("NO_BUCKET", "a bucket of the transaction was dropped; nothing was done");
+const NO_KEYS = errorResult("INVALID_ARGUMENT", "a transaction locks at least one key");
+
+export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
+  const plan = yield* planOf(attempt, job);
+  const { parts } = plan;
+  if (parts.length === 0 || plan.lacksBucket) return done(plan.lacksBucket ? NO_BUCKET : NO_KEYS);
+  attempt.allowFor(
+    parts.length,
+    parts.reduce((sum, { byteCount }) => sum + Math.min(byteCount, attempt.partBytesMax), 0),
+  );
+  const refusal = (yield* attempt.lock(parts)) ?? (job.isUnlogged ? yield* attempt.release() : null);
+  if (refusal !== null) return refusal;
+  const result = yield* evaluateJob(attempt, plan, job);
+  if (job.isUnlogged) return done(result);
+  if (!attempt.fits(parts)) return done(TOO_LARGE);
+  const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
+  const isStaged = parts.length > 1 && byteCount > Math.min(DECISION_BYTES_MAX, attempt.partBytesMax);
+  return (isStaged ? yield* attempt.stage(parts) : null) ?? (yield* attempt.decide(result));
+}
+
+export function* planOf({ node, partBytesMax }: Attempt, job: CommitJob): Steps<Plan> {
+  const plan = new Plan(node);
+  let count = 0;
+  for (const use of job.uses()) {
+    plan.add(use);
+    if (++count % KEYS_PER_TURN === 0) yield (resume) => node.later(resume);
+  }
+  plan.cut(job.ranges, partBytesMax);
+  return plan;
+}
+
+/** Gives each locked part its writes. The job works with this node's times, like its client. */
+export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan, job: CommitJob): Steps<Result> {
+  if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
+  const { aheadMs } = node.time;
+  const workspace = new Workspace(nowMs - aheadMs, valueBytesMax);
+  const nextTurn = (resume: () => void): void => node.later(resume);
+  let count = 0;
+  for (const { keys, found } of plan.parts) {
+    for (const { ref, key, wanted, position } of keys) {
+      if (wanted === Wanted.nothing) continue;
+      workspace.load(ref.name, key, versionIn(found[position]!, -aheadMs));
+      if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+    }
+  }
+  const evaluation = job.evaluate(workspace);
+  let step = evaluation.next();
+  for (; step.done !== true; step = evaluation.next()) if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+  for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
+    const planned = plan.find(bucket, key);
+    assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
+    plan.parts[planned.part]!.writes.push({
+      position: planned.position,
+      cause,
+      expiryMs: expiryBy(expiryMs, aheadMs),
+      value,
+    });
+    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+  }
+  return step.value;
+}
+
+/** The stamp is 0 unless it was wanted. */
+function versionIn(found: Result, aheadMs: number): StampedResult | null {
+  if (found.kind !== "stamped" && found.kind !== "version") return null;
+  const { valueBytes, value } = found;
+  const stampHigh = found.kind === "stamped" ? found.stampHigh : 0;
+  const stampLow = found.kind === "stamped" ? found.stampLow : 0;
+  return { kind: "stamped", stampHigh, stampLow, valueBytes, expiryMs: expiryBy(found.expiryMs, aheadMs), value };
+}
+
+/** The keys in a range, over all shards. */
+function countOf({ parts }: Plan, range: number): number {
+  const counts = parts.map(({ found, keys }) => found[keys.length + range]);
+  return counts.reduce((sum, one) => sum + (one?.kind === "integer" ? Number(one.value) : 0), 0);
+}
