@@ -16,6 +16,7 @@
  *
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
  */
+import { Audience } from "./changes/audience.ts";
 import { FullDisks } from "./full-disks.ts";
 import { Bank } from "./bank/bank.ts";
 import { History } from "./history.ts";
@@ -108,6 +109,7 @@ class ClusterSim {
   readonly #bank: Bank;
   readonly #nemesis: Nemesis;
   readonly #watch: Watch;
+  readonly #audience: Audience;
   readonly #chroniclers: Chroniclers;
   readonly #season: Season;
   readonly #shape: SimClusterShape;
@@ -143,6 +145,8 @@ class ClusterSim {
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#chroniclers = new Chroniclers(seed, this.#scheduler, this.#nodes);
     this.#watched.push(this.#chroniclers.chronicle.violations);
+    this.#audience = new Audience(seed, season, this.#scheduler, this.#nodes, this.#rules.writes.watched);
+    this.#watched.push(this.#audience.violations);
     this.#nemesis = this.#newNemesis(season, wire, (name) => {
       const node = newNode(name);
       this.#nodes.push(node);
@@ -183,6 +187,7 @@ class ClusterSim {
     this.#scheduler.schedule(this.#troubledMs, null, () => {
       this.#chroniclers.chronicle.isClosing = true;
       this.#nemesis.end();
+      this.#audience.isClosing = true;
       this.#bank.stop();
       for (const client of this.#clients) client.stop();
     });
@@ -275,6 +280,7 @@ class ClusterSim {
       );
       return 0;
     }
+    this.#awaitWatches(patienceMs);
     this.#readAllKeys(patienceMs);
     this.#advance(patienceMs, () => this.#isSeenAtRest());
     if (this.#violations.length === 0) this.#compareReplicas();
@@ -301,6 +307,13 @@ class ClusterSim {
 
   #statuses() {
     return this.#staying.map((node) => node.coordinator?.shards() ?? null);
+  }
+
+  #awaitWatches(patienceMs: number): void {
+    const hasSeen = (): boolean => this.#audience.hasSeen();
+    if (this.#rules.writes.watched.writes.length === 0) return;
+    this.#advance(patienceMs, () => this.#isSeenAtRest() && hasSeen());
+    if (this.#violations.length === 0 && !hasSeen()) this.#violations.push("a watch never got its last events");
   }
 
   #readAllKeys(patienceMs: number): void {

@@ -15,11 +15,13 @@
  */
 import { assert } from "../core/assert.ts";
 import { text, viewOf } from "../core/bytes.ts";
+import { feedBucket } from "../core/ids.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../record/command-format.ts";
 import { decodeLock } from "../record/commit-format.ts";
 import { decodeTransaction } from "../record/transaction-format.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, entryKind, entryTerm } from "../record/entry-format.ts";
+import { isWatched, type LoggedCommand, loggedCommand, WATCHED_BUCKET, WatchedLog } from "./changes/logged-changes.ts";
 import type { Call, KeyHistory } from "./history.ts";
 
 interface Place {
@@ -46,6 +48,7 @@ interface Contents {
   /** Stamps of its commands, in order. */
   readonly stamps: Stamp[];
   readonly buckets: number[];
+  readonly watched: LoggedCommand[];
 }
 
 /** A call with its place. */
@@ -68,6 +71,7 @@ export class CommittedWrites {
   readonly #stamps = new Map<number, Stamp[]>();
   /** All ids of buckets that were written to. */
   readonly bucketIds = new Set<number>();
+  readonly watched = new WatchedLog();
 
   /** A node has appended an entry, which may be committed later. */
   appended(shard: number, entry: Uint8Array): void {
@@ -84,6 +88,7 @@ export class CommittedWrites {
     const contents = this.#entries.get(id);
     assert(contents !== undefined, "what is committed has been appended");
     this.#noteStamps(shard, index, contents.stamps);
+    this.watched.committed(shard, contents.watched);
     for (const write of contents.writes) {
       const { name, once } = write;
       const first = this.#committed.get(name);
@@ -234,7 +239,7 @@ function isAcknowledgedWrite({ input, outcome }: Call): boolean {
 }
 
 function contentsOf(entry: Uint8Array): Contents {
-  const contents: Contents = { writes: [], stamps: [], buckets: [] };
+  const contents: Contents = { writes: [], stamps: [], buckets: [], watched: [] };
   if (entryKind(viewOf(entry)) !== EntryKind.commands) return contents;
   const command = new CommandReader().over(entry);
   const index = entryIndex(entry);
@@ -245,6 +250,10 @@ function contentsOf(entry: Uint8Array): Contents {
     const { bucket, stampHigh, stampLow } = command;
     contents.stamps.push({ high: stampHigh, low: stampLow });
     contents.buckets.push(bucket);
+    if (isWatched(command)) {
+      contents.watched.push(loggedCommand(command));
+      contents.buckets.push(feedBucket(WATCHED_BUCKET.id));
+    }
     if (command.type === CommandType.lockPart)
       contents.buckets.push(...decodeLock(command.value()).keys.map((key) => key.bucket));
     const name = nameOf(command);

@@ -1,6 +1,7 @@
 /** The applied state of a replica, in a form that can be compared with that of another. */
-import { EMPTY_BYTES, text } from "../core/bytes.ts";
-import { SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
+import { byteString, EMPTY_BYTES, text } from "../core/bytes.ts";
+import { crc32 } from "../core/crc32.ts";
+import { isFeedBucket, SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { FENCE_PREFIX } from "../shard/apply-catalog.ts";
 import type { ShardReader } from "../shard/shard-reader.ts";
@@ -21,7 +22,8 @@ export function replicaState(reader: ShardReader, stamp: Stamp, buckets: Readonl
   for (const bucket of [...buckets].sort((a, b) => a - b)) {
     const isInternal = bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
     if (isInternal || state.has(`system/${FENCE_PREFIX}${bucket}`)) continue;
-    for (const [key, value] of entriesOf(reader, bucket, at)) state.set(`${bucket}/${text(key)}`, text(value));
+    for (const [key, value] of entriesOf(reader, bucket, at))
+      state.set(`${bucket}/${byteString(key)}`, isFeedBucket(bucket) ? String(crc32(value)) : text(value));
   }
   return state;
 }

@@ -45,6 +45,22 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "hunt",
   },
+  "a watch skips an event at a change of leader": {
+    changes: [
+      {
+        file: "src/cluster/changes/watched-feed.ts",
+        text: "if (sequence <= tail.position) return;",
+        replacement: "if (sequence <= tail.position) return; if (this.hasNewLeader) tail.position += 1;",
+      },
+      {
+        file: "src/cluster/changes/watches.ts",
+        text: "  interrupted(): void {",
+        replacement: "  interrupted(): void { for (const feed of this.#feeds.values()) feed.hasNewLeader = true;",
+      },
+    ],
+    seedCount: 200,
+    weather: "mixed",
+  },
   "forget the vote and its term on restart": {
     changes: [
       {

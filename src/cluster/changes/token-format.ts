@@ -14,7 +14,8 @@ import type { FeedPage } from "../../record/feed-format.ts";
 const RADIX = 36;
 const VERSION = "w1";
 const NUMBER = /^[0-9a-z]{1,10}$/;
-const PREFIX_FIELDS = 4;
+/** The fields before the sequences. */
+export const PREFIX_FIELDS = 4;
 
 export const EMPTIED = "the bucket was emptied or dropped; read the keys again and watch from now";
 

@@ -1,0 +1,64 @@
+/** Watches, messages and tracking on three nodes with workers: across nodes, and through the loss of a leader. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { connect } from "../../src/client.ts";
+import { RespPeer, until } from "../changes/resp-peer.ts";
+import { TestCluster } from "./test-cluster.ts";
+
+setDefaultTimeout(90_000);
+
+let cluster: TestCluster;
+const peerAt = (node: number): RespPeer => new RespPeer(cluster.clientPorts[node % 3]);
+const addressOf = (node: number): string => `127.0.0.1:${cluster.clientPorts[node]}`;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, shards: 2, workers: 1 });
+});
+
+afterAll(() => cluster.stop());
+
+test("a message reaches the subscribers of every node once and in order", async () => {
+  using publisher = peerAt(0);
+  // It succeeds when all nodes know each other's features.
+  await until(async () => (await publisher.ask("CLIENT TRACKING ON")) === "OK");
+  const subscribers = cluster.nodes.map(peerAt);
+  for (const subscriber of subscribers) await subscriber.ask("SUBSCRIBE c");
+  const numbers = Array.from({ length: 200 }, (_, i) => i);
+  await publisher.ask(...numbers.map((i) => `PUBLISH c ${i}`));
+  for (using subscriber of subscribers)
+    expect(await subscriber.take(200)).toEqual(numbers.map((i) => `message c ${i}`));
+});
+
+test("when a leader dies, watches miss and repeat nothing, and caches are invalidated", async () => {
+  const leader = await cluster.leader();
+  await using db = await connect({ nodes: [addressOf(leader)], timeoutMs: 60_000 });
+  await db.buckets.create("counts", { changes: true });
+  const counts = db.bucket("counts");
+  // They spread over the nodes.
+  const watches = cluster.nodes.map(() => counts.watch({ prefix: "" }));
+  await Promise.all(watches.map(({ ready }) => ready));
+  using cache = peerAt(leader + 1);
+  await cache.ask("HELLO 3", "CLIENT TRACKING ON", "GET cached");
+  const keys = [..."abcdef"];
+  const writing = keys.map(async (key) => {
+    for (let i = 0; i < 60; i++) if ((await counts.increment(key)) === 20 && key === "a") await cluster.kill(leader);
+  });
+  const reading = watches.map(async (watch) => {
+    const seen = Object.fromEntries(keys.map((key) => [key, 0]));
+    for await (const { key, value } of watch) {
+      expect(value).toBe(++seen[key]);
+      if (keys.every((one) => seen[one] === 60)) break;
+    }
+  });
+  await Promise.all([...writing, ...reading]);
+  expect(await cache.next()).toBe("> invalidate nil");
+
+  using writer = peerAt(leader + 2);
+  // Until notices flow again, each read invalidates everything.
+  await until(async () => {
+    cache.send("GET cached");
+    while ((await cache.next()).startsWith(">"));
+    await writer.ask("INCR cached");
+    return (await cache.next()) === "> invalidate cached";
+  });
+  await cluster.restart(leader);
+});
