@@ -14,7 +14,7 @@
  */
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
-import { list, record, u32, u64, type ValueOf } from "../core/message-fields.ts";
+import { type Field, list, record, u32, u64, type ValueOf } from "../core/message-fields.ts";
 
 const KeyKind = { head: 1, change: 2, timer: 3, due: 4 } as const;
 export const ChangePart = { record: 1, value: 2, previous: 3 } as const;
@@ -67,8 +67,18 @@ export function decodeChange(from: ByteReader): Change {
   };
 }
 
-const NUMBERED_CHANGE = record({ sequence: u64, change: { write: encodeChange, read: decodeChange } });
-export type NumberedChange = ValueOf<typeof NUMBERED_CHANGE>;
+export interface NumberedChange {
+  readonly sequence: number;
+  readonly change: Change;
+}
+
+const NUMBERED_CHANGE: Field<NumberedChange> = {
+  write({ sequence, change }, into) {
+    into.u64(sequence);
+    encodeChange(change, into);
+  },
+  read: (from) => ({ sequence: from.u64(), change: decodeChange(from) }),
+};
 
 /** The answer to a read of a feed. `epoch` differs each time the feed is switched on. */
 export const FEED_PAGE = record({

@@ -34,6 +34,10 @@ const I64_LIMIT = 1n << 63n;
 /** Limit of nesting in skipped values. */
 const SKIP_DEPTH_MAX = 16;
 
+const WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
+const WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+/** A shorter text is copied by a loop, which is quicker than the encoder and allocates nothing. */
+const SHORT_TEXT = 128;
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -59,14 +63,13 @@ export function packWide(into: ByteWriter, value: bigint): void {
     into.u8(0);
     return;
   }
-  if (value >= BigInt(Number.MIN_SAFE_INTEGER) && value <= BigInt(Number.MAX_SAFE_INTEGER)) {
+  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
     packInteger(into, Number(value));
     return;
   }
   into.u8(value < 0n ? INT64 : UINT64);
-  const low = Number(BigInt.asUintN(32, value));
-  bigEndian32(into, Number(BigInt.asUintN(32, value >> 32n)));
-  bigEndian32(into, low);
+  const offset = into.reserve(8);
+  into.view.setBigUint64(offset, value);
 }
 
 export function packFloat(into: ByteWriter, value: number): void {
@@ -77,10 +80,31 @@ export function packFloat(into: ByteWriter, value: number): void {
 }
 
 export function packText(into: ByteWriter, value: string): void {
+  if (value.length < SHORT_TEXT && packAscii(into, value)) return;
   const bytes = ENCODER.encode(value);
-  if (bytes.length < 32) into.u8(FIXSTR | bytes.length);
-  else lengthHead(into, STR8, bytes.length);
+  textHead(into, bytes.length);
   into.raw(bytes);
+}
+
+/** False if it has other characters; then nothing was added. */
+function packAscii(into: ByteWriter, value: string): boolean {
+  const before = into.length;
+  textHead(into, value.length);
+  const offset = into.reserve(value.length);
+  const { bytes } = into;
+  let bits = 0;
+  for (let i = 0; i < value.length; i++) {
+    const code = value.charCodeAt(i);
+    bytes[offset + i] = code;
+    bits |= code;
+  }
+  if (bits >= 0x80) into.length = before;
+  return bits < 0x80;
+}
+
+function textHead(into: ByteWriter, byteCount: number): void {
+  if (byteCount < 32) into.u8(FIXSTR | byteCount);
+  else lengthHead(into, STR8, byteCount);
 }
 
 export function packBytes(into: ByteWriter, value: Uint8Array): void {

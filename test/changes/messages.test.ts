@@ -43,6 +43,7 @@ test("channels, patterns and sharded channels get their own messages", async () 
   expect(await old.ask("PING")).toBe("pong ");
   expect(await old.ask("UNSUBSCRIBE")).toBe("unsubscribe news 1");
   expect(await old.ask(`PSUBSCRIBE ${"*".repeat(513)}`)).toContain("too large");
+  expect(await old.ask(`PSUBSCRIBE${` *${"a".repeat(500)}`.repeat(17)}`)).toContain("after their first wildcards");
   expect(await old.ask("RESET", "PUBSUB NUMPAT")).toBe("0");
 });
 

@@ -1,18 +1,22 @@
 /**
  * The end of one feed in one shard as this node knows it, and the reads of that feed. Reads are linearizable; a few run at a time,
- * which bounds their memory. Main thread only.
+ * which bounds their memory. Waiting reads at nearby positions share one page of all keys, so a thousand watches that are behind do
+ * not read the feed a thousand times. Main thread only.
  */
 import type { FeedRequest } from "../../bridge/shard-protocol.ts";
 import { ByteReader } from "../../core/byte-reader.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { type Prefixed, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
-import { FEED_PAGE, type FeedPage } from "../../record/feed-format.ts";
+import { FEED_PAGE, type FeedPage, type NumberedChange } from "../../record/feed-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Dispatcher } from "../dispatcher.ts";
 import { EMPTIED } from "./token-format.ts";
 
 const READS_MAX = 4;
+/** Distance in changes up to which reads share a page. */
+const NEARBY = 1024;
 /** Each attempt waits for a leader. After the last one the watch fails, and its client tries another node. */
 const ATTEMPTS_MAX = 4;
 const RETRY_MS = 100;
@@ -26,6 +30,11 @@ export interface FeedRead {
   readonly query: Query;
   /** The page is valid during the call. */
   done(page: FeedPage | EnvelopeError): void;
+}
+
+interface Share extends Prefixed {
+  readonly read: FeedRead;
+  readonly changes: NumberedChange[];
 }
 
 export class FeedTail {
@@ -54,7 +63,7 @@ export class FeedTail {
 
   read(read: FeedRead): void {
     this.#queue.add(read);
-    this.#startReads();
+    this.#startSoon();
   }
 
   /** Has no effect on a read that has begun. */
@@ -62,17 +71,47 @@ export class FeedTail {
     this.#queue.delete(read);
   }
 
-  /** A refusal may come during the call. It continues this loop instead of starting another one. */
-  #startReads(): void {
-    if (this.#isStarting) return;
+  /** The reads of one turn gather first. */
+  #startSoon(): void {
+    if (this.#isStarting || this.#queue.size === 0) return;
     this.#isStarting = true;
+    this.#clock.soon(() => this.#startReads());
+  }
+
+  #startReads(): void {
     for (const read of this.#queue) {
       if (this.#openCount >= READS_MAX) break;
-      this.#queue.delete(read);
       this.#openCount += 1;
-      this.#attempt(read, 1);
+      this.#attempt(this.#takeWithNearby(read), 1);
     }
     this.#isStarting = false;
+  }
+
+  #takeWithNearby(first: FeedRead): FeedRead {
+    const place = first.query.after;
+    const isNearby = ({ query: { after } }: FeedRead): boolean =>
+      place !== null && after !== null && Math.abs(after - place) <= NEARBY;
+    const reads = [...this.#queue].filter((read) => read === first || isNearby(read));
+    for (const read of reads) this.#queue.delete(read);
+    if (reads.length === 1) return first;
+    const after = reads.reduce((least, { query }) => Math.min(least, query.after!), place!);
+    const withPrevious = reads.some(({ query }) => query.withPrevious);
+    return { query: { ...HEAD_QUERY, after, withPrevious }, done: (page) => this.#share(reads, after, page) };
+  }
+
+  /** A read that the page has not reached waits again. */
+  #share(reads: readonly FeedRead[], after: number, page: FeedPage | EnvelopeError): void {
+    if (page instanceof EnvelopeError) {
+      for (const read of reads) {
+        if (page.code === "HISTORY_GONE" && read.query.after !== after) this.#queue.add(read);
+        else read.done(page);
+      }
+      return;
+    }
+    for (const { read, changes } of sharesOf(reads, page)) {
+      if (read.query.after! < page.through) read.done({ ...page, changes });
+      else this.#queue.add(read);
+    }
   }
 
   #attempt(asked: FeedRead, attempt: number): void {
@@ -85,7 +124,7 @@ export class FeedTail {
       }
       this.#openCount -= 1;
       asked.done(page);
-      this.#startReads();
+      this.#startSoon();
     });
   }
 
@@ -95,6 +134,21 @@ export class FeedTail {
     const wasOff = page instanceof EnvelopeError ? page.code === "INVALID_ARGUMENT" : page.epoch !== this.epoch;
     return wasOff ? new EnvelopeError("HISTORY_GONE", SWITCHED_OFF) : page;
   }
+}
+
+/** The changes of a page of all keys that each read has asked for. */
+function sharesOf(reads: readonly FeedRead[], page: FeedPage): readonly Share[] {
+  const shares = reads.map((read): Share => ({ prefix: read.query.prefix, read, changes: [] }));
+  const index = new PrefixIndex<Share>();
+  for (const share of shares) index.add(share);
+  for (const numbered of page.changes) {
+    const { key } = numbered.change;
+    index.visitMatches(key, 0, key.length, ({ read: { query }, changes }) => {
+      if (numbered.sequence > query.after! && (!query.isExact || key.length === query.prefix.length))
+        changes.push(numbered);
+    });
+  }
+  return shares;
 }
 
 export function feedPageOf(result: Result): FeedPage | EnvelopeError {

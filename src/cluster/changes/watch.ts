@@ -27,8 +27,6 @@ const STAMP = new DataView(new ArrayBuffer(8));
 export class Watch implements RunningWatch {
   readonly prefix: Uint8Array;
   readonly query: WatchQuery;
-  /** Its changes in the batch of notices that is being read. */
-  offered: NumberedChange[] = [];
   isStopped = false;
   readonly #sink: WatchSink;
   readonly #time: Pick<ClusterTime, "aheadMs">;
@@ -38,6 +36,8 @@ export class Watch implements RunningWatch {
   /** Empty before the first page. */
   #lastToken = "";
   #nextShard = 0;
+  /** Its changes in the batch of notices that is being read. */
+  #offered: NumberedChange[] | null = null;
 
   constructor(query: WatchQuery, sink: WatchSink, time: Pick<ClusterTime, "aheadMs">, onStop: () => void) {
     this.prefix = query.key;
@@ -82,13 +82,20 @@ export class Watch implements RunningWatch {
     this.#sink.failed(code, message);
   }
 
+  /** True for the first change of a batch: `takeOffered` has to follow. */
+  offer(shard: number, change: NumberedChange): boolean {
+    if (change.sequence <= this.#cursors[shard]!.position) return false;
+    if (this.#offered === null) this.#offered = [change];
+    else this.#offered.push(change);
+    return this.#offered.length === 1;
+  }
+
   /** Delivers the offered changes, or falls behind. The tail has not passed them yet. */
   takeOffered(shard: number): void {
     const cursor = this.#cursors[shard]!;
-    const changes = this.offered.filter(({ sequence }) => sequence > cursor.position);
-    this.offered = [];
-    const last = changes.at(-1)?.sequence;
-    if (last === undefined) return;
+    const changes = this.#offered!;
+    const last = changes[changes.length - 1]!.sequence;
+    this.#offered = null;
     if (cursor.position >= cursor.wanted && this.#mayDeliver()) this.#deliver(cursor, changes, last);
     else this.missed(shard, last);
   }
@@ -136,7 +143,7 @@ export class Watch implements RunningWatch {
     const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
     cursor.position = through;
     this.#nextShard = shard + 1;
-    this.#lastToken = page.at(-1)!.token;
+    this.#lastToken = page[page.length - 1]!.token;
     this.#sink.page(page, this.#lastToken);
   }
 

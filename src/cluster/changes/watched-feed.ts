@@ -85,14 +85,14 @@ export class WatchedFeed {
 
   #offerToMatches(shard: number, notice: NoticeReader): void {
     const { sequence, keyStart, keyEnd } = notice;
-    const matches = this.#matches.splice(0);
+    const matches = this.#matches;
     const change = notice.change();
     if (change === null) this.deliver(shard);
     const numbered = change && { sequence, change };
-    for (const watch of matches) {
+    for (let watch = matches.pop(); watch !== undefined; watch = matches.pop()) {
       if (!watch.query.isPrefix && watch.prefix.length !== keyEnd - keyStart) continue;
       if (numbered === null) watch.missed(shard, sequence);
-      else if (watch.offered.push(numbered) === 1) this.#offeredTo.push(watch);
+      else if (watch.offer(shard, numbered)) this.#offeredTo.push(watch);
     }
   }
 

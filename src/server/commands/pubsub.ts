@@ -6,7 +6,7 @@ import { rangeOf } from "../../record/command-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
-import { Subscriptions, type Topic, type TopicKind } from "../messages/channels.ts";
+import { Subscriptions, type Topic, type TopicKind, wildBytes } from "../messages/channels.ts";
 import { Push } from "../messages/push.ts";
 import { unknownForm } from "../texts.ts";
 import { reply, replyLater } from "./kit/replies.ts";
@@ -16,6 +16,8 @@ const SUBSCRIPTIONS_MAX = 65_536;
 /** Matching costs the product of the lengths of pattern and channel. */
 const PATTERN_BYTES_MAX = 512;
 const CHANNEL_BYTES_MAX = 4096;
+const WILD_BYTES_MAX = 8192;
+const TOO_WILD = `ERR the patterns of a connection have at most ${WILD_BYTES_MAX} bytes after their first wildcards`;
 const TOO_MANY = `ERR too many subscriptions, the limit is ${SUBSCRIPTIONS_MAX} for each connection`;
 
 export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
@@ -47,6 +49,8 @@ function subscribe(kind: TopicKind): CommandHandler {
     if (problem !== null) return client.replyError(problem);
     const subscriptions = subscriptionsOf(client);
     if (subscriptions.count + names.length > SUBSCRIPTIONS_MAX) return client.replyError(TOO_MANY);
+    const addedWildBytes = kind === "pattern" ? names.reduce((sum, name) => sum + wildBytes(name), 0) : 0;
+    if (subscriptions.wildBytes + addedWildBytes > WILD_BYTES_MAX) return client.replyError(TOO_WILD);
     for (const name of names) {
       if (client.isGone) return;
       subscriptions.add(kind, name);

@@ -108,6 +108,8 @@ export class Subscriptions {
     sharded: new Set(),
   };
   heldBytes = 0;
+  /** The sum of `wildBytes` of its patterns. */
+  wildBytes = 0;
   readonly #channels: Channels;
   readonly #receiver: Receiver;
 
@@ -129,22 +131,28 @@ export class Subscriptions {
   /** Keeps `name`. */
   add(kind: TopicKind, name: Uint8Array): void {
     const topic = this.#channels.join(this.#receiver, kind, name);
-    if (!this.topics[kind].has(topic)) this.heldBytes += bytesOf(topic);
+    if (!this.topics[kind].has(topic)) this.#count(topic, 1);
     this.topics[kind].add(topic);
   }
 
   delete(kind: TopicKind, name: Uint8Array): void {
     const topic = this.#channels.topics[kind].get(byteString(name));
     if (topic === undefined || !this.topics[kind].delete(topic)) return;
-    this.heldBytes -= bytesOf(topic);
+    this.#count(topic, -1);
     this.#channels.leave(this.#receiver, topic);
   }
 
   clear(): void {
     for (const topics of Object.values(this.topics)) for (const { kind, name } of topics) this.delete(kind, name);
   }
+
+  #count({ kind, name }: Topic, sign: 1 | -1): void {
+    this.heldBytes += sign * (SUBSCRIPTION_BYTES + 3 * name.length);
+    if (kind === "pattern") this.wildBytes += sign * wildBytes(name);
+  }
 }
 
-function bytesOf({ name }: Topic): number {
-  return SUBSCRIPTION_BYTES + 3 * name.length;
+/** The bytes after a pattern's first wildcard. Each may have to be compared with every byte of a channel. */
+export function wildBytes(pattern: Uint8Array): number {
+  return Math.max(0, pattern.length - globPrefix(pattern).length - 1);
 }
