@@ -21,6 +21,7 @@ export interface Outcome {
 export class PromptSession {
   readonly #client: RespClient;
   readonly #isRaw: boolean;
+  #isSubscribed = false;
   #commandNames: readonly string[] = [];
   #bucketNames: readonly string[] = [];
 
@@ -37,7 +38,10 @@ export class PromptSession {
       protocol: isRaw ? 2 : 3,
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       replyTimeoutMs: 0,
-      onPush: (reply) => process.stdout.write(`${formatReply(reply)}\n`),
+      onPush: (reply) => {
+        process.stdout.write(isRaw ? rawReply(reply) : formatReply(reply));
+        process.stdout.write("\n");
+      },
     });
     return new PromptSession(client, isRaw);
   }
@@ -47,19 +51,32 @@ export class PromptSession {
     return `${target?.address ?? "not connected"}${bucket === null ? "" : `[${bucket}]`}> `;
   }
 
-  /** Runs one line, without its end. Never throws: errors are outcomes too. Null for a blank line. */
+  /** Runs one line, without its end. Never throws: errors are outcomes too. Null if there is nothing to show. */
   async run(line: string | Uint8Array): Promise<Outcome | null> {
     const args = splitCommandLine(line);
     if (args === null) return { output: "Invalid argument(s): the quotes are unbalanced", failed: true };
     if (args.length === 0) return null;
     try {
-      const reply = await this.#client.command(...args);
+      const subscription = /^[ps]?(un)?subscribe$/i.exec(textOf(args[0]!));
+      const reply = await (subscription === null ? this.#client.command(...args) : this.#client.subscription(...args));
+      if (subscription !== null && reply.kind !== "error") {
+        this.#isSubscribed = subscription[1] === undefined;
+        return null;
+      }
       this.#notice(args, reply);
       return { output: this.#isRaw ? rawReply(reply) : formatReply(reply), failed: reply.kind === "error" };
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
       return { output: `(connection) ${cause.message}`, failed: true };
     }
+  }
+
+  /** After SUBSCRIBE, waits until the connection ends. Messages are printed meanwhile. */
+  async listen(): Promise<Outcome | null> {
+    if (!this.#isSubscribed || this.#client.target === null) return null;
+    const { promise, resolve } = Promise.withResolvers<string>();
+    this.#client.onLost = resolve;
+    return { output: `(connection) ${await promise}`, failed: true };
   }
 
   /** The server's description of a command, or the names of all. */

@@ -37,8 +37,9 @@ export async function runPrompt(options: PromptOptions): Promise<number> {
   if (isTalk && options.bucket !== null && !(await isBucketWanted(options.targets, options.bucket, isRaw))) return 1;
   const session = await PromptSession.open(options.targets, options.bucket, isRaw);
   try {
-    if (options.command !== null) return show(await session.run(options.command));
-    return process.stdin.isTTY ? await converse(session, options.historyFile) : await runPiped(session);
+    if (isTalk) return await converse(session, options.historyFile);
+    const code = options.command === null ? await runPiped(session) : show(await session.run(options.command));
+    return show(await session.listen()) || code;
   } finally {
     session.close();
   }

@@ -25,6 +25,8 @@ export interface RespClientOptions {
 
 interface Waiting {
   readonly resolve: (reply: Reply) => void;
+  /** A request to subscribe or unsubscribe, which is confirmed by pushes. */
+  readonly isSubscription: boolean;
   readonly reject: (error: EnvelopeError) => void;
 }
 
@@ -33,6 +35,8 @@ export class RespClient {
   bucket: string | null;
   /** The command that selected the bucket. SELECT takes a number, which may mean another bucket than this name. */
   chosenBy: "USE" | "SELECT" = "USE";
+  /** Called with the reason when a connection has ended. */
+  onLost: (reason: string) => void = () => undefined;
   readonly #options: RespClientOptions;
   #connection: ServerConnection | null = null;
   #opening: Promise<ServerConnection> | null = null;
@@ -62,6 +66,11 @@ export class RespClient {
   async command(...args: Argument[]): Promise<Reply> {
     const connection = this.#connection ?? (await this.#open());
     return this.#request(connection, args);
+  }
+
+  /** Sends SUBSCRIBE or one of its relatives. Confirmations go to `onPush`; the result is the first one, or an error. */
+  async subscription(...args: Argument[]): Promise<Reply> {
+    return this.#request(this.#connection ?? (await this.#open()), args, true);
   }
 
   /** Closes at once; unanswered requests are rejected. */
@@ -116,18 +125,20 @@ export class RespClient {
     throw new EnvelopeError("INVALID_ARGUMENT", `${this.chosenBy} ${this.bucket}: ${reply.code} ${reply.message}`);
   }
 
-  #request(connection: ServerConnection, args: readonly Argument[]): Promise<Reply> {
+  #request(connection: ServerConnection, args: readonly Argument[], isSubscription = false): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject });
+      this.#waiting.push({ resolve, reject, isSubscription });
       if (this.#waiting.length === 1) this.#watch();
       connection.send(encodeRequest(args));
     });
   }
 
   #answer(reply: Reply): void {
-    if (reply.kind === "push") {
+    const [next] = this.#waiting;
+    // In RESP2 a push is an array.
+    if (reply.kind === "push" || (reply.kind === "array" && next?.isSubscription !== false)) {
       this.#options.onPush(reply);
-      return;
+      if (next?.isSubscription !== true) return;
     }
     const waiting = this.#waiting.shift();
     this.#watch();
@@ -141,6 +152,7 @@ export class RespClient {
     this.#waiting = [];
     this.#watch();
     const said = `${target.address}: ${reason}`;
+    this.onLost(said);
     for (const { reject } of unanswered) {
       if (isForeign) reject(new EnvelopeError("PROTOCOL", said));
       else reject(new EnvelopeError("UNKNOWN_OUTCOME", `${said}; it may have been executed`));

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { RespPeer, until } from "../changes/resp-peer.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { MAIN, TestCluster } from "./test-cluster.ts";
 
 setDefaultTimeout(90_000);
 
@@ -26,6 +26,16 @@ test("a message reaches the subscribers of every node once and in order", async 
   await publisher.ask(...numbers.map((i) => `PUBLISH c ${i}`));
   for (using subscriber of subscribers)
     expect(await subscriber.take(200)).toEqual(numbers.map((i) => `message c ${i}`));
+});
+
+test("the command line prints messages until its connection ends", async () => {
+  using publisher = peerAt(0);
+  await using child = Bun.spawn([process.execPath, MAIN, "cli", "--target", addressOf(0), "-c", "SUBSCRIBE a b"]);
+  await until(async () => (await publisher.ask("PUBLISH b hello")) === "1");
+  await publisher.ask("CLIENT KILL TYPE pubsub");
+  expect((await child.stdout.text()).replaceAll("\n", " ")).toStartWith(
+    "subscribe a 1 subscribe b 2 message b hello (c",
+  );
 });
 
 test("when a leader dies, watches miss and repeat nothing, and caches are invalidated", async () => {
