@@ -70,5 +70,4 @@ test("when a leader dies, watches miss and repeat nothing, and caches are invali
     await writer.ask("INCR cached");
     return (await cache.next()) === "> invalidate cached";
   });
-  await cluster.restart(leader);
 });
