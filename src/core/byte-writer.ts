@@ -66,6 +66,12 @@ export class ByteWriter {
     this.bytes.set(bytes, offset);
   }
 
+  /** ASCII characters without a length. For a short text this is quicker than an encoder. */
+  ascii(value: string): void {
+    const offset = this.reserve(value.length);
+    for (let i = 0; i < value.length; i++) this.bytes[offset + i] = value.charCodeAt(i);
+  }
+
   /** u32 length, then the bytes. */
   blob(bytes: Uint8Array): void {
     const offset = this.reserve(4 + bytes.length);

@@ -36,8 +36,7 @@ const SKIP_DEPTH_MAX = 16;
 
 const WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
 const WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
-/** A shorter text is copied by a loop, which is quicker than the encoder and allocates nothing. */
-const SHORT_TEXT = 128;
+const SHORT_ASCII = /^[ -~]{0,127}$/;
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -80,31 +79,12 @@ export function packFloat(into: ByteWriter, value: number): void {
 }
 
 export function packText(into: ByteWriter, value: string): void {
-  if (value.length < SHORT_TEXT && packAscii(into, value)) return;
-  const bytes = ENCODER.encode(value);
-  textHead(into, bytes.length);
-  into.raw(bytes);
-}
-
-/** False if it has other characters; then nothing was added. */
-function packAscii(into: ByteWriter, value: string): boolean {
-  const before = into.length;
-  textHead(into, value.length);
-  const offset = into.reserve(value.length);
-  const { bytes } = into;
-  let bits = 0;
-  for (let i = 0; i < value.length; i++) {
-    const code = value.charCodeAt(i);
-    bytes[offset + i] = code;
-    bits |= code;
-  }
-  if (bits >= 0x80) into.length = before;
-  return bits < 0x80;
-}
-
-function textHead(into: ByteWriter, byteCount: number): void {
-  if (byteCount < 32) into.u8(FIXSTR | byteCount);
-  else lengthHead(into, STR8, byteCount);
+  const bytes = SHORT_ASCII.test(value) ? null : ENCODER.encode(value);
+  const length = bytes === null ? value.length : bytes.length;
+  if (length < 32) into.u8(FIXSTR | length);
+  else lengthHead(into, STR8, length);
+  if (bytes === null) into.ascii(value);
+  else into.raw(bytes);
 }
 
 export function packBytes(into: ByteWriter, value: Uint8Array): void {

@@ -54,8 +54,16 @@ function noteExpiries(shard: ShardHarness, nowMs: number): void {
   if (keys.length > 0) apply(shard, ...keys.map((key) => ({ type: CommandType.noteExpiry, key })));
 }
 
-test("a command whose changes fill several memtables is recorded once, wherever the process dies", () => {
-  const keys = [..."abcdefghijkl"];
+// Without a crash the process ends after the last flush. The number of old values decides which step that memtable ends with.
+test.each([
+  [12, 20],
+  [12, 50],
+  [12, 80],
+  [3, 0],
+  [4, 0],
+  [5, 0],
+])("a command that replaces %i long values is recorded once, with a crash at disk call %i", (count, crashAt) => {
+  const keys = [..."abcdefghijkl"].slice(0, count);
   const long = Array.from({ length: 14 }, (_, i) => `${i}`.padEnd(600, "."));
   const writing = { kind: "write", modifiers: 0, value: utf8("1"), expiryMs: START_MS + 5000 };
   const operations = [...keys, ...long].map((key) => ({ ...writing, type: CommandType.put, key: utf8(key) }));
@@ -67,37 +75,31 @@ test("a command whose changes fill several memtables is recorded once, wherever 
     ...long.map((key) => `put ${key} - 1`),
     ...[...keys, ...long].sort().map((key) => `expire ${key} 1 -`),
   ];
-  let crashCount = 0;
-  for (; ; crashCount++) {
-    const { shard, disk } = withFeed({
-      tree: { ...testOptions("").tree, tableBytesMax: 1024 * KIB, level0Tables: 64 },
-    });
-    for (const [i, key] of keys.entries())
-      apply(shard, put(key, "x".repeat(16_000), { expiryMs: i % 2 && START_MS + 500 }));
-    shard.stamps.pass(1000);
-    // The filler moves the ends of the memtables.
-    apply(shard, put("filler", "x".repeat(crashCount * 700), { bucket: BUCKET + 1 }));
-    const commitIndex = shard.append([transaction]);
-    shard.shard.takeAndWrite();
-    disk.plan(1 + crashCount * 8, { kind: "crash" });
-    try {
-      shard.shard.turn();
-      shard.settle();
-      break;
-    } catch (thrown) {
-      if (!(thrown instanceof SimulatedCrash)) throw thrown;
-    }
-    disk.kill();
-    shard.reopen();
-    shard.send({ type: "commit", commitIndex });
+  const { shard, disk } = withFeed({
+    tree: { ...testOptions("").tree, tableBytesMax: 1024 * KIB, level0Tables: 64 },
+  });
+  for (const [i, key] of keys.entries())
+    apply(shard, put(key, "x".repeat(16_000), { expiryMs: i % 2 && START_MS + 500 }));
+  shard.stamps.pass(1000);
+  const commitIndex = shard.append([transaction]);
+  shard.shard.takeAndWrite();
+  const run = () => {
     shard.shard.turn();
     shard.settle();
-    shard.stamps.pass(5000);
-    noteExpiries(shard, START_MS + 6000);
-    shard.maintain("compact");
-    expect(changesOf(shard, keys.length)).toEqual(expected);
+  };
+  if (crashAt === 0) run();
+  else {
+    disk.plan(crashAt, { kind: "crash" });
+    expect(run).toThrow(SimulatedCrash);
   }
-  expect(crashCount).toBeGreaterThan(4);
+  disk.kill();
+  shard.reopen();
+  shard.send({ type: "commit", commitIndex });
+  run();
+  shard.stamps.pass(5000);
+  noteExpiries(shard, START_MS + 6000);
+  shard.maintain("compact");
+  expect(changesOf(shard, keys.length)).toEqual(expected);
 });
 
 test("an expiry is recorded once and not early, even after a compaction has dropped the key", () => {
