@@ -21,7 +21,14 @@ const VENDOR = {
   x509: ["@peculiar/x509", "reflect-metadata"],
   histogram: ["hdr-histogram-js"],
   csv: ["csv-parse"],
+  connect: ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
 } as const;
+
+const NOTICES: Readonly<Record<string, readonly string[]>> = {
+  "@bufbuild/protobuf": ["index.js", "wire/varint.js"],
+  "@connectrpc/connect": ["index.js"],
+  "@connectrpc/connect-node": ["index.js"],
+};
 
 /** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
 const NEEDS_BUN = `if (typeof Bun === "undefined") {
@@ -95,8 +102,17 @@ function licenceOf(name: string): string {
   const home = join(ROOT, "node_modules", name);
   const { version, license } = JSON.parse(readFileSync(join(home, "package.json"), "utf8"));
   const file = [...new Bun.Glob("{LICEN[CS]E,CopyrightNotice}*").scanSync(home)].sort()[0];
-  const text = file === undefined ? "" : readFileSync(join(home, file), "utf8").trim();
+  const text = file === undefined ? noticesOf(name) : readFileSync(join(home, file), "utf8").trim();
   return `${name} ${version}: ${license}\n\n${text}\n`;
+}
+
+/** For packages without a licence file: the notices that open their sources, and the Apache licence to which these refer. */
+function noticesOf(name: string): string {
+  const sources = NOTICES[name];
+  if (sources === undefined) return "";
+  const read = (path: string): string => readFileSync(join(ROOT, "node_modules", path), "utf8");
+  const notices = sources.map((source) => /^(?:\/\/.*\n)+/.exec(read(`${name}/dist/esm/${source}`))?.[0]);
+  return [...notices, read("@grpc/grpc-js/LICENSE").trim()].join("\n");
 }
 
 async function buildThreads(): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
+import { RealClock } from "../env/real-clock.ts";
 import { splitAddress } from "../env/real-connection.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -92,7 +93,7 @@ export async function openPorts(
     networks.stop();
   };
   const end = async (): Promise<void> => {
-    await Promise.all([monitor.stop(), door.stop()]).finally(() => http?.end());
+    await Promise.all([monitor.stop(), door.stop()]).finally(() => http?.end(new RealClock()));
   };
   try {
     door.start();

@@ -132,6 +132,8 @@ export interface BatchRequest {
   readonly staleMs: number;
   readonly once: Once | null;
   readonly isAtomic: boolean;
+  /** Of an atomic batch from HTTP: the bucket of each operation. It is never encoded. */
+  readonly buckets?: readonly string[];
   readonly operations: readonly KeyOperation[];
   /** As for an operation. All keys that an atomic batch writes get the same version. */
   readonly tellsVersion?: boolean;

@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:http2";
 import { type Certificate, createAuthority } from "../../src/cli/certificate-authority.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { TlsNetwork } from "../../src/env/tls-network.ts";
@@ -95,6 +97,7 @@ test("under TLS callers show a certificate where one is required, and meet the n
     checksHost: false,
     objection: () => null,
     handshakesMax: 8,
+    protocols: ["h2", "http/1.1"],
     refused: () => undefined,
   });
   const port = startHttp(fakeAccess().access, () => STATUS, { network });
@@ -115,6 +118,14 @@ test("under TLS callers show a certificate where one is required, and meet the n
     own = await issue(foreign, "server");
     changed();
     expect(await ask(foreign, caller)).toBe(200);
+    const session = connect(`https://${port.address}`, {
+      ca: foreign.certificate,
+      cert: caller.certificate,
+      key: caller.key,
+    });
+    await once(session, "connect");
+    expect(session.alpnProtocol).toBe("h2");
+    session.destroy();
     await expect(ask(authority, caller)).rejects.toThrow();
   } finally {
     port.stop();

@@ -12,6 +12,7 @@ import { open } from "../../src/embedded.ts";
 import { isSetting, parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { errorReply } from "../../src/server/error-reply.ts";
+import { STATUSES } from "../../src/server/http/http-error.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
 
 let database: Awaited<ReturnType<typeof open>>;
@@ -199,6 +200,15 @@ test("every error code has its word, its class and whether to repeat", () => {
       : [],
   );
   expect(documented.sort()).toEqual(expected.sort());
+});
+
+test("every error code has its HTTP and gRPC status, and none of unknown outcome invites a repetition", () => {
+  const documented = rowsUnder("docs/http.md", "HTTP").flatMap(([status, grpc, codes = ""]) =>
+    codeIn(codes).map((code) => [code, [Number(status), grpc]]),
+  );
+  expect(Object.fromEntries(documented)).toEqual(STATUSES);
+  const repeated = Object.entries(STATUSES).filter(([, [status, grpc]]) => status === 503 || grpc === "Unavailable");
+  expect(repeated.filter(([code]) => retryOf(code as ErrorCode) !== "safe")).toEqual([]);
 });
 
 /** Level and text of every line that a node may log. */

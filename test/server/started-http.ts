@@ -24,7 +24,7 @@ export function startHttp(
     const http = new HttpPort(`127.0.0.1:${port}`, network, { port: clients.clientPort, settings, status } as HttpNode);
     const stop = (): void => {
       http.close();
-      http.end();
+      void http.end(new RealClock());
       clients.stop();
     };
     return { address: http.address, clients, stop };

@@ -51,7 +51,7 @@ const COMMAND = new WriteCommand();
 const WRITE = new Write();
 
 /** The part of a request that concerns writes. */
-type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion">;
+type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion"> & Pick<BatchRequest, "buckets">;
 
 export class KeyRequests implements Waiter {
   readonly ordering: Ordering;
@@ -245,7 +245,9 @@ export class KeyRequests implements Waiter {
     return this.#limits.frameBytesMax - REPLY_SLACK_BYTES;
   }
 
-  #batchProblem({ operations, isAtomic, once }: BatchRequest): BinaryReply | null {
+  #batchProblem({ operations, isAtomic, once, buckets }: BatchRequest): BinaryReply | null {
+    const misnamed = buckets?.find((name) => bucketNameProblem(name) !== null);
+    if (misnamed !== undefined) return bucketNameProblem(misnamed);
     if (!isAtomic)
       return once === null ? null : failure("INVALID_ARGUMENT", "only an atomic batch is carried out once");
     for (const operation of operations) {
@@ -257,11 +259,17 @@ export class KeyRequests implements Waiter {
 
   #transact(operations: readonly KeyOperation[], request: WriteRequest, waiter: Waiter, tag: number): void {
     const bucket = this.#bucket;
+    const { buckets } = request;
+    const placed = <Part>(part: Part, i: number): Part =>
+      buckets === undefined || part === null ? part : { ...part, bucket: buckets[i] };
     const transaction: Transaction = {
       conditions: operations
-        .map(transactionCondition)
+        .map((operation, i) => placed(transactionCondition(operation), i))
         .filter((condition): condition is Condition => condition !== null),
-      operations: operations.map((operation) => transactionPart(operation, this.#timeOf(bucket, operation), COMMAND)),
+      operations: operations.map((operation, i) => {
+        const own = buckets === undefined ? bucket : this.#coordinator.bucket(buckets[i]!);
+        return placed(transactionPart(operation, this.#timeOf(own, operation), COMMAND), i);
+      }),
     };
     this.#coordinator.transact(this.ordering, bucket, transaction, waiter, tag, this.#optionsOf(request));
   }

@@ -20,8 +20,11 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
       return ask(bucketRights("scan"), request.bucket, request.key);
     case "versions":
       return ask(keyRights("get"), request.bucket, request.key);
-    case "readAt":
     case "batch":
+      return request.operations.every((operation, i) =>
+        ask(rightsOf(operation), request.buckets?.[i] ?? request.bucket, operation.key),
+      );
+    case "readAt":
     case "step":
       return request.operations.every((operation) => ask(rightsOf(operation), request.bucket, operation.key));
     case "lock":

@@ -7,6 +7,7 @@ import { invalidKeep, parseKeep } from "../../core/bucket-keeps.ts";
 import { bucketRights } from "../access/operation-rights.ts";
 import type { Caller } from "./caller.ts";
 import { badRequest } from "./http-error.ts";
+import { checkNameSize } from "./request-sizes.ts";
 
 const LIMITS = z.strictObject({
   quotaBytes: z.int().min(0).describe("Of keys and values; 0: no limit."),
@@ -53,6 +54,7 @@ export async function describeBucket(caller: Caller, bucket: string, isCounted: 
 
 export async function createBucket(caller: Caller, bucket: string, settings: BucketSettings): Promise<void> {
   const { durability } = settings;
+  checkNameSize(bucket);
   if (!bucket.isWellFormed()) throw badRequest("invalid bucket name");
   if (durability !== undefined && parseDurability(durability) === null) {
     throw badRequest("durability is sync, os or interval:<milliseconds up to 60000>");
@@ -69,6 +71,7 @@ export async function createBucket(caller: Caller, bucket: string, settings: Buc
 
 /** Limits and durations need different rights, so they are two commands. */
 export async function changeBucket(caller: Caller, bucket: string, changes: BucketSettings): Promise<void> {
+  checkNameSize(bucket);
   const [limits, keeps] = [limitWords(changes), keepWords(changes)];
   if (limits.length + keeps.length === 0) throw badRequest("give at least one setting");
   const steps = [

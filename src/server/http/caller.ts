@@ -15,6 +15,7 @@ import { CommandCall, type CommandValue } from "./command-call.ts";
 import type { CookieSession } from "./cookie-sessions.ts";
 import type { Exchange } from "./exchange.ts";
 import { thrown } from "./http-error.ts";
+import { checkSizes } from "./request-sizes.ts";
 import { SessionCall } from "./session-call.ts";
 
 /** A request or command under way. */
@@ -66,6 +67,7 @@ export class Caller {
 
   /** Begins a request that has several replies. It ends with the caller. */
   open(request: BinaryRequest): SessionCall {
+    checkSizes(request, this.port.settings.keyBytesMax);
     return this.#begin(() => new SessionCall(this.port, this.login, this.exchange, request));
   }
 

@@ -1,5 +1,6 @@
-/** Takes a request to its route, and the result or error back to the client. Main thread only. */
+/** Takes a request to its route or to gRPC, and the result or error back to the client. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import type { GrpcCalls } from "../grpc/grpc-calls.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Gate } from "./gate.ts";
 import { errorResponse, HttpError } from "./http-error.ts";
@@ -12,10 +13,13 @@ import { RouteTable } from "./route-table.ts";
 import { ROUTES } from "./routes.ts";
 import { PREFLIGHT } from "./site-rules.ts";
 
+const GRPC_PATH_START = "/envelopedb.v1.";
+
 export class Dispatch {
   readonly #node: HttpNode;
   readonly #gate: Gate;
   readonly #routes = new RouteTable(ROUTES);
+  #grpc: Promise<GrpcCalls> | null = null;
 
   constructor(node: HttpNode, gate: Gate) {
     this.#node = node;
@@ -41,7 +45,14 @@ export class Dispatch {
       this.#gate.checkSite(exchange, { name: "http OPTIONS", access: "public", isApi: true });
       return PREFLIGHT;
     }
-    return this.#runRoute(exchange, target);
+    if (!target.path.startsWith(GRPC_PATH_START)) return this.#runRoute(exchange, target);
+    this.#grpc ??= this.#loadGrpc();
+    return (await this.#grpc).reply(exchange, target.path);
+  }
+
+  async #loadGrpc(): Promise<GrpcCalls> {
+    const code = await import("../grpc/grpc-calls.ts");
+    return new code.GrpcCalls(this.#gate, (cause) => this.#expected(cause));
   }
 
   async #runRoute(exchange: Exchange, target: RequestTarget): Promise<HttpReply> {

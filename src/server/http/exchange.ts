@@ -38,6 +38,8 @@ export interface ExchangeOwner {
   readonly isFinishing: boolean;
   /** An exchange holds more or less memory, or has begun to read its body. */
   changed(): void;
+  /** An exchange has written a part of its reply. */
+  wrote(): void;
 }
 
 export class Exchange {
@@ -49,12 +51,15 @@ export class Exchange {
   addedHeaders: ReplyHeaders = {};
   /** Bytes of results that wait to be sent. */
   resultBytes = 0;
+  /** Memory of the body, expanded if it was compressed. */
+  bodyBytes = 0;
+  /** Whether the request has counted towards its rate, which it does once. */
+  isCounted = false;
   /** Whether the reply goes on until the client leaves. */
   isEndless = false;
   /** Called when the client has gone before the end of the reply. */
   onGone: (reason: EnvelopeError) => void = () => undefined;
   isGone = false;
-  #bodyBytes = 0;
   #unsentBytes = 0;
   readonly #bodyWatch: FrameWatch;
   #failBody: ((reason: EnvelopeError) => void) | null = null;
@@ -86,7 +91,7 @@ export class Exchange {
   }
 
   get heldBytes(): number {
-    return OWN_BYTES + this.request.readableLength + this.#bodyBytes + this.resultBytes + this.#unsentBytes;
+    return OWN_BYTES + this.request.readableLength + this.bodyBytes + this.resultBytes + this.#unsentBytes;
   }
 
   /** Whether a body piles up that is not being read. */
@@ -112,7 +117,7 @@ export class Exchange {
       if (length > bytesMax) return reject(tooLarge(bytesMax));
       if (length > bytes.length) bytes = new Uint8Array(bytes.buffer.transfer(Math.min(bytesMax, length + start)));
       bytes.set(chunk, start);
-      this.#bodyBytes = bytes.length;
+      this.bodyBytes = bytes.length;
       this.#bodyWatch.progress(chunk.length, 0);
     };
     this.#failBody = reject;
@@ -214,6 +219,7 @@ export class Exchange {
     socket?.cork();
     write(this.response, resolve);
     socket?.uncork();
+    this.connection.wrote();
     await promise;
     this.#write = null;
   }

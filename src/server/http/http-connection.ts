@@ -39,6 +39,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   /** Since when no request is open, or the head of one is due; on the monotonic clock. */
   #sinceMs: number;
   #isHeadDue = true;
+  #isFlushDue = false;
   /** The last reply, after those to earlier requests. */
   #refusal: HttpError | null = null;
 
@@ -55,6 +56,11 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     let total = this.#stream.readableLength + this.#stream.writableLength;
     for (const exchange of this.#exchanges) total += exchange.heldBytes;
     return total;
+  }
+
+  /** A session of HTTP/2 may hold frames of replies that have ended. */
+  get isAnswering(): boolean {
+    return this.#exchanges.size > 0 || this.#session !== null;
   }
 
   // ── from the network ──
@@ -117,6 +123,19 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     this.port.memory.count(this);
     if (this.#session !== null || this.#refusal !== null) return;
     this.#stream.hold(this.#exchanges.size > 1 || this.#oldest?.isBodyWaiting === true);
+  }
+
+  /**
+   * While one stream of HTTP/2 waits for its window, Bun queues the data of all others until the next input or drain event. A
+   * client that waits for this data sends nothing, so the event is made here.
+   */
+  wrote(): void {
+    if (this.#session === null || this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.port.clock.soon(() => {
+      this.#isFlushDue = false;
+      if (this.#stream.writable && !this.#stream.writableNeedDrain) this.#stream.emit("drain");
+    });
   }
 
   /** Applies the time limits. */

@@ -5,7 +5,7 @@
  *
  * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
-import type { Timer } from "../../env/clock.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
 import type { Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
 import type { ClientPort } from "../client-port.ts";
 import { Dispatch } from "./dispatch.ts";
@@ -20,6 +20,7 @@ import { HttpParsers } from "./http-parsers.ts";
 const SPARE_CONNECTIONS = 8;
 /** Refused clients that get a reason at the same time. Others are disconnected, because they would occupy descriptors. */
 const REFUSING_MAX = 4;
+const LAST_REPLIES_MS = 500;
 const SWEEP_MS_MAX = 500;
 const SWEEPS_PER_IDLE_TIME = 4;
 
@@ -33,6 +34,7 @@ export class HttpPort implements ConnectionHome {
   readonly #listener: Listener;
   readonly #connections = new Set<HttpConnection>();
   #refusingCount = 0;
+  #onLastClosed: (() => void) | null = null;
   #sweep: Timer | null = null;
 
   /** Throws CONFIG if the address is not available. */
@@ -51,8 +53,14 @@ export class HttpPort implements ConnectionHome {
     for (const connection of this.#connections) connection.finish();
   }
 
-  /** Closes the connections that are left after `close`. */
-  end(): void {
+  /** After `close`: gives the last replies a moment to leave, then closes what is left. `clock` must outlive the node. */
+  async end(clock: Clock): Promise<void> {
+    if ([...this.#connections].some(({ isAnswering }) => isAnswering)) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      this.#onLastClosed = resolve;
+      clock.after(LAST_REPLIES_MS, resolve);
+      await promise;
+    }
     for (const connection of this.#connections) connection.end();
   }
 
@@ -64,6 +72,7 @@ export class HttpPort implements ConnectionHome {
     this.#connections.delete(connection);
     this.port.memory.others.delete(connection);
     this.#count();
+    if (this.#connections.size === 0) this.#onLastClosed?.();
   }
 
   #accept(socket: Connection): ConnectionHandler {

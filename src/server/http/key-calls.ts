@@ -7,6 +7,7 @@ import type {
   OperationReply,
   ScanReplyEntry,
 } from "../../wire/binary-messages.ts";
+import { batchResults } from "./batch-portions.ts";
 import type { Caller } from "./caller.ts";
 import { badRequest, HttpError, thrown } from "./http-error.ts";
 
@@ -30,7 +31,8 @@ export interface ReadWish {
 }
 
 export interface BatchWish extends ReadWish {
-  readonly bucket: string;
+  /** That of each operation. */
+  readonly buckets: readonly string[];
   readonly operations: readonly KeyOperation[];
   readonly isAtomic: boolean;
 }
@@ -63,14 +65,24 @@ export async function operate(
 
 /** An operation that fails by itself has its error in its outcome. */
 export async function operateAll(caller: Caller, wish: BatchWish): Promise<Outcome[]> {
-  const { bucket, isAtomic } = wish;
+  const { buckets, isAtomic } = wish;
+  const [bucket] = buckets;
+  if (bucket === undefined) return [];
+  const isMixed = buckets.some((other) => other !== bucket);
+  if (isMixed && !isAtomic) throw badRequest("a batch stays within its bucket; a transaction takes several");
   if (wish.operations.length > OPERATIONS_MAX) {
     throw new HttpError(413, "TOO_LARGE", `a request has at most ${OPERATIONS_MAX} operations`);
   }
   const operations = isAtomic ? wish.operations : wish.operations.map((operation) => withVersion(operation, wish));
-  const reply = await caller.ask({ type: "batch", bucket, operations, isAtomic, ...requestOptions(wish) });
-  assert(reply.type === "results", "a batch is answered with results");
-  return reply.results.map((result, i) => outcomeOf(operations[i]!, result));
+  const results = await batchResults(caller, {
+    type: "batch",
+    bucket,
+    ...(isMixed ? { buckets } : {}),
+    operations,
+    isAtomic,
+    ...requestOptions(wish),
+  });
+  return results.map((result, i) => outcomeOf(operations[i]!, result));
 }
 
 export function succeeded(outcome: Outcome): Outcome {

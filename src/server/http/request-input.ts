@@ -13,7 +13,7 @@ const PLAIN_BODY_BYTES_MAX = 64 * 1024;
 /** Room in a body besides one key and one value of the largest size. */
 const SLACK_BYTES = 1024 * 1024;
 /** Fields and elements in a body. Millions of tiny ones would keep the thread for seconds. */
-const FIELDS_MAX = 100_000;
+export const FIELDS_MAX = 100_000;
 const PROBLEMS_SHOWN_MAX = 10;
 const NAME_LENGTH_SHOWN_MAX = 64;
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
@@ -45,7 +45,7 @@ export async function bodyOf({ body: schema, carriesValues, method }: Route, exc
 const NO_FIELDS = z.strictObject({});
 
 /** Throws TOO_LARGE if the JSON has more than FIELDS_MAX parts. */
-function checkJsonFields(bytes: Uint8Array): void {
+export function checkJsonFields(bytes: Uint8Array): void {
   if (bytes.length <= FIELDS_MAX) return;
   let count = 0;
   let isInString = false;
@@ -57,7 +57,7 @@ function checkJsonFields(bytes: Uint8Array): void {
   }
 }
 
-function tooManyFields(): HttpError {
+export function tooManyFields(): HttpError {
   return new HttpError(413, "TOO_LARGE", `the body has more than ${FIELDS_MAX} fields`);
 }
 

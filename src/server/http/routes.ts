@@ -1,11 +1,13 @@
 /** All routes of the HTTP port. */
 import { z } from "zod";
-import { type HttpReply, jsonReply } from "./http-reply.ts";
+import protoFile from "../grpc/envelopedb.proto" with { type: "text" };
+import { HttpReply, jsonReply } from "./http-reply.ts";
 import { openApiDocument } from "./openapi.ts";
 import { type Route, route } from "./route.ts";
 import { BACKUP_ROUTES } from "./routes/backups.ts";
 import { BATCH_ROUTES } from "./routes/batches.ts";
 import { BUCKET_ROUTES } from "./routes/buckets.ts";
+import { CHANGE_ROUTES } from "./routes/changes.ts";
 import { HEALTH_ROUTES } from "./routes/health.ts";
 import { MONITOR_ROUTES } from "./routes/monitor.ts";
 import { KEY_ROUTES } from "./routes/keys.ts";
@@ -20,6 +22,7 @@ export const ROUTES: readonly Route[] = [
   ...KEY_ROUTES,
   ...SCAN_ROUTES,
   ...BATCH_ROUTES,
+  ...CHANGE_ROUTES,
   ...SESSION_ROUTES,
   ...USER_ROUTES,
   ...BACKUP_ROUTES,
@@ -36,5 +39,14 @@ export const ROUTES: readonly Route[] = [
       document ??= jsonReply(200, openApiDocument(ROUTES, node.port.settings.version));
       return document;
     },
+  }),
+  route({
+    id: "getProto",
+    method: "GET",
+    path: "/v1/envelopedb.proto",
+    summary: "The definition of the gRPC service on this port",
+    access: "public",
+    replyType: "text/plain",
+    handle: () => new HttpReply(200, { "content-type": "text/plain;charset=utf-8" }, protoFile),
   }),
 ];

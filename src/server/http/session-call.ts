@@ -24,7 +24,7 @@ import { thrown } from "./http-error.ts";
 const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
 const HTTP_COST = 40;
-const ARGUMENTS_PER_OPERATION = 8;
+const ARGUMENTS_PER_OPERATION = 4;
 /** A larger result is dropped while the memory of all clients is over its limit. */
 const SMALL_RESULT_BYTES = 64 * 1024;
 const OVER_RATE = failure("RATE_LIMITED", "too many requests a second; it was not executed");
@@ -70,6 +70,17 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     return reply;
   }
 
+  /** Waits for a reply without taking it. */
+  async hasReplyWithin(ms: number): Promise<boolean> {
+    if (this.#replies.length > 0) return true;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    const timer = this.#port.clock.after(ms, resolve);
+    await promise;
+    timer.cancel();
+    return this.#replies.length > 0;
+  }
+
   /** Allows one more reply of a stream. */
   grant(): void {
     this.#port.clock.soon(() => this.takeTurn());
@@ -110,14 +121,17 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
       return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
     }
     if (coordinator.congested) return this.#port.waitForRelief(this);
-    if (!shares.admits(this.#share.tenant)) return this.#share.wait();
+    const { isCounted } = this.#exchange;
+    const { tenant } = this.#share;
+    if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();
     const request = this.#request;
     const operationCount = "operations" in request ? request.operations.length : 1;
-    this.#share.worked(HTTP_COST);
-    if (!this.#share.command(operationCount * ARGUMENTS_PER_OPERATION, bytesIn(request))) {
+    this.#share.worked(HTTP_COST + operationCount);
+    if (!isCounted && !this.#share.command(operationCount * ARGUMENTS_PER_OPERATION, bytesIn(request))) {
       return this.reply(REQUEST_ID, OVER_RATE);
     }
     this.#state = "running";
+    this.#exchange.isCounted = true;
     this.#exchange.timer.begun(request);
     this.#session.handle(REQUEST_ID, request, clock.monotonicMs());
   }
@@ -140,8 +154,9 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
       return this.#deliver(mayWrite(this.#request) ? dropped : NO_MEMORY);
     }
     this.#share.sent(byteCount);
-    this.#exchange.resultBytes = byteCount + this.#session.scans.heldBytes;
-    if (byteCount > SMALL_RESULT_BYTES) this.#exchange.connection.changed();
+    this.#exchange.resultBytes =
+      byteCount + (this.#isStream ? this.#session.scans.heldBytes : this.#exchange.resultBytes);
+    if (this.#exchange.resultBytes > SMALL_RESULT_BYTES) this.#exchange.connection.changed();
     this.#deliver(byteCount === 0 || reply.type === "page" ? reply : copied(reply));
   }
 

@@ -1,6 +1,7 @@
 /** The data routes, on a database without users. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { linesOf, type Served, serve, until } from "./served.ts";
+import { blocksIn } from "../../docs/pages.ts";
+import { eventsOf, linesOf, type Served, serve, until } from "./served.ts";
 
 const KEYS = "/v1/buckets/0/keys";
 let served: Served;
@@ -146,8 +147,56 @@ test("a scan gives all shards in order, and continues after a key in both direct
   expect(await scan("&start=s:1005&end=s:1009&after=s:1007&reverse")).toEqual(["s:1006", "s:1005"]);
 });
 
+test("a transaction over buckets and shards happens whole or not at all", async () => {
+  const { version } = (await ask("PUT /v1/buckets/2/keys/guard", "")).json;
+  const counters = [..."abcdefgh"].map((key, i) => ({ type: "increment", bucket: `${1 + (i % 2)}`, key }));
+  const guard = { type: "put", key: "guard", value: "", if: { version } };
+  const transact = (...more: object[]) =>
+    ask("POST /v1/transactions", { bucket: "2", operations: [...counters, ...more] });
+  expect((await transact(guard)).status).toBe(200);
+  expect((await transact(guard)).outcome).toBe("409 CONFLICT");
+  expect((await transact({ type: "get", bucket: "none", key: "" })).outcome).toBe("404 NO_BUCKET");
+  expect((await transact({ type: "get", bucket: "", key: "" })).outcome).toBe("400 INVALID_ARGUMENT");
+  for (const { bucket, key } of counters) expect((await ask(`GET /v1/buckets/${bucket}/keys/${key}`)).text).toBe("1");
+});
+
+test("changes arrive as events and continue after an id, and the history has the same versions", async () => {
+  await ask("PUT /v1/buckets/kept", { history: "1h", changes: "1h" });
+  const url = `http://${served.address}/v1/buckets/kept/changes?prefix=w&previous`;
+  const events = await eventsOf(url);
+  const begun = await events.next("progress");
+  const value = "one\n\ndata: forged";
+  await ask("PUT /v1/buckets/kept/keys/other", "");
+  const { version } = (await ask("PUT /v1/buckets/kept/keys/w", value)).json;
+  await ask("DELETE /v1/buckets/kept/keys/w");
+  const first = await events.next();
+  expect(first.data).toEqual({ type: "put", key: "w", value, version, expiresAtMs: null });
+  events.close();
+  const resumed = await eventsOf(`${url}&since=${begun.id}`, { "last-event-id": first.id });
+  const { data } = await resumed.next();
+  expect(data).toMatchObject({ type: "delete", key: "w", previous: value });
+  const history = async (query: string) => (await ask(`GET /v1/buckets/kept/keys/w/history?${query}`)).json;
+  expect(await history("limit=1")).toMatchObject({ versions: [{ version: data.version, deleted: true }], more: true });
+  expect(await history(`before=${data.version}`)).toMatchObject({ versions: [{ version, value }], more: false });
+  expect((await ask("GET /v1/buckets/kept/changes?since=x")).status).toBe(400);
+  await ask("POST /v1/buckets/kept/empty");
+  expect((await resumed.next("error")).data.error.code).toBe("HISTORY_GONE");
+  expect((await ask("GET /v1/buckets/0/changes")).status).toBe(400);
+});
+
+test.skipIf(Bun.which("curl") === null)("the examples of the manual work", async () => {
+  const script = blocksIn("docs/http.md", "console")[0]!.replace("127.0.0.1:9201", served.address);
+  const said = await Bun.spawn(["sh", "-ec", script], { stderr: "ignore" }).stdout.text();
+  for (const [, shown] of script.matchAll(/# (.*)/g)) expect(said).toContain(shown);
+  const { json } = await ask("POST /v1/transactions", JSON.parse(blocksIn("docs/http.md", "json")[0]!));
+  expect(json.results[1].value).toBe("-1");
+});
+
 test("requests beyond a rate wait or get 429, and neither refused nor late ones are executed", async () => {
   await ask("PUT /v1/buckets/slow", { rate: 1 });
+  const operations = Array(1_000).fill({ type: "get", key: "n" });
+  // A batch counts once, in however many portions it runs.
+  expect((await ask("POST /v1/buckets/slow/batch", { operations })).json.results[999]).toEqual({ found: false });
   const line = "POST /v1/buckets/slow/keys/n/increment?timeoutMs=200";
   const answers = await Promise.all(Array.from({ length: 20 }, () => ask(line)));
   expect(answers.map(({ outcome }) => outcome)).toContainValues(["429 RATE_LIMITED", "504 DEADLINE_EXCEEDED"]);

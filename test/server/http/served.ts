@@ -36,6 +36,28 @@ export function linesOf({ text }: { text: string }) {
     .map((line) => JSON.parse(line));
 }
 
+/** Server-sent events. `next` passes over events of progress, and fails at any other that is not the wanted kind. */
+export async function eventsOf(url: string, headers: Headers = {}) {
+  const stop = new AbortController();
+  const response = await fetch(url, { headers, signal: stop.signal });
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  let text = "";
+  const next = async (wanted = "message") => {
+    while (!text.includes("\n\n")) {
+      const { done, value } = await reader.read();
+      if (done) throw new Error(`the events have ended: ${text}`);
+      text += value;
+    }
+    const block = text.slice(0, text.indexOf("\n\n"));
+    text = text.slice(block.length + 2);
+    const { event = "message", id, data } = Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/)));
+    if (event === wanted) return { id, data: JSON.parse(data) };
+    if (event !== "progress") throw new Error(`not ${wanted}: ${block}`);
+    return next(wanted);
+  };
+  return { next, close: () => stop.abort() };
+}
+
 export function basic(user: string, password: string): Headers {
   return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}` };
 }

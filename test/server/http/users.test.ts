@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROUTES } from "../../../src/server/http/routes.ts";
-import { asker, basic, type Served, serve, until } from "./served.ts";
+import { asker, basic, eventsOf, type Served, serve, until } from "./served.ts";
 
 const KEYS = "/v1/buckets/shop/keys";
 const OWN = { bucket: "shop", prefix: "ann:", rights: ["read", "write"] };
@@ -54,7 +54,7 @@ test("every route under /v1 needs a login, except the session and the descriptio
 
 test("without the right, the answer is the same whether key and bucket exist or not", async () => {
   expect((await ann(`PUT ${KEYS}/ann:1`, "1")).status).toBe(200);
-  for (const form of ["GET @", "GET @?path=a", "GET @/ttl", "PUT @", "DELETE @", "POST @/increment"]) {
+  for (const form of ["GET @", "GET @?path=a", "GET @/ttl", "GET @/history", "PUT @", "DELETE @", "POST @/increment"]) {
     const texts = new Set<string>();
     for (const key of [`${KEYS}/hidden`, `${KEYS}/none`, "/v1/buckets/none/keys/k"]) {
       const { outcome, text } = await ann(form.replace("@", key), undefined, { "if-match": '"1"' });
@@ -68,6 +68,7 @@ test("without the right, the answer is the same whether key and bucket exist or 
 test("a prefix limits scans and batches, and gives no right to manage anything", async () => {
   const operations = [
     { type: "put", key: "ann:2", value: "" },
+    ...Array(40).fill({ type: "get", key: "ann:2" }),
     { type: "get", key: "hidden" },
   ];
   for (const [line, body] of [
@@ -76,6 +77,8 @@ test("a prefix limits scans and batches, and gives no right to manage anything",
     ["GET /v1/buckets/shop?count"],
     ["PATCH /v1/buckets/shop", { rate: 5 }],
     ["POST /v1/buckets/shop/empty"],
+    ["POST /v1/transactions", { bucket: "shop", operations: [operations[0], { ...operations[0], bucket: "0" }] }],
+    ["GET /v1/buckets/shop/changes"],
     ["GET /v1/users"],
     ["GET /v1/users/root"],
     ["GET /v1/roles"],
@@ -94,7 +97,9 @@ test("a token allows what its limits say, until it is revoked", async () => {
   expect((await limited(`GET ${KEYS}/ann:none`)).status).toBe(404);
   expect((await limited(`PUT ${KEYS}/ann:none`, "")).status).toBe(403);
   expect((await limited(`GET ${KEYS}/hidden`)).status).toBe(403);
+  const events = await eventsOf(`http://${served.address}/v1/buckets/shop/changes?key=ann:`, bearer(token));
   await root(`DELETE /v1/tokens/${token.id}`);
+  expect((await events.next("error")).data.error.code).toBe("UNAUTHENTICATED");
   expect((await limited(`GET ${KEYS}/ann:none`)).outcome).toBe("401 BAD_CREDENTIALS");
   expect((await root("GET /v1/tokens")).json).toMatchObject({ keys: [{ signs: true }], revoked: [token.id] });
 });

@@ -30,7 +30,35 @@ export const BATCH_ROUTES: readonly Route[] = [
       }
       caller.setDeadline(query.timeoutMs);
       const operations = body.operations.map(operationOf);
-      const outcomes = await operateAll(caller, { ...query, bucket, operations, isAtomic: body.atomic === true });
+      const buckets = operations.map(() => bucket);
+      const outcomes = await operateAll(caller, { ...query, buckets, operations, isAtomic: body.atomic === true });
+      return { results: outcomes.map(resultJson) };
+    },
+  }),
+  route({
+    id: "transact",
+    method: "POST",
+    path: "/v1/transactions",
+    summary: "Runs operations on any buckets as one step, if all their conditions hold",
+    access: "login",
+    query: TIMEOUT,
+    body: z.strictObject({
+      operations: OPERATIONS,
+      bucket: z.string().optional().describe("For operations that name none."),
+    }),
+    carriesValues: true,
+    reply: RESULTS,
+    handle: async ({ query, body, caller }) => {
+      const buckets = body.operations.map(({ bucket = body.bucket }, i) => {
+        if (bucket === undefined) throw badRequest(`operations[${i}] names no bucket`);
+        return bucket;
+      });
+      caller.setDeadline(query.timeoutMs);
+      const outcomes = await operateAll(caller, {
+        buckets,
+        operations: body.operations.map(operationOf),
+        isAtomic: true,
+      });
       return { results: outcomes.map(resultJson) };
     },
   }),

@@ -191,7 +191,7 @@ async function write(
   try {
     if (condition.kind === "always" || "condition" in operation) return await operate(caller, bucket, operation);
     const operations = [{ type: "check", key, condition } as const, operation];
-    return succeeded((await operateAll(caller, { bucket, operations, isAtomic: true }))[1]!);
+    return succeeded((await operateAll(caller, { buckets: [bucket, bucket], operations, isAtomic: true }))[1]!);
   } catch (cause) {
     throw cause instanceof EnvelopeError && cause.code === "CONFLICT" ? preconditionFailed() : cause;
   }

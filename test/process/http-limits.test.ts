@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { RawClient } from "../started-port.ts";
-import { figure, type Served, serve, until } from "./served.ts";
+import { RawClient } from "../server/started-port.ts";
+import { figure, type Served, serve, until } from "../server/http/served.ts";
 
 const KEY = "/v1/buckets/0/keys/k";
 const BATCH = "POST /v1/buckets/0/batch";
@@ -12,7 +12,7 @@ const JSON_TYPE = { "content-type": "application/json" };
 let served: Served;
 
 beforeAll(async () => {
-  served = await serve({ frameIdleMs: 400, outputIdleMs: 400 }, { valueBytesMax: VALUE_BYTES_MAX });
+  served = await serve({ frameIdleMs: 800, outputIdleMs: 800 }, { valueBytesMax: VALUE_BYTES_MAX });
 });
 afterAll(() => served.database.close());
 
@@ -122,6 +122,34 @@ test("a scan waits for a client that does not read, and then cuts it off", async
   });
   await until(async () => (await figure(served, "clients_memory_bytes")) < 100_000);
   client.close();
+});
+
+test("a batch stops reading when its results are too large", async () => {
+  await served.ask("PUT /v1/buckets/3/keys/k", "x".repeat(120_000));
+  const operations = Array(2_000).fill({ type: "get", key: "k" });
+  const { results } = (await served.ask("POST /v1/buckets/3/batch", { operations })).json;
+  expect(results.findIndex(({ found }) => found !== true)).toBe(288);
+  expect(results[1_999].error.code).toBe("TOO_LARGE");
+});
+
+test("a stream of HTTP/2 that is not read delays no other on its connection", async () => {
+  const patient = await serve({}, { shards: 1 });
+  const session = connect(`http://${patient.address}`, { settings: { initialWindowSize: 500_000 } }).on("connect", () =>
+    session.setLocalWindowSize(2 ** 30),
+  );
+  try {
+    await patient.ask(`PUT ${KEY}`, "x".repeat(1_000_000));
+    await patient.ask("PATCH /v1/buckets/0", { changes: true });
+    const unread = session.request({ ":path": KEY });
+    await until(() => unread.readableLength >= 500_000);
+    const events = session.request({ ":path": "/v1/buckets/0/changes" });
+    await once(events, "data");
+    const [[event]] = await Promise.all([once(events, "data"), patient.ask(`PUT ${KEY}`, "new")]);
+    expect(String(event)).toContain('"value":"new"');
+  } finally {
+    session.destroy();
+    await patient.database.close();
+  }
 });
 
 test("bodies count as memory of clients, and connections count towards their limit", async () => {

@@ -1,0 +1,134 @@
+/** The methods of envelopedb.proto. They make the same calls as the routes of REST. Main thread only. */
+import {
+  createContextKey,
+  type HandlerContext,
+  type MessageInitShape,
+  type proto,
+  type ServiceImpl,
+} from "../../../lib/vendor/connect.js";
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import {
+  type BucketSettings,
+  type BucketState,
+  changeBucket,
+  createBucket,
+  describeBucket,
+  listBuckets,
+} from "../http/bucket-calls.ts";
+import type { Caller } from "../http/caller.ts";
+import { changePages, versionsOf } from "../http/change-calls.ts";
+import { operate, operateAll, type ReadWish, scanPages } from "../http/key-calls.ts";
+import { operationOf, type ResultMessage, readWishOf, resultMessage } from "./proto-operations.ts";
+
+/** Set before a method runs. */
+export const CALLER = createContextKey<Caller | null>(null);
+
+export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
+  get: (value, context) => one({ case: "get", value }, context, readWishOf(value.consistency)),
+  put: (value, context) => one({ case: "put", value }, context),
+  delete: (value, context) => one({ case: "delete", value }, context),
+  increment: (value, context) => one({ case: "increment", value }, context),
+  append: (value, context) => one({ case: "append", value }, context),
+  expire: (value, context) => one({ case: "expire", value }, context),
+  batch: (request, context) => several(request, context, { isAtomic: false, ...readWishOf(request.consistency) }),
+  transact: (request, context) => several(request, context, { isAtomic: true }),
+
+  async *scan(request, context) {
+    for await (const page of scanPages(callerOf(context), request)) {
+      if (page.length > 0)
+        yield { entries: page.map(({ key, value, expiryMs }) => ({ key, value, expiresAtMs: BigInt(expiryMs) })) };
+    }
+  },
+
+  async *watch({ bucket, keys, since, previous: withPrevious }, context) {
+    const wish = {
+      bucket,
+      key: keys.value ?? EMPTY_BYTES,
+      isPrefix: keys.case !== "key",
+      since: since || null,
+      withPrevious,
+    };
+    for await (const page of changePages(callerOf(context), wish)) {
+      const changes = page.changes.map(({ type, key, value, previous, version, expiryMs, token }) => {
+        return {
+          type,
+          key,
+          value: value ?? undefined,
+          previous: previous ?? undefined,
+          version,
+          expiresAtMs: BigInt(expiryMs),
+          token,
+        };
+      });
+      yield { changes, token: page.token };
+    }
+  },
+
+  async history({ bucket, key, before, limit }, context) {
+    const { versions, more } = await versionsOf(callerOf(context), bucket, key, before || null, limit || undefined);
+    return {
+      versions: versions.map((one) => ({ ...one, timeMs: BigInt(one.timeMs), expiresAtMs: BigInt(one.expiresAtMs) })),
+      more,
+    };
+  },
+
+  listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
+  getBucket: async ({ bucket, count }, context) =>
+    bucketMessage(await describeBucket(callerOf(context), bucket, count)),
+  createBucket: ({ bucket, settings, durability }, context) =>
+    createBucket(callerOf(context), bucket, { ...settingsOf(settings), durability: durability || undefined }).then(
+      done,
+    ),
+  changeBucket: ({ bucket, settings }, context) =>
+    changeBucket(callerOf(context), bucket, settingsOf(settings)).then(done),
+  emptyBucket: ({ bucket }, context) =>
+    callerOf(context).ask({ type: "emptyBucket", deadlineMs: 0, bucket }).then(done),
+  dropBucket: ({ bucket }, context) => callerOf(context).ask({ type: "dropBucket", deadlineMs: 0, bucket }).then(done),
+};
+
+function callerOf({ values }: HandlerContext): Caller {
+  return values.get(CALLER)!;
+}
+
+function done(): MessageInitShape<typeof proto.DoneSchema> {
+  return {};
+}
+
+async function one(
+  kind: proto.Operation["kind"],
+  context: HandlerContext,
+  read: ReadWish = {},
+): Promise<ResultMessage> {
+  return resultMessage(await operate(callerOf(context), kind.value?.bucket ?? "", operationOf(kind), read));
+}
+
+async function several(
+  request: proto.BatchRequest | proto.TransactRequest,
+  context: HandlerContext,
+  manner: ReadWish & { readonly isAtomic: boolean },
+): Promise<{ results: ResultMessage[] }> {
+  const operations = request.operations.map(({ kind }) => operationOf(kind));
+  const buckets = request.operations.map(({ kind }) => kind.value?.bucket || request.bucket);
+  return { results: (await operateAll(callerOf(context), { ...manner, buckets, operations })).map(resultMessage) };
+}
+
+function settingsOf(message: Partial<proto.BucketSettings> = {}): BucketSettings {
+  const given = [message.quotaBytes, message.quotaKeys, message.historyMs, message.changesMs];
+  const [quotaBytes, quotaKeys, history, changes] = given.map((long) =>
+    long === undefined ? undefined : Number(long),
+  );
+  return { quotaBytes, quotaKeys, history, changes, rate: message.rate };
+}
+
+function bucketMessage(state: BucketState): MessageInitShape<typeof proto.BucketSchema> {
+  const { name, id, durability, rate, keys, bytes = 0 } = state;
+  const limits = { quotaBytes: BigInt(state.quotaBytes), quotaKeys: BigInt(state.quotaKeys), rate };
+  const settings = { ...limits, historyMs: BigInt(state.history), changesMs: BigInt(state.changes) };
+  return {
+    name,
+    id,
+    durability,
+    settings,
+    ...(keys === undefined ? {} : { keyCount: BigInt(keys), byteCount: BigInt(bytes) }),
+  };
+}

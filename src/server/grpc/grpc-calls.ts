@@ -1,0 +1,104 @@
+/**
+ * Serves gRPC, gRPC-Web and Connect. The library Connect speaks these protocols; the gate, the body and the reply are those of
+ * any other HTTP request. This file is loaded at the first call. Main thread only.
+ */
+import {
+  ConnectError,
+  compressionGzip,
+  createConnectRouter,
+  createContextKey,
+  createContextValues,
+  type HandlerContext,
+  type Interceptor,
+  proto,
+  type UniversalHandler,
+  universalRequestFromNodeRequest,
+} from "../../../lib/vendor/connect.js";
+import type { EnvelopeError } from "../../core/errors.ts";
+import { TIMER_MS_MAX } from "../../core/timer-limit.ts";
+import type { Exchange } from "../http/exchange.ts";
+import type { Gate } from "../http/gate.ts";
+import { HttpError } from "../http/http-error.ts";
+import { HttpReply } from "../http/http-reply.ts";
+import { CALLER, DATABASE_SERVICE } from "./database-service.ts";
+import { grpcError } from "./grpc-error.ts";
+import { readMessage } from "./request-message.ts";
+
+const EXCHANGE = createContextKey<Exchange | null>(null);
+
+export class GrpcCalls {
+  readonly #gate: Gate;
+  readonly #expected: (cause: unknown) => EnvelopeError;
+  readonly #handlers: ReadonlyMap<string, UniversalHandler>;
+
+  /** `expected` logs a defect, and gives the error for its client. */
+  constructor(gate: Gate, expected: (cause: unknown) => EnvelopeError) {
+    this.#gate = gate;
+    this.#expected = expected;
+    const { handlers } = createConnectRouter({
+      acceptCompression: [compressionGzip],
+      // Most clients accept gzip unasked. Compressing replies would cost the node more than it saves.
+      compressMinBytes: Number.MAX_SAFE_INTEGER,
+      jsonOptions: { ignoreUnknownFields: false },
+      requestGate: (context) => this.#admit(context).catch(this.#fail),
+      interceptors: [this.#withStatuses],
+    }).service(proto.Database, DATABASE_SERVICE);
+    this.#handlers = new Map(handlers.map((handler) => [handler.requestPath, handler]));
+  }
+
+  async reply(exchange: Exchange, path: string): Promise<HttpReply> {
+    const handler = this.#handlers.get(path);
+    if (handler === undefined) throw new HttpError(404, "INVALID_ARGUMENT", "no such method; see /v1/envelopedb.proto");
+    if (exchange.method !== "POST")
+      throw new HttpError(405, "INVALID_ARGUMENT", "a call is a POST", { headers: { allow: "POST" } });
+    if (!handler.supportedContentType(exchange.headers["content-type"] ?? null)) {
+      throw new HttpError(
+        415,
+        "INVALID_ARGUMENT",
+        "the content type is not one of gRPC, gRPC-Web or Connect for this method",
+      );
+    }
+    if (!URL.canParse(`http://${exchange.authority}`))
+      throw new HttpError(400, "INVALID_ARGUMENT", "the host is invalid");
+    const values = createContextValues().set(EXCHANGE, exchange);
+    const request = universalRequestFromNodeRequest(exchange.request, exchange.response, null, values);
+    // These describe the body before `readMessage`.
+    request.header.delete("content-encoding");
+    request.header.delete("content-length");
+    const { status, header, body, trailer } = await handler({ ...request, body: this.#body(exchange, handler) });
+    const trailers = trailer === undefined ? undefined : () => Object.fromEntries(trailer);
+    return new HttpReply(status, Object.fromEntries(header ?? []), body, trailers);
+  }
+
+  async #admit({ values, method, timeoutMs }: HandlerContext): Promise<void> {
+    const caller = await this.#gate.admit(values.get(EXCHANGE)!, {
+      name: `grpc ${method.name}`,
+      access: "login",
+      isApi: true,
+    });
+    const leftMs = timeoutMs();
+    if (leftMs !== undefined && leftMs <= TIMER_MS_MAX) caller.setDeadline(leftMs);
+    values.set(CALLER, caller);
+  }
+
+  async *#body(exchange: Exchange, { method }: UniversalHandler): AsyncGenerator<Uint8Array> {
+    yield await readMessage(exchange, method.input).catch(this.#fail);
+  }
+
+  readonly #withStatuses: Interceptor = (next) => async (request) => {
+    const response = await next(request).catch(this.#fail);
+    return response.stream ? { ...response, message: this.#streamWithStatus(response.message) } : response;
+  };
+
+  async *#streamWithStatus<Message>(messages: AsyncIterable<Message>): AsyncGenerator<Message> {
+    try {
+      yield* messages;
+    } catch (cause) {
+      this.#fail(cause);
+    }
+  }
+
+  readonly #fail = (cause: unknown): never => {
+    throw cause instanceof ConnectError ? cause : grpcError(this.#expected(cause));
+  };
+}

@@ -1,0 +1,90 @@
+/** Routes for what happens to keys: their changes as server-sent events, and the history of one. */
+import { z } from "zod";
+import type { WatchReplyChange } from "../../../wire/binary-messages.ts";
+import type { Caller } from "../caller.ts";
+import { changePages, versionsOf, type WatchWish } from "../change-calls.ts";
+import { badRequest } from "../http-error.ts";
+import { jsonText } from "../http-reply.ts";
+import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
+import { TIMEOUT, VERSION } from "../json-operations.ts";
+import { type Route, route } from "../route.ts";
+import { streamedReply } from "../streamed-reply.ts";
+
+const EVENTS_TYPE = "text/event-stream";
+const CONTENT = { version: VERSION, ...bytesFields("value"), expiresAtMs: z.int().nullable() };
+const CHANGE = z
+  .object({ type: z.enum(["put", "delete", "expire"]), ...bytesFields("key"), ...CONTENT, ...bytesFields("previous") })
+  .meta({ id: "Change" });
+const KEY_VERSION = z.object({ ...CONTENT, timeMs: z.int(), deleted: z.boolean() }).meta({ id: "KeyVersion" });
+
+export const CHANGE_ROUTES: readonly Route[] = [
+  route({
+    id: "watch",
+    method: "GET",
+    path: "/v1/buckets/{bucket}/changes",
+    summary: "Changes of a key or prefix as server-sent events; needs the bucket setting `changes`",
+    access: "login",
+    query: {
+      key: z.string().optional(),
+      prefix: z.string().optional(),
+      since: z.string().optional().describe("Continues after the event with this id, on any node."),
+      previous: z.boolean().default(false).describe("Adds the value before each change."),
+      keyEncoding: KEY_ENCODING,
+      ...TIMEOUT,
+    },
+    requestHeaders: { "Last-Event-ID": "Takes the place of `since`. Browsers send it when they reconnect." },
+    replyType: EVENTS_TYPE,
+    reply: CHANGE,
+    handle: ({ params: { bucket }, query, headers, caller }) => {
+      if (query.key !== undefined && query.prefix !== undefined) throw badRequest("give key or prefix, not both");
+      const key = urlKey(query.key ?? query.prefix ?? "", query.keyEncoding);
+      const since = headers["last-event-id"]?.toString() || query.since || null;
+      const wish = { bucket, key, isPrefix: query.key === undefined, since, withPrevious: query.previous };
+      caller.setDeadline(query.timeoutMs);
+      return streamedReply(EVENTS_TYPE, events(caller, wish), (error) => `event: error\ndata: ${error}\n\n`);
+    },
+  }),
+  route({
+    id: "getHistory",
+    method: "GET",
+    path: "/v1/buckets/{bucket}/keys/{key}/history",
+    summary: "The versions of a key, newest first; needs the bucket setting `history`",
+    access: "login",
+    query: {
+      before: VERSION.optional().describe("Only versions older than this one."),
+      limit: z.int().min(1).optional().describe("Default: 100."),
+      keyEncoding: KEY_ENCODING,
+      ...TIMEOUT,
+    },
+    reply: z.object({ versions: z.array(KEY_VERSION), more: z.boolean().describe("Older versions may follow.") }),
+    handle: async ({ params, query, caller }) => {
+      const before = query.before === undefined ? null : BigInt(query.before);
+      caller.setDeadline(query.timeoutMs);
+      const found = await versionsOf(caller, params.bucket, urlKey(params.key, query.keyEncoding), before, query.limit);
+      const versions = found.versions.map(({ version, timeMs, deleted, value, expiresAtMs }) => {
+        const content = deleted ? {} : bytesJson("value", value);
+        return { version: String(version), timeMs, deleted, ...content, expiresAtMs: expiresAtMs || null };
+      });
+      return { versions, more: found.more };
+    },
+  }),
+];
+
+/** Changes are events without a name. An event `progress` only brings an id, so that a quiet watch can be resumed too. */
+async function* events(caller: Caller, wish: WatchWish): AsyncGenerator<string> {
+  for await (const { changes, token } of changePages(caller, wish)) {
+    if (changes.length === 0) yield `event: progress\nid: ${token}\ndata: {}\n\n`;
+    else yield changes.map((change) => `id: ${change.token}\ndata: ${jsonText(changeJson(change))}\n\n`).join("");
+  }
+}
+
+function changeJson({ type, key, value, previous, version, expiryMs }: WatchReplyChange): z.infer<typeof CHANGE> {
+  return {
+    type,
+    ...bytesJson("key", key),
+    ...(value === null ? {} : bytesJson("value", value)),
+    ...(previous === null ? {} : bytesJson("previous", previous)),
+    version: String(version),
+    expiresAtMs: expiryMs || null,
+  };
+}
