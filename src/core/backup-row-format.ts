@@ -33,6 +33,11 @@ export interface RowPlace {
   readonly beforeMs: number;
 }
 
+/** In the log a deletion with an expiry marks that the key's earlier versions in the segment were not kept. */
+export function isCutRow({ value, expiryMs }: RowFields): boolean {
+  return value === null && expiryMs !== 0;
+}
+
 export function encodeRow({ key, value, expiryMs, timeMs }: RowFields, into: ByteWriter): void {
   const kind = value === null ? Flag.deletion : Flag.value;
   into.u8(kind | (expiryMs === 0 ? 0 : Flag.expiry) | (timeMs === 0 ? 0 : Flag.time));

@@ -12,6 +12,7 @@ import { stampMs } from "../core/stamp-order.ts";
 import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../core/stamp.ts";
 import { errorResult, NIL, OK, type Result } from "../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../record/version.ts";
+import { isCutMark } from "../storage/retention.ts";
 import { successorOf } from "./key-range.ts";
 import type { VersionStore } from "./version-store.ts";
 
@@ -88,6 +89,10 @@ class PageWalk {
     let beforeMs = place !== null && equalBytes(place.key, this.#key) ? place.beforeMs : Number.POSITIVE_INFINITY;
     for (; this.#isAbove(since); this.#move()) {
       const timeMs = stampMilliseconds(this.#cursor.stampHigh, this.#cursor.stampLow);
+      if (isCutMark(this.#cursor)) {
+        this.#take(timeMs);
+        return 0;
+      }
       if (timeMs >= beforeMs) continue;
       this.#take(timeMs);
       if (this.#isFull) return timeMs;

@@ -17,10 +17,8 @@ export interface Retention {
   readonly histories?: ReadonlyMap<number, Stamp>;
 }
 
-/** Whether a version may be read although a newer one has replaced it. */
-export function isRetained(retention: Retention, version: Stamp, newer: Stamp): boolean {
-  const { snapshots, from } = retention;
-  if (from !== null && isAbove(newer, from)) return true;
+/** Whether a snapshot shows a version that a newer one has replaced. */
+export function isInSnapshot(snapshots: readonly Stamp[], version: Stamp, newer: Stamp): boolean {
   let low = 0;
   let high = snapshots.length;
   while (low < high) {

@@ -17,12 +17,12 @@ import { isAbove, stampMs } from "../core/stamp-order.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import type { DropRule } from "./job.ts";
-import { CUT_MARK_EXPIRY, isCutMark, isReadBefore, isRetained } from "./retention.ts";
+import { CUT_MARK_EXPIRY, isCutMark, isInSnapshot, isReadBefore } from "./retention.ts";
 import { RunningKey } from "./running-key.ts";
 
 export type Fate = "drop" | "keep" | "bury" | "cut";
 
-/** Limits of the history of one key. Its versions share a block, which is built and read as a whole. */
+/** Limits of the history of one key, also for the archive. Its versions share a block, which is built and read as a whole. */
 const KEY_VERSIONS_MAX = 100_000;
 const KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -91,8 +91,12 @@ export class Survivors {
 
   #fateOfReplaced(version: VersionCursor): Fate {
     const newer = { high: this.#stampHigh, low: this.#stampLow };
-    const isRead = isRetained(this.#rule.retention, { high: version.stampHigh, low: version.stampLow }, newer);
-    if (!isRead && (this.#isCut || !this.#isInHistory(newer))) return "drop";
+    const { snapshots, from } = this.#rule.retention;
+    const isRead = isInSnapshot(snapshots, { high: version.stampHigh, low: version.stampLow }, newer);
+    const isArchived = from !== null && isAbove(newer, from);
+    if (!isRead && (this.#isCut || !(isArchived || this.#isInHistory(newer)))) return "drop";
+    // The archive reads between two snapshots, so each such span needs its own mark.
+    if (isArchived) this.#isCut = false;
     this.#historyCount += 1;
     const isTooLong = this.#historyCount > KEY_VERSIONS_MAX || this.#historyBytes > KEY_HISTORY_BYTES_MAX;
     if (!isCutMark(version) && (isRead || !isTooLong)) return "keep";

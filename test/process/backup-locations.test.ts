@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import S3rver from "s3rver";
-import { fill, refusal, resultOf } from "../backup/backup-kit.ts";
+import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../cli/run-main.ts";
 import { cli, contents, serve, type Served } from "../transfer/served-database.ts";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";

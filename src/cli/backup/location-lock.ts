@@ -49,7 +49,7 @@ export class LocationLock implements AsyncDisposable {
     for (const { name, modifiedMs } of locks) {
       const [, itsKind, host, pid] = LOCK_NAME.exec(name) ?? [];
       if (itsKind !== kind || name === this.#name) continue;
-      const isStale = nowMs - modifiedMs > STALE_MS || (host === HOST && !isRunning(Number(pid)));
+      const isStale = nowMs - modifiedMs > STALE_MS || (host === HOST && !isOtherProcess(Number(pid)));
       if (!isStale) return `${this.#location.shown}/${name}`;
       await this.#location.remove(name);
     }
@@ -70,9 +70,10 @@ export class LocationLock implements AsyncDisposable {
   }
 }
 
-function isRunning(pid: number): boolean {
+/** A lock with the id of this process was left by an earlier run. */
+function isOtherProcess(pid: number): boolean {
   try {
-    return process.kill(pid, 0);
+    return pid !== process.pid && process.kill(pid, 0);
   } catch (cause) {
     return (cause as NodeJS.ErrnoException).code !== "ESRCH";
   }

@@ -1,8 +1,9 @@
 /** The state that a restore produces: a backup, and for a point in time the segments that follow it. */
-import type { Row } from "../../core/backup-row-format.ts";
+import { isCutRow, type Row } from "../../core/backup-row-format.ts";
 import { equalBytes, text } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { shownKey } from "../transfer/escaped-bytes.ts";
 import { type Backup, type Part, type Segment, stampMs, stampTime, type StoredFile } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { chainFrom, type Repository } from "./repository.ts";
@@ -74,8 +75,11 @@ export class RestorePoint {
     // Of each key and segment the newest version up to the time counts. If that is older than the backup, the backup has it too.
     let last: { readonly segment: Segment; readonly key: Uint8Array } | null = null;
     for await (const { segment, rows } of files) {
-      yield rows.filter(({ key, timeMs }) => {
-        if (timeMs > this.timeMs || (last?.segment === segment && equalBytes(last.key, key))) return false;
+      yield rows.filter((row) => {
+        const { key, timeMs } = row;
+        if (last?.segment === segment && equalBytes(last.key, key)) return false;
+        if (isCutRow(row)) throw notKept(key, segment);
+        if (timeMs > this.timeMs) return false;
         last = { segment, key };
         return true;
       });
@@ -92,6 +96,11 @@ export class RestorePoint {
       segment.files.filter((file) => file.bucket === bucket).map((file) => [file, segment] as const),
     );
   }
+}
+
+function notKept(key: Uint8Array, { from, to }: Segment): EnvelopeError {
+  const advice = `choose a time before ${stampTime(from)} or closer to ${stampTime(to)}, and archive more often`;
+  return new EnvelopeError("HISTORY_GONE", `${shownKey(key)} changed too often for its value to be kept: ${advice}`);
 }
 
 /** A damaged manifest is an error, so that an older backup is never restored unasked. */

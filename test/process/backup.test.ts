@@ -173,6 +173,24 @@ test("every point in time comes back, across compactions, FLUSHDB and BUCKET DRO
   expect(await restore(inGap)).toMatchObject(refusal("reach only to"));
 });
 
+test("the versions kept of one key are limited, and a time beyond them is refused", async () => {
+  using place = temporaryDirectory();
+  await using server = await serve({ shards: 1 });
+  const value = (round: number) => Buffer.alloc(8 * 1024 * 1024, round);
+  await resultOf(server.cli, "backup", "archive", place.path);
+  await server.ask("SET", "hot", "first");
+  await Bun.sleep(3);
+  const early = String(Date.now());
+  await Bun.sleep(3);
+  for (let round = 0; round < 10; round++) await server.ask("SET", "hot", value(round));
+  for (const command of ["SET hot last", "FLUSH", "MERGE"]) await server.ask(...command.split(" "));
+  await resultOf(server.cli, "backup", "archive", place.path);
+  const restore = (time: string) => server.cli("restore", place.path, "--bucket", "0", "--as", "1", "--to-time", time);
+  expect(await restore(early)).toMatchObject(refusal('key "hot" changed too often'));
+  await restore("latest");
+  expect(await contents(server.database, "1")).toEqual(["hot=last"]);
+});
+
 test("a schedule keeps its newest backups, spares other databases and reports its runs", async () => {
   using place = temporaryDirectory();
   await using old = await serve({ shards: 1 });
