@@ -124,7 +124,9 @@ async function buildThreads(): Promise<void> {
 async function buildProgram(): Promise<void> {
   await buildThreads();
   const outfile = join(ROOT, "dist/envelopedb");
-  await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile: { outfile }, minify: true });
+  // `import` loads the packages for LevelDB and LMDB at run time.
+  const compile = { outfile, autoloadPackageJson: true };
+  await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true });
   process.stdout.write(`${outfile}\n`);
 }
 

@@ -112,6 +112,12 @@ test("bad rows are reported by line, and other records need --key", async () => 
   }
 });
 
+test("a table may have another letter case, but no incomplete row", async () => {
+  const file = fileWith("cut.csv", "Key;Value;ExpiresAt;Encoding\na;1;2100-01-01T01:00:00+0100;text\nb;2");
+  expect((await server.cli("import", file, "--bucket", "table")).out).toContain("line 3: the row is incomplete");
+  expect(await contents(server.database, "table")).toEqual(["a=1@4102444800000"]);
+});
+
 test("RESP that is cut short is refused by name, and only SET is executed", async () => {
   const set = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$2\r\n12\r\n";
   for (const cut of [1, 3, 8]) {

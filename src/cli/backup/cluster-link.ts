@@ -24,6 +24,8 @@ export class ClusterLink implements Disposable {
   /** The first one is tried first. */
   readonly targets: Target[];
   shardCount = 0;
+  /** Of all buckets; overwritten versions count too. */
+  roughKeyCount = 0;
   readonly #retries: RetryOptions;
   #client: Promise<RespClient> | null = null;
 
@@ -37,8 +39,9 @@ export class ClusterLink implements Disposable {
     const link = new ClusterLink(targets, retries);
     try {
       await link.#connect();
-      const [shards, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
+      const [shards, keys, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
       link.shardCount = Number(shards);
+link.roughKeyCount = Number(keys);
       const { tls, login } = targets[0]!;
       const others = addresses.filter((address) => !targets.some((target) => target.address === address));
       // Another machine's loopback address would lead to some other server.

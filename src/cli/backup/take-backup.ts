@@ -84,7 +84,8 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupWish)
 
 /** The previous backup is the estimate. Without one, or if the database has outgrown it, a second connection counts the keys. */
 function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backup | null): Disposable {
-  run.expectedKeys = previous?.buckets.reduce((sum, { keys }) => sum + keys, 0) ?? null;
+  const previousKeys = previous?.buckets.reduce((sum, { keys }) => sum + keys, 0) ?? 0;
+  run.expectedKeys = previousKeys || run.link.roughKeyCount;
   const cleanUp = new DisposableStack();
   const count = async (): Promise<void> => {
     const client = await connectTo([...run.link.targets], 0);
@@ -98,9 +99,9 @@ function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backu
     run.expectedKeys = sum;
   };
   const timer = setInterval(() => {
-    if (run.keys <= (run.expectedKeys ?? 0)) return;
+    if (run.keys <= previousKeys) return;
     clearInterval(timer);
-    run.expectedKeys = null;
+    run.expectedKeys = run.link.roughKeyCount;
     void outcomeOf(count());
   }, COUNT_AFTER_MS);
   cleanUp.defer(() => clearInterval(timer));

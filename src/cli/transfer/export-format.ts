@@ -19,12 +19,13 @@ export const CSV_HEADER = "key,value,expiresAt,encoding\r\n";
 /** Escapes can make a text six times as long. Longer values are base64, so that their line can be imported. */
 const TEXT_BYTES_MAX = 8 * 1024 * 1024;
 const DATE_MS_MAX = 253_402_300_799_999;
-const FIELDS = new Set(["key", "keyBase64", "value", "valueBase64", "expiresAtMs", "expiresAt", "encoding"]);
+const FIELDS = ["key", "keyBase64", "value", "valueBase64", "expiresAtMs", "expiresAt", "encoding"];
+const FIELD_OF = new Map(FIELDS.map((name) => [name.toLowerCase(), name]));
 const NOT_ASCII = /[^ -~]/;
 const FORMULA = /^(?!-\d+(\.\d+)?$) *[=+\-@＝＋－＠]/;
 /** Where semicolons separate cells, a spreadsheet sees a formula after one. */
 const INNER_FORMULA = /;(?=[ "]*[=+\-@])/g;
-const ISO_TIME = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:\d\d)$/;
+const ISO_TIME = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/;
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -69,17 +70,23 @@ function quoted(text: string): string {
   return `"${text.replaceAll('"', '""')}"`;
 }
 
-/** Whether a record has the fields of an export and no others. */
-export function isExportRow(row: unknown): row is Fields {
-  if (row === null || typeof row !== "object" || !Object.keys(row).every((name) => FIELDS.has(name))) return false;
-  return "key" in row !== "keyBase64" in row && "value" in row !== "valueBase64" in row;
+/** Null unless the record has the fields of an export, in any letter case, and no others. */
+export function exportFields(record: unknown): Fields | null {
+  if (typeof record !== "object") return null;
+  const row: Record<string, unknown> = {};
+  for (const [name, cell] of Object.entries(record ?? {})) {
+    const field = FIELD_OF.get(name.toLowerCase());
+    if (field === undefined) return null;
+    row[field] = cell;
+  }
+  return "key" in row !== "keyBase64" in row && "value" in row !== "valueBase64" in row ? row : null;
 }
 
 /** The entry in a row of either form, or the problem. */
 export function entryOfRow(row: Fields): KeyEntry | string {
-  const encoding = row["encoding"] || "text";
+  const encoding = row["encoding"] ?? "text";
   if (encoding !== "text" && encoding !== "escaped" && encoding !== "base64") {
-    return "the encoding is not text, escaped or base64";
+    return "the row is incomplete, or its encoding is not text, escaped or base64";
   }
   const key = fieldBytes(row, "key", encoding === "text" ? "text" : "escaped");
   if (typeof key === "string") return key;

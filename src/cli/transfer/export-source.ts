@@ -15,13 +15,13 @@ import type { ImportInput } from "../import/options.ts";
 import { peek } from "../import/peek.ts";
 import { keyTemplate } from "../import/record-key.ts";
 import { NOT_UTF8, strictText } from "../import/text-encoding.ts";
-import { entryOfRow, isExportRow } from "./export-format.ts";
+import { entryOfRow, exportFields } from "./export-format.ts";
 import type { KeyEntry } from "./key-entry.ts";
 import type { KeyBatch, KeySource, SourceOptions } from "./key-source.ts";
 
 const RESP_START = /^\*\d+\r\n\$/;
 const NEEDS_KEY = "only an export can be imported without --key, which names the field that is the key";
-const NO_ROW = "not a record of an export, with a key and a value";
+const NO_ROW = "not a record of an export, which has key and value, and besides only expiresAt and encoding";
 const MS_OF_OPTION = new Map(Object.entries({ PXAT: 1, EXAT: 1000, PX: 1, EX: 1000 }));
 
 /** Entries, and messages about records that are none. */
@@ -88,8 +88,8 @@ function rowOf({ bytes, problem }: InputRecord): KeyEntry | string | null {
   if (problem !== null || json === null) return problem ?? NOT_UTF8;
   if (json.trim() === "") return null;
   try {
-    const row: unknown = JSON.parse(json);
-    return isExportRow(row) ? entryOfRow(row) : NO_ROW;
+    const row = exportFields(JSON.parse(json));
+    return row === null ? NO_ROW : entryOfRow(row);
   } catch (cause) {
     if (cause instanceof SyntaxError) return "not JSON";
     throw cause;

@@ -164,7 +164,11 @@ function load<Library>(name: string, path: string): Library {
     // A bare name would make Bun download a missing package.
     const homes = (require.resolve.paths(name) ?? []).map((modules) => join(modules, name));
     const home = homes.find((one) => statSync(one, { throwIfNoEntry: false }) !== undefined);
-    if (home !== undefined) return require(home) as Library;
+    try {
+      if (home !== undefined) return require(home) as Library;
+    } catch (cause) {
+      throw new EnvelopeError("CONFIG", `${home} cannot be loaded; install it again (${(cause as Error).message})`);
+    }
   }
   throw new EnvelopeError("CONFIG", `reading ${path} needs the npm package ${name}: run "npm install ${name}" here`);
 }

@@ -15,7 +15,7 @@ import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry, CommandHandler } from "../command-table.ts";
 import { errorOf } from "../error-reply.ts";
 import { SYNTAX } from "../texts.ts";
-import { reply, replyLater, status } from "./kit/replies.ts";
+import { replyLater, status } from "./kit/replies.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
@@ -30,7 +30,7 @@ export const BACKUP_COMMANDS: readonly CommandEntry[] = [
   {
     ...containerCommand("backup", "Serves the subcommands backup and restore", [
       subcommand("runs", 2, "", "The latest runs of backups and restores, as JSON.", runs),
-      subcommand("topology", 2, "", "The number of shards, then the client addresses of the members.", topology),
+      subcommand("topology", 2, "", "Shards, roughly the keys, and the client addresses of the members.", topology),
       subcommand("report", 3, "<run>", "Store the state of a run. Returns the id of the database.", agreed(report)),
       subcommand("pin", -3, "<lease-ms> [KEEPLATER]", "Pin the present moment in every shard.", agreed(pin)),
       subcommand("renew", 4, "<pin> <lease-ms>", "Begin the lease anew.", agreed(renew)),
@@ -62,7 +62,12 @@ function runs(client: ConnectedClient): void {
 function topology(client: ConnectedClient): void {
   const { coordinator } = client;
   const addresses = coordinator.members().flatMap((member) => member.report?.clientAddress || []);
-  reply(client, [coordinator.shardCount, ...addresses]);
+  const answer = replyLater(client);
+  coordinator.shardStats((shards) => {
+    // Keys are spread evenly, so one shard stands for those that this node lacks.
+    const versions = Math.max(...shards.map((stats) => (stats?.tableEntries ?? 0) + (stats?.memtableEntries ?? 0)));
+    answer(null, [coordinator.shardCount, versions * coordinator.shardCount, ...addresses]);
+  });
 }
 
 function report(client: ConnectedClient, request: RequestArguments): void {
