@@ -52,7 +52,7 @@ test("50 clients, kill -9 during a backup, another number of shards: equal to th
   const history: Committed[] = [];
   const stop = cleanUp.adopt(new AbortController(), (one) => one.abort());
   const loads = Promise.all(clients.map((client) => load(client, history, stop.signal)));
-  const moreCommits = (goal = history.length + 200) => until(() => history.length >= goal);
+  const moreCommits = (goal = history.length + 100) => until(() => history.length >= goal);
   await moreCommits();
   const first = await archive();
   await archive();

@@ -84,6 +84,10 @@ test("no cell is a formula, and no line has control or bidirectional characters"
   expect(lines.filter((line) => /[\p{Cc}\u202e\u2028\ufeff]/u.test(line))).toEqual([]);
 });
 
+test("without concurrent writes --no-snapshot gives the same", async () => {
+  expect(await server.cli("export", "--no-snapshot")).toEqual({ ...(await server.cli("export")), code: 0 });
+});
+
 test("a failed export leaves the earlier file", async () => {
   const file = fileWith("kept.jsonl", "earlier");
   expect(await server.cli("export", file, "--bucket", "absent")).toMatchObject({

@@ -41,7 +41,7 @@ export class ClusterLink implements Disposable {
       await link.#connect();
       const [shards, keys, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
       link.shardCount = Number(shards);
-link.roughKeyCount = Number(keys);
+      link.roughKeyCount = Number(keys);
       const { tls, login } = targets[0]!;
       const others = addresses.filter((address) => !targets.some((target) => target.address === address));
       // Another machine's loopback address would lead to some other server.

@@ -11,6 +11,7 @@ export function addExport(parent: Command, finish: (code: number) => void): void
     .argument("[file]", "the output, compressed if it ends in .gz or .zst; - is standard output", "-")
     .option("--bucket <name>", "bucket to export", "0")
     .option("--prefix <text>", "only keys that begin with this")
+    .option("--no-snapshot", "not as of one moment: for full disks, and exports that take longer than snapshotAgeMs")
     .addOption(format.choices(["jsonl", "csv", "resp"]))
     .action(async (file: string, flags: TargetFlags & Omit<ExportOptions, "file" | "targets">) => {
       const { runExport } = await import("./export.ts");

@@ -28,17 +28,28 @@ export interface ExportOptions {
   readonly file: string;
   readonly targets: readonly Target[];
   readonly bucket: string;
+  readonly snapshot: boolean;
   readonly prefix?: string;
   readonly format?: ExportFormat;
 }
 
 export async function runExport(options: ExportOptions, signal: AbortSignal): Promise<void> {
+  try {
+    await exportBucket(options, signal);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError) || !["HISTORY_GONE", "DISKFULL"].includes(cause.code)) throw cause;
+    throw new EnvelopeError(cause.code, `${cause.message} (--no-snapshot exports without one)`);
+  }
+}
+
+async function exportBucket(options: ExportOptions, signal: AbortSignal): Promise<void> {
   const { file, bucket, prefix = "", format = formatOf(file) } = options;
   if (format === "resp" && file === "-" && process.stdout.isTTY) {
     throw new EnvelopeError("INVALID_ARGUMENT", "RESP holds raw bytes: write it to a file or a pipe");
   }
   await using database = await connectTo(options.targets);
-  const entries = database.bucket(bucket, { codec: bytes }).scan({ prefix, signal });
+  await using snapshot = options.snapshot ? await database.snapshot({ signal }) : null;
+  const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
   const progress = new Progress("export", "keys", process.stderr);
   let keyCount = 0;
   const chunks = chunksOf(entries, format, (count) => {
