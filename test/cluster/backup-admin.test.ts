@@ -7,7 +7,9 @@ import { commitKey, Manner } from "../../src/record/commit-format.ts";
 test("a backup neither reads nor skips a bucket in which a transaction is unfinished", () => {
   const gate = new LockGate({ term: 1 });
   const keys = [{ bucket: 7, key: utf8("a"), isExclusive: true }];
-  gate.current().add(commitKey(1, 0), { stream: 1, part: 0, sequence: 1, manner: Manner.impatient, keys }, "applied");
+  gate
+    .current()
+    .add(commitKey(1, 0), { stream: 1, part: 0, sequence: 1, manner: Manner.impatient, keys, ranges: [] }, "applied");
   const waits: boolean[] = [];
   const admin = new BackupAdmin({ shardCount: 1, submitOwn: (_, work) => waits.push(gate.blocks(work, 0)) });
   const span = { stamp: { high: 1, low: 1 }, since: null };
