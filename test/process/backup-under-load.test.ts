@@ -10,7 +10,7 @@ import { cli, contents, serve } from "../transfer/served-database.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const CLIENTS = 50;
-const SHAPE = { nodes: 3, shards: 4, workers: 0, flags: ["--segment-bytes", "1MiB", "--election-ms", "600"] };
+const SHAPE = { nodes: 3, shards: 4, workers: 0, flags: ["--segment-bytes", "1MiB"] };
 
 interface Committed {
   readonly version: bigint;
