@@ -29,7 +29,7 @@ async function load(database: Database, history: Committed[], signal: AbortSigna
     for (const [key, written] of writes) written === null ? batch.delete(key) : batch.put(key, written);
     const [{ version }] = await batch.commit({ atomic: true });
     history.push({ version, writes });
-    await Bun.sleep(random.below(50));
+    await Bun.sleep(random.below(400));
   }
 }
 

@@ -8,7 +8,7 @@ import { ClusterLink } from "./cluster-link.ts";
 import type { Repository } from "./repository.ts";
 import { checkInterrupt, outcomeOf, type RetryOptions } from "./retries.ts";
 
-const REPORT_MS = 2_000;
+const REPORT_MS = 5_000;
 
 /** What every subcommand works with. */
 export interface Task extends RetryOptions {
@@ -34,7 +34,7 @@ export class Run {
   readonly #options: RunOptions;
   readonly #startedMs = Date.now();
   #timer: ReturnType<typeof setInterval> | undefined;
-  #reporting: Promise<unknown> = Promise.resolve();
+  #reporting: Promise<unknown> | null = null;
 
   private constructor(task: Task, link: ClusterLink, options: RunOptions) {
     this.task = task;
@@ -47,7 +47,9 @@ export class Run {
     const run = new Run(task, link, options);
     run.database = replyText(await link.command(...run.#report("running", null))) ?? "";
     run.#timer = setInterval(() => {
-      run.#reporting = outcomeOf(link.once(run.#report("running", null)));
+      run.#reporting ??= outcomeOf(link.once(run.#report("running", null))).finally(() => {
+        run.#reporting = null;
+      });
     }, REPORT_MS);
     try {
       const result = await work(run);
