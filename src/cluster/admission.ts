@@ -183,7 +183,7 @@ export class Admission implements UsageGroup {
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
     // Locked keys cannot be read, so the end of a transaction may use the reserve.
-    if ((!port.state.writable || !hasQuorumRoom) && (port.state.isTight || !endsCommit(write.type))) return DISK_FULL;
+    if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type)) return DISK_FULL;
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is applied.
     if (encodedBytes(write) > port.memtables.commandBytesMax && write.type !== CommandType.transaction)
       return TOO_LARGE;
