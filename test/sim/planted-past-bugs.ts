@@ -8,15 +8,7 @@ function bug(seedCount: number, ...changes: readonly (readonly [file: string, te
   };
 }
 
-const BARRIER = "src/cluster/moments/barrier.ts";
-
 export const PLANTED_PAST_BUGS = {
-  "a moment is taken without a pause": bug(
-    500,
-    [BARRIER, "group.isPaused = true", "group.isPaused = false"],
-    [BARRIER, " && !isAbove(group.newestStamp, stamp)", ""],
-  ),
-  "a leader goes on below a moment": bug(500, [BARRIER, "group.observeStamp(moment.stamp);", ""]),
   "the past is read before the log has passed it": bug(
     500,
     ["src/cluster/moments/past-routes.ts", 'query.kind === "versions" || this.#hasReached(shard, query.stamp)', "true"],

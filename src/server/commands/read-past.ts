@@ -8,7 +8,7 @@ import type { PastPoint } from "../../wire/binary-messages.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { KeyCommand } from "../command-table.ts";
-import { errorOf } from "../error-reply.ts";
+import { errorOf, withGoneNamed } from "../error-reply.ts";
 import { pagedKeys } from "../key-walk.ts";
 import { viewAt } from "../past-points.ts";
 import { wrongArity } from "../texts.ts";
@@ -50,7 +50,7 @@ export function readPast(
 function count(client: ConnectedClient, view: PastView): void {
   const answer = replyLater(client);
   const resolve = (_: number, result: Result): void =>
-    answer(errorOf(result), result.kind === "integer" ? Number(result.value) : 0);
+    answer(errorOf(withGoneNamed(result)), result.kind === "integer" ? Number(result.value) : 0);
   view.count(client.session.bucket, { prefix: EMPTY_BYTES, lower: null, upper: null }, { resolve }, 0);
 }
 
@@ -65,7 +65,7 @@ function scan(client: ConnectedClient, request: RequestArguments, view: PastView
   const { pattern } = options;
   const answer = replyLater(client);
   const resolve = (_: number, result: Result): void => {
-    if (result.kind !== "entries") return answer(errorOf(result), null);
+    if (result.kind !== "entries") return answer(errorOf(withGoneNamed(result)), null);
     const keys = result.entries.map(({ key }) => key.slice());
     const cursor = result.isCut ? `${shard}:${keys.at(-1)!.toHex()}` : String((shard + 1) % view.shardCount);
     answer(null, [cursor, keys.filter((key) => pattern === null || globMatches(pattern, key))]);

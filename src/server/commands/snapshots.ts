@@ -5,7 +5,7 @@ import type { Result, ScanEntry } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry } from "../command-table.ts";
-import { errorOf } from "../error-reply.ts";
+import { errorOf, withGoneNamed } from "../error-reply.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX } from "../past-points.ts";
 import { SYNTAX } from "../texts.ts";
 import { INVALID_TOKEN, INVALID_VERSION, parseToken, parseVersion, tokenOf } from "./kit/past-arguments.ts";
@@ -46,7 +46,7 @@ function renewOrRelease(client: ConnectedClient, request: RequestArguments): voi
   if (typeof leaseMs === "string") return client.replyError(leaseMs);
   const moment = { ...named, owner: client.login.sessionOwner };
   const answer = replyWhenDone(client);
-  const done = (result: Result): void => answer(errorOf(result));
+  const done = (result: Result): void => answer(errorOf(withGoneNamed(result)));
   if (request.word(1) === "renew") client.coordinator.moments.renew(moment, leaseMs, done);
   else client.coordinator.moments.release(moment, done);
 }
@@ -74,7 +74,7 @@ function versions(client: ConnectedClient, request: RequestArguments): void {
   }
   const answer = replyLater(client);
   const resolve = (_: number, result: Result): void =>
-    answer(errorOf(result), result.kind === "entries" ? result.entries.map(versionReply) : null);
+    answer(errorOf(withGoneNamed(result)), result.kind === "entries" ? result.entries.map(versionReply) : null);
   client.coordinator.moments.versions(client.session.bucket, request.copy(1), { before, entriesMax }, { resolve }, 0);
 }
 

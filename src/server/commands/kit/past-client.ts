@@ -4,6 +4,7 @@ import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
 import type { Result } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command-client.ts";
+import { withGoneNamed } from "../../error-reply.ts";
 import { valueBytesOf } from "../../read-estimate.ts";
 import { ReplyShape, writeResult } from "../../reply-shape.ts";
 import { ValueReply } from "../../resp/value-reply.ts";
@@ -58,7 +59,8 @@ function atOnce(portions: Portions): Portions {
 
 function withoutStamp(waiter: Waiter): Waiter {
   return {
-    resolve: (tag, result) => waiter.resolve(tag, result.kind === "stamped" ? { ...result, kind: "version" } : result),
+    resolve: (tag, result) =>
+      waiter.resolve(tag, result.kind === "stamped" ? { ...result, kind: "version" } : withGoneNamed(result)),
   };
 }
 
