@@ -45,6 +45,9 @@ test("a node has shards and compactors on threads of their own", async () => {
   expect(ask(base, "SET a 1")).toBe("OK");
   expect(ask(base, "FLUSH")).toBe("OK");
   expect(ask(base, "GET a")).toBe("1");
+  const call = { method: "POST", headers: { "content-type": "application/json" }, body: '{"bucket":"0","key":"YQ=="}' };
+  const got = await fetch(`http://127.0.0.1:${base + 200}/envelopedb.v1.Database/Get`, call);
+  expect(await got.json()).toMatchObject({ value: btoa("1") });
   await stopped(node);
 }, 60_000);
 

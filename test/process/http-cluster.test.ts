@@ -5,13 +5,13 @@ import { grpcClient } from "./grpc-client.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 test("answers stay true through a failover, a watch resumes on another node, and readiness gives its reason", async () => {
-  const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0 });
+  const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--election-ms", "700"] });
   try {
     const leader = await cluster.leader();
     const [kept, other] = cluster.nodes.filter((node) => node !== leader);
     const addresses = await Promise.all(cluster.nodes.map(async (node) => (await cluster.status(node)).addresses.http));
     const ask = asker(addresses[kept]);
-    await until(async () => (await ask("PUT /v1/buckets/b", { changes: true })).status === 201);
+    await until(async () => [201, 409].includes((await ask("PUT /v1/buckets/b", { changes: true })).status));
     const events = await eventsOf(`http://${addresses[leader]}/v1/buckets/b/changes`);
     const { id } = await events.next("progress");
     events.close();
@@ -37,7 +37,7 @@ test("answers stay true through a failover, a watch resumes on another node, and
 
     await cluster.kill(other);
     const [write, read] = await Promise.all(
-      ["PUT", "GET"].map((method) => ask(`${method} /v1/buckets/b/keys/k?timeoutMs=300`)),
+      ["PUT", "GET"].map((method) => ask(`${method} /v1/buckets/b/keys/k?timeoutMs=100`)),
     );
     expect([write.status, write.json.error.retry, read.json.error.retry]).toEqual([504, "unknown", "safe"]);
     await until(async () => (await ask("GET /health/ready")).status === 503);

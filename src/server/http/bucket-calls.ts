@@ -9,9 +9,10 @@ import type { Caller } from "./caller.ts";
 import { badRequest } from "./http-error.ts";
 import { checkNameSize } from "./request-sizes.ts";
 
+const QUOTA_MAX = 10 ** 15 - 1;
 const LIMITS = z.strictObject({
-  quotaBytes: z.int().min(0).describe("Of keys and values; 0: no limit."),
-  quotaKeys: z.int().min(0).describe("0: no limit."),
+  quotaBytes: z.int().min(0).max(QUOTA_MAX).describe("Of keys and values; 0: no limit."),
+  quotaKeys: z.int().min(0).max(QUOTA_MAX).describe("0: no limit."),
   rate: z.int().min(0).max(10_000_000).describe("Requests a second on a node without users; 0: the node's setting."),
 });
 const KEEP = z.union([z.string(), z.int().min(0), z.boolean()]);
