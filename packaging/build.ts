@@ -2,13 +2,14 @@
  * Builds the files that users need in addition to the source.
  *
  *   lib       lib/            committed, because an installation from a git URL runs no scripts: the client as JavaScript, the
- *                             declarations of both entries, and libraries that only some commands need
+ *                             declarations of both entries, the web console, and libraries that only some commands need
+ *   console   lib/console.*   the web console alone
  *   threads   dist/threads/   worker threads as one file each, for applications that are bundled; made when the package is packed
  *   program   dist/envelopedb the program with everything inside
  *   client    dist/client/    the package @envelopedb/client: the client without the server
  */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { rollup } from "rollup";
 import { dts } from "rollup-plugin-dts";
 import * as embedded from "../src/embedded.ts";
@@ -22,12 +23,27 @@ const VENDOR = {
   histogram: ["hdr-histogram-js"],
   csv: ["csv-parse"],
   connect: ["@bufbuild/protobuf", "@connectrpc/connect", "@connectrpc/connect-node"],
+  ink: ["ink", "react"],
+  sketches: ["bloom-filters"],
 } as const;
 
 const NOTICES: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["index.js", "wire/varint.js"],
   "@connectrpc/connect": ["index.js"],
   "@connectrpc/connect-node": ["index.js"],
+};
+
+/** Packages whose notice is the first comment of a file. */
+const HEADERS: Readonly<Record<string, string>> = {
+  cuint: "lib/uint32.js",
+  seedrandom: "seedrandom.js",
+  "yoga-layout": "src/index.ts",
+};
+
+/** Leaves out the development code of React, and the debugger that ink loads on request. */
+const PRODUCTION = {
+  define: { "process.env.NODE_ENV": '"production"' },
+  files: { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" },
 };
 
 /** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
@@ -54,7 +70,13 @@ await db.close();
 `;
 
 async function bundle(entry: string, target: "node" | "bun", out: string, minify: boolean): Promise<void> {
-  const { outputs } = await Bun.build({ entrypoints: [join(ROOT, entry)], target, format: "esm", minify });
+  const { outputs } = await Bun.build({
+    entrypoints: [join(ROOT, entry)],
+    target,
+    format: "esm",
+    minify,
+    ...(minify && PRODUCTION),
+  });
   const [output] = outputs;
   if (output === undefined) throw new Error(`${entry} gave no bundle`);
   await Bun.write(out, output);
@@ -80,12 +102,27 @@ async function buildLib(out: string): Promise<void> {
   await bundle("src/client.ts", "node", join(out, "client.js"), false);
   await declarations(out, { client: "src/client.ts", embedded: "src/embedded.ts" });
   writeFileSync(join(out, "needs-bun.js"), NEEDS_BUN);
+  await buildConsole(out);
   for (const [name, packages] of Object.entries(VENDOR)) {
     await bundle(`packaging/vendor/${name}.ts`, "bun", join(out, `vendor/${name}.js`), true);
     // These modules only re-export a package, which works for declarations too.
     cpSync(join(ROOT, `packaging/vendor/${name}.ts`), join(out, `vendor/${name}.d.ts`));
     writeFileSync(join(out, `vendor/${name}.LICENSES`), withDependencies(packages).map(licenceOf).join("\n"));
   }
+}
+
+/** The page with all that it imports, as one JSON file: so it is part of the single program and of bundled applications too. */
+async function buildConsole(out: string): Promise<void> {
+  const entrypoints = [join(ROOT, "src/console/index.html")];
+  const { outputs } = await Bun.build({
+    entrypoints,
+    target: "browser",
+    minify: true,
+    jsx: { importSource: "preact", development: false },
+  });
+  const files = outputs.map(async (file) => ({ name: basename(file.path), type: file.type, text: await file.text() }));
+  writeFileSync(join(out, "console.json"), `${JSON.stringify(await Promise.all(files), null, 2)}\n`);
+  writeFileSync(join(out, "console.LICENSES"), withDependencies(["preact", "uplot"]).map(licenceOf).join("\n"));
 }
 
 function withDependencies(packages: readonly string[]): readonly string[] {
@@ -101,7 +138,7 @@ function withDependencies(packages: readonly string[]): readonly string[] {
 function licenceOf(name: string): string {
   const home = join(ROOT, "node_modules", name);
   const { version, license } = JSON.parse(readFileSync(join(home, "package.json"), "utf8"));
-  const file = [...new Bun.Glob("{LICEN[CS]E,CopyrightNotice}*").scanSync(home)].sort()[0];
+  const file = [...new Bun.Glob("{LICEN[CS]E,licen[cs]e,CopyrightNotice}*").scanSync(home)].sort()[0];
   const text = file === undefined ? noticesOf(name) : readFileSync(join(home, file), "utf8").trim();
   return `${name} ${version}: ${license}\n\n${text}\n`;
 }
@@ -109,8 +146,9 @@ function licenceOf(name: string): string {
 /** For packages without a licence file: the notices that open their sources, and the Apache licence to which these refer. */
 function noticesOf(name: string): string {
   const sources = NOTICES[name];
-  if (sources === undefined) return "";
   const read = (path: string): string => readFileSync(join(ROOT, "node_modules", path), "utf8");
+  if (name in HEADERS) return /\/\*.*?\*\//s.exec(read(`${name}/${HEADERS[name]}`))?.[0] ?? "";
+  if (sources === undefined) return "";
   const notices = sources.map((source) => /^(?:\/\/.*\n)+/.exec(read(`${name}/dist/esm/${source}`))?.[0]);
   return [...notices, read("@grpc/grpc-js/LICENSE").trim()].join("\n");
 }
@@ -152,6 +190,7 @@ async function buildClient(): Promise<void> {
 
 const BUILDS: Readonly<Record<string, () => Promise<void>>> = {
   lib: () => buildLib(process.argv[3] ?? join(ROOT, "lib")),
+  console: () => buildConsole(join(ROOT, "lib")),
   threads: buildThreads,
   program: buildProgram,
   client: buildClient,

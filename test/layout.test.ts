@@ -61,7 +61,9 @@ const ARROWS: Record<string, readonly string[]> = {
   ],
   // The tools that look at files know every format on disk, and nothing that runs.
   tools: ["core", "log", "storage", "cluster", "env-interfaces"],
-  cli: ["client", "sim", "node", "tools", "record", "core", "env"],
+  overview: ["core"],
+  console: ["overview", "core"],
+  cli: ["overview", "client", "sim", "node", "tools", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
   embedded: ["core", "env", "wire", "server", "client", "node"],
@@ -80,7 +82,7 @@ const WORLD: readonly { readonly words: RegExp; readonly except: readonly string
     except: ["src/cli/", "src/client/"],
   },
   { words: /\bMath\.random\b/, except: [] },
-  { words: /\b(setTimeout|setInterval|setImmediate)\b/, except: ["src/cli/", "src/client/"] },
+  { words: /\b(setTimeout|setInterval|setImmediate)\b/, except: ["src/console/", "src/cli/", "src/client/"] },
   { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/cli/"] },
   { words: /["'](node:)?(net|tls)["']/, except: ["src/cli/", "src/client/"] },
   { words: /\bBun\.(listen|connect|udpSocket)\b/, except: ["src/cli/"] },
@@ -190,7 +192,7 @@ test("only src/env touches clock, chance, timers, files and sockets", () => {
   const strays: string[] = [];
   for (const path of production) {
     if (path.startsWith("src/env/")) continue;
-    const code = transpiler.transformSync(sourceOf(path));
+    const code = transpiler.transformSync(sourceOf(path), path.endsWith("x") ? "tsx" : "ts");
     for (const { words, except } of WORLD) {
       const word = words.exec(code)?.[0];
       if (word !== undefined && !except.some((prefix) => path.startsWith(prefix))) strays.push(`${path} says ${word}`);

@@ -126,11 +126,15 @@ async function namedRefusal(
   return isMember ? refusal : new EnvelopeError("NO_MEMBER", refusal.message);
 }
 
-export async function withClient<T>(targets: readonly Target[], run: (client: RespClient) => Promise<T>): Promise<T> {
+export async function withClient<T>(
+  targets: readonly Target[],
+  run: (client: RespClient) => Promise<T>,
+  replyTimeoutMs = REPLY_TIMEOUT_MS,
+): Promise<T> {
   const client = await RespClient.connect({
     targets,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
-    replyTimeoutMs: REPLY_TIMEOUT_MS,
+    replyTimeoutMs,
     protocol: 2,
     bucket: null,
     onPush: () => undefined,

@@ -229,6 +229,7 @@ ${textTable(rows)}
 connect to any of them:  ${typedCommand(`cli --target ${first?.client}`)}${ca === null ? "" : ` --tls-authority ${ca}`}
                          redis-cli -p ${port}${ca === null ? "" : ` --tls --cacert ${ca}`}
                          ${ca === null ? `telnet 127.0.0.1 ${port}` : `openssl s_client -quiet -connect 127.0.0.1:${port}`}
+console:                 ${ca === null ? "http" : "https"}://${first?.http}/
 status:                  ${ca === null ? "http" : "https"}://${first?.http}/status
 stop all:                Ctrl-C
 

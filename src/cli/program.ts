@@ -22,6 +22,7 @@ import { addAudit, addCerts } from "./security-commands.ts";
 import { byGroup, groupOf } from "./setting-groups.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
 import { addExport } from "./transfer/export-command.ts";
+import { addTerminalViews } from "./terminal/commands.ts";
 import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -44,6 +45,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .exitOverride()
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
+  addTerminalViews(program, finish);
   for (const add of [addInspect, addVerify, addSim, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {

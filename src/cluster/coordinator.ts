@@ -19,6 +19,7 @@ import type { Transaction } from "../record/transaction-format.ts";
 import type { BackupAdmin } from "./backup-admin.ts";
 import type { DiskCondition } from "./disk-latency.ts";
 import type { Moments } from "./moments/moments.ts";
+import type { KeyUse } from "./key-use/key-use.ts";
 import type { NodeReport } from "./node-report-format.ts";
 import type { Write, WriteOptions } from "./write.ts";
 
@@ -252,6 +253,8 @@ export interface Coordinator {
   readonly pointsPerShard: number;
   readonly nodeName: string;
   readonly changes: Changes;
+  /** The hottest keys of buckets. */
+  readonly keyUse: Pick<KeyUse, "report">;
   /** What every member understands, so that it may be proposed. */
   readonly features: Features;
   /** Whether clients that write must be paused now; `onRelief` callbacks are called once when that ends. */

@@ -14,6 +14,7 @@ import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { Feature, type Features } from "./features.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
+import { KeyUse } from "./key-use/key-use.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
 import { SessionAdmin } from "./session-admin.ts";
@@ -31,7 +32,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   readonly #sessions: SessionAdmin;
 
   constructor(node: NodeParts) {
-    super(node);
+    super(node, new KeyUse(node.environment.clock, node.questions));
     this.#node = node;
     this.shardCount = node.lanes.length;
     this.pointsPerShard = node.tokens.pointsPerShard;

@@ -16,6 +16,7 @@ import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./coordi
 import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./dispatcher.ts";
 import { Feature } from "./features.ts";
 import { FENCED } from "./fence-set.ts";
+import type { KeyUse } from "./key-use/key-use.ts";
 import type { Lane } from "./lane.ts";
 import { ConnectionOrdering } from "./operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./own-times.ts";
@@ -29,13 +30,15 @@ type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: Conne
 export class Router {
   readonly dispatcher: Dispatcher;
   readonly commits: Commits;
+  readonly keyUse: KeyUse;
   #lastOrdering = 0;
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round" };
 
-  constructor(node: RoutingParts) {
+  constructor(node: RoutingParts, keyUse: KeyUse) {
+    this.keyUse = keyUse;
     this.#node = node;
     this.dispatcher = new Dispatcher(node);
     this.commits = new Commits(node, this.dispatcher);
@@ -44,6 +47,7 @@ export class Router {
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
     if (ordering.keyOrder?.holds(write.key) === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
+    if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     if (aheadMs !== 0) write.expiryMs = expiryBy(write.expiryMs, aheadMs);
@@ -69,6 +73,7 @@ export class Router {
     ownWaiter: Waiter,
     tag: number,
   ): void {
+    if (this.keyUse.isOn) this.keyUse.count(bucket.name, key, false);
     if (ordering.keyOrder?.holds(key) === true)
       return this.#readLater(copyOf(key), metadataOnly, { bucket, ordering, waiter: ownWaiter, tag });
     const { aheadMs } = this.#node.time;
@@ -115,6 +120,7 @@ export class Router {
     const ownedKeys = transactionKeys(owned);
     inKeyOrder(ordering, ownedKeys, (done) => {
       if (!isFree && this.#transactAtOnce(origin, owned, ownedKeys, options)) return done();
+      this.keyUse.countTransaction(bucket.name, owned);
       this.commits.run(ordering, transactionJob(bucket.name, owned, options), (result) => {
         waiter.resolve(tag, result);
         done();
@@ -127,6 +133,7 @@ export class Router {
   }
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork, waiter: Waiter, tag: number): void {
+    if (this.keyUse.isOn) for (const one of work.keys) this.keyUse.count(one.bucket, rangeOf(one.key), one.isExclusive);
     inKeyOrder(
       ordering,
       work.keys.map(({ key }) => key),
@@ -157,6 +164,7 @@ export class Router {
     if (value.length > this.#node.settings.valueBytesMax)
       waiter.resolve(tag, tooLong(value.length, this.#node.settings.valueBytesMax));
     else {
+      this.keyUse.countTransaction(bucket.name, transaction);
       const write = new Write().set(CommandType.transaction, rangeOf(keys[0]!), rangeOf(value));
       this.write(ordering, bucket, options === undefined ? write : write.with(options), waiter, tag);
     }
@@ -200,6 +208,7 @@ export class Router {
     waiter: Waiter,
     tag: number,
   ): void {
+    if (this.keyUse.isOn) this.keyUse.count(bucket.name, range, false);
     const key = copyOf(range);
     const read = { type: "stamped", bucket: bucket.id, key, metadataOnly, isWatched: false } as const;
     this.#askKey(read, { bucket, ordering, waiter, tag });

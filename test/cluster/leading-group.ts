@@ -9,6 +9,7 @@ import { ClusterTime } from "../../src/cluster/cluster-time.ts";
 import { ALL_FEATURES } from "../../src/cluster/features.ts";
 import type { GroupOptions } from "../../src/cluster/group-events.ts";
 import { Lane } from "../../src/cluster/lane.ts";
+import { KeyUse } from "../../src/cluster/key-use/key-use.ts";
 import { Router } from "../../src/cluster/router.ts";
 import { ShardGroup } from "../../src/cluster/shard-group.ts";
 import { Write } from "../../src/cluster/write.ts";
@@ -256,16 +257,19 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
   const backlog = new Backlog();
   const lanes = shards.map(({ group }, shard) => new Lane(group, { ...host, wake: () => backlog.noteWaiting(shard) }));
   backlog.lanes = lanes;
-  const router = new Router({
-    lanes,
-    catalog,
-    tokens: new TokenTable(shards.length),
-    time: new ClusterTime(clock, QUIET),
-    settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
-    commonValueBytesMax: 1 << 20,
-    features: ALL_FEATURES,
-    random: new Random(1),
-  });
+  const router = new Router(
+    {
+      lanes,
+      catalog,
+      tokens: new TokenTable(shards.length),
+      time: new ClusterTime(clock, QUIET),
+      settings: { requestTimeoutMs: REQUEST_TIMEOUT_MS, valueBytesMax: 1 << 20 },
+      commonValueBytesMax: 1 << 20,
+      features: ALL_FEATURES,
+      random: new Random(1),
+    },
+    new KeyUse(new StillClock(), { serve: () => undefined }),
+  );
   return Object.assign(router, {
     backlog,
     pump: () => backlog.pump(),

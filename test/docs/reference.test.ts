@@ -117,6 +117,8 @@ const OPTION_PAGES: Readonly<Record<string, string>> = {
   export: "docs/import.md",
   backup: "docs/backup.md",
   restore: "docs/backup.md",
+  top: "docs/terminal.md",
+  explore: "docs/terminal.md",
   sim: "docs/simulation.md",
 };
 

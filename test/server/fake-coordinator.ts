@@ -51,6 +51,7 @@ const NUMBERED = 16;
 const I64_MAX = 2n ** 63n - 1n;
 
 export class FakeCoordinator implements Coordinator {
+  readonly keyUse = { report: async (bucket: string) => ({ bucket, hottest: [] }) };
   /** How far the stamps of all shards are ahead of the wall clock. */
   aheadMs = 0;
   readonly pointsPerShard = 64;

@@ -187,6 +187,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   "bucket list": LOGIN,
   /** It counts the keys. */
   "bucket info": onNamedBucket("countKeys"),
+  "bucket hotkeys": onNamedBucket("scan"),
   "bucket create": onNamedBucket("createBucket"),
   "bucket alter": onNamedBucket("configureBucket"),
   "bucket drop": onNamedBucket("dropBucket"),

@@ -13,6 +13,7 @@ import {
 import { countBucket, emptyBuckets, NUMBERED_BUCKETS, numberedBucket, whenDone } from "./kit/bucket-steps.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { bucketCommand, type CommandEntry, type CommandHandler } from "../command-table.ts";
+import { hotKeys } from "./kit/hot-keys.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { ACT_NOT_RECORDED, INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../texts.ts";
 import { type Done, replyLater, replyWhenDone } from "./kit/replies.ts";
@@ -25,6 +26,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
     ...containerCommand("bucket", "Buckets as a whole", [
       subcommand("list", 2, "", "The names of all buckets.", listBuckets),
       subcommand("info", 3, "<name>", "What the bucket holds, and its limits.", bucket),
+      subcommand("hotkeys", 3, "<name>", "The keys that are used most, as JSON.", hotKeys),
       subcommand("create", -3, "<name> [<option> <value> ...]", "Create a bucket.", bucket),
       subcommand("alter", -5, "<name> HISTORY|CHANGES <duration> ...", "Change what the bucket keeps.", bucket),
       subcommand("drop", 3, "<name>", "Remove a bucket with all its keys.", bucket),

@@ -8,6 +8,7 @@ import { BACKUP_ROUTES } from "./routes/backups.ts";
 import { BATCH_ROUTES } from "./routes/batches.ts";
 import { BUCKET_ROUTES } from "./routes/buckets.ts";
 import { CHANGE_ROUTES } from "./routes/changes.ts";
+import { CONSOLE_ROUTES } from "./routes/console.ts";
 import { HEALTH_ROUTES } from "./routes/health.ts";
 import { MONITOR_ROUTES } from "./routes/monitor.ts";
 import { KEY_ROUTES } from "./routes/keys.ts";
@@ -26,6 +27,7 @@ export const ROUTES: readonly Route[] = [
   ...SESSION_ROUTES,
   ...USER_ROUTES,
   ...BACKUP_ROUTES,
+  ...CONSOLE_ROUTES,
   ...HEALTH_ROUTES,
   ...MONITOR_ROUTES,
   route({

@@ -1,0 +1,77 @@
+/** `explore`: the key space of a bucket by prefix. A screen on a terminal; otherwise one level or one value, as text or JSON. */
+import { bytes } from "../../client/codec.ts";
+import type { Bucket, Database } from "../../client/database.ts";
+import type { Target } from "../../client/target.ts";
+import { showKey, textIn, typedKey } from "../../core/shown-bytes.ts";
+import { describeValue, ExploreScreen, groupList } from "./explore-screen.ts";
+import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
+import { connectTo } from "./nodes.ts";
+import { isTerminal, printJson, printList } from "./output.ts";
+
+export interface ExploreOptions {
+  readonly bucket?: string;
+  readonly prefix: string;
+  readonly from?: string;
+  readonly key?: string;
+  readonly separators: string;
+  readonly limit: number;
+  readonly exact: boolean;
+  readonly json: boolean;
+}
+
+export async function runExplore(targets: readonly Target[], options: ExploreOptions): Promise<number> {
+  await using database = await connectTo(targets);
+  const bucket = database.bucket(options.bucket ?? (await defaultBucket(database)), { codec: bytes });
+  if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options.json);
+  const { prefix, from = prefix, separators, limit: entriesMax, exact: isExact } = options;
+  const survey = { prefix: typedKey(prefix), from: typedKey(from), separators, entriesMax, isExact };
+  if (options.json || !isTerminal()) await printLevel(bucket, survey, options.json);
+  else {
+    const { showScreen } = await import("./show-screen.ts");
+    const screen = new ExploreScreen(database, bucket.name, survey);
+    await showScreen(screen);
+    screen.stop();
+  }
+  return 0;
+}
+
+/** 0, or the first one for a user who does not see it. */
+async function defaultBucket(database: Database): Promise<string> {
+  const names = (await database.buckets.list()).map(({ name }) => name);
+  return names.includes("0") ? "0" : (names[0] ?? "0");
+}
+
+async function printLevel(bucket: Bucket<Uint8Array>, survey: Survey, isJson: boolean): Promise<void> {
+  const groups: KeyGroup[] = [];
+  const nextKey = await surveyKeys(bucket, survey, groups, new AbortController().signal);
+  const next = nextKey === null ? null : showKey(nextKey);
+  const entries = groups.map((group) => ({ ...group, name: showKey(group.name) }));
+  if (isJson) return printJson({ bucket: bucket.name, prefix: showKey(survey.prefix), entries, next });
+  printList(groupList(), groups);
+  if (next !== null) process.stdout.write(`There are more. The next page begins --from this key: ${next}\n`);
+}
+
+async function printValue(bucket: Bucket<Uint8Array>, key: Uint8Array, isJson: boolean): Promise<number> {
+  const found = await bucket.getVersioned(key);
+  if (found === undefined) {
+    process.stderr.write(`envelopedb: there is no key ${showKey(key)}\n`);
+    return 1;
+  }
+  const { value, version, expiresAt } = found;
+  if (isJson) {
+    const text = textIn(value);
+    const content = text === null ? { valueBase64: value.toBase64() } : { value: text };
+    printJson({
+      bucket: bucket.name,
+      key: showKey(key),
+      bytes: value.length,
+      version: String(version),
+      expiresAt,
+      ...content,
+    });
+  } else {
+    const { summary, text } = describeValue(found);
+    process.stdout.write(`${summary}\n${text}\n`);
+  }
+  return 0;
+}

@@ -1,0 +1,74 @@
+/**
+ * One level of a bucket's key space: the keys below a prefix, grouped up to the next separator, like a directory. Keys of a group
+ * are neighbours in a scan. After a limit the scan skips the rest of the group, so a huge group does not hide the following ones.
+ */
+import type { Bucket, Entry } from "../../client/database.ts";
+
+const GROUP_KEYS_MAX = 10_000;
+const GROUP_BYTES_MAX = 16 * 1024 * 1024;
+
+export interface Survey {
+  readonly prefix: Uint8Array;
+  /** The first key to look at. */
+  readonly from: Uint8Array;
+  /** ASCII characters; each ends a group. */
+  readonly separators: string;
+  readonly entriesMax: number;
+  /** Reads groups of any size to their end. */
+  readonly isExact: boolean;
+}
+
+export interface KeyGroup {
+  readonly kind: "prefix" | "key";
+  readonly name: Uint8Array;
+  keys: number;
+  /** Of keys and values. */
+  bytes: number;
+  /** False: there are at least this many keys and bytes. */
+  isComplete: boolean;
+}
+
+/** Fills `groups` while it reads. Returns the `from` of the next page, or null after the last one. */
+export async function surveyKeys(
+  bucket: Bucket<Uint8Array>,
+  survey: Survey,
+  groups: KeyGroup[],
+  signal: AbortSignal,
+): Promise<Uint8Array | null> {
+  const { prefix, entriesMax, isExact } = survey;
+  const separators = Buffer.from(survey.separators);
+  for (let start: Uint8Array | null = survey.from; start !== null; ) {
+    const scan: AsyncIterable<Entry<Uint8Array>> = bucket.scan({ prefix, start, signal });
+    let group: KeyGroup | null = null;
+    start = null;
+    for await (const { keyBytes, value } of scan) {
+      const end = keyBytes.findIndex((byte, i) => i >= prefix.length && separators.includes(byte)) + 1;
+      const name = end === 0 ? keyBytes : keyBytes.subarray(0, end);
+      if (group === null || Buffer.compare(group.name, name) !== 0) {
+        if (group !== null) group.isComplete = true;
+        if (groups.length === entriesMax) return Uint8Array.from(name);
+        group = {
+          kind: end === 0 ? "key" : "prefix",
+          name: Uint8Array.from(name),
+          keys: 0,
+          bytes: 0,
+          isComplete: false,
+        };
+        groups.push(group);
+      } else if (!isExact && (group.keys >= GROUP_KEYS_MAX || group.bytes >= GROUP_BYTES_MAX)) {
+        start = group.name.with(-1, group.name.at(-1)! + 1);
+        break;
+      }
+      group.keys += 1;
+      group.bytes += keyBytes.length + value.length;
+    }
+    if (group !== null) group.isComplete = start === null;
+  }
+  return null;
+}
+
+/** The prefix of the level above. */
+export function parentOf(prefix: Uint8Array, separators: string): Uint8Array {
+  const end = prefix.subarray(0, -1).findLastIndex((byte) => separators.includes(String.fromCharCode(byte)));
+  return prefix.subarray(0, end + 1);
+}

@@ -1,0 +1,90 @@
+/**
+ * The hottest keys of a bucket and the number of its distinct keys in use. A node counts the operations of its own clients, and
+ * only for buckets about which a report was requested lately. Otherwise an operation costs one test of `isOn`, and the sketches
+ * are not even loaded. A report covers the present period and the one before it. Main thread only.
+ */
+import type { KeyUseReport } from "../../core/key-use-report.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type ByteRange, rangeOf } from "../../record/command-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import type { NodeQuestions } from "../node-questions.ts";
+import type { KeyTally, TallySummary } from "./key-tally.ts";
+
+const TOPIC = "keyUse";
+const PERIOD_MS = 30_000;
+/** One more replaces the bucket whose last report is oldest. */
+const BUCKETS_MAX = 16;
+
+type Questions = Pick<NodeQuestions, "serve" | "askAll">;
+
+interface Watch {
+  readonly present: KeyTally;
+  readonly previous: KeyTally | null;
+  /** In the present period. */
+  wasAsked: boolean;
+}
+
+export class KeyUse {
+  /** Whether any bucket is counted. */
+  isOn = false;
+  readonly #clock: Clock;
+  readonly #questions: Questions;
+  readonly #watches = new Map<string, Watch>();
+
+  constructor(clock: Clock, questions: Questions) {
+    this.#clock = clock;
+    this.#questions = questions;
+    questions.serve(TOPIC, (bucket) => (typeof bucket === "string" ? this.#summaries(bucket) : []));
+  }
+
+  count(bucket: string, key: ByteRange, isWrite: boolean): void {
+    this.#watches.get(bucket)?.present.add(key, isWrite);
+  }
+
+  countTransaction(bucket: string, { operations }: Transaction): void {
+    if (!this.isOn) return;
+    for (const one of operations) this.count(one.bucket ?? bucket, rangeOf(one.key), one.kind === "write");
+  }
+
+  /** Asks all nodes, which thereby begin or continue to count. */
+  async report(bucket: string): Promise<KeyUseReport> {
+    const { mergeTallies } = await import("./key-tally.ts");
+    return new Promise((resolve) =>
+      this.#questions.askAll<TallySummary[]>(TOPIC, bucket, ({ nodes }) => {
+        const missingNodes = nodes.filter(({ report }) => report === null).map(({ name }) => name);
+        resolve({ bucket, ...mergeTallies(nodes.flatMap(({ report }) => report ?? [])), missingNodes });
+      }),
+    );
+  }
+
+  #summaries(bucket: string): TallySummary[] {
+    const watch = this.#watches.get(bucket);
+    if (watch === undefined) {
+      void import("./key-tally.ts").then(({ KeyTally }) =>
+        this.#begin(bucket, () => new KeyTally(this.#clock.monotonicMs())),
+      );
+      return [];
+    }
+    watch.wasAsked = true;
+    this.#watches.delete(bucket);
+    this.#watches.set(bucket, watch);
+    return [watch.present, watch.previous].flatMap((tally) => tally?.summary(this.#clock.monotonicMs()) ?? []);
+  }
+
+  #begin(bucket: string, newTally: () => KeyTally): void {
+    if (this.#watches.has(bucket)) return;
+    if (this.#watches.size === BUCKETS_MAX) this.#watches.delete(this.#watches.keys().next().value!);
+    this.#watches.set(bucket, { present: newTally(), previous: null, wasAsked: true });
+    if (!this.isOn) this.#clock.after(PERIOD_MS, () => this.#endPeriod(newTally));
+    this.isOn = true;
+  }
+
+  #endPeriod(newTally: () => KeyTally): void {
+    for (const [bucket, { present, wasAsked }] of this.#watches) {
+      if (wasAsked) this.#watches.set(bucket, { present: newTally(), previous: present, wasAsked: false });
+      else this.#watches.delete(bucket);
+    }
+    this.isOn = this.#watches.size > 0;
+    if (this.isOn) this.#clock.after(PERIOD_MS, () => this.#endPeriod(newTally));
+  }
+}

@@ -1,0 +1,107 @@
+/** Requests of the console to the REST interface of the node that served it. */
+
+const TIMEOUT_MS = 30_000;
+
+export interface Grant {
+  readonly bucket: string;
+  readonly prefix?: string;
+  readonly prefixBase64?: string;
+  readonly rights: readonly string[];
+}
+
+export interface Session {
+  readonly loginRequired: boolean;
+  readonly user: string | null;
+  readonly csrfToken: string | null;
+}
+
+export class ApiError extends Error {
+  /** 0: no answer. */
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** main.tsx keeps it current. */
+export const login = { csrfToken: "", onEnded: (): void => undefined };
+
+interface Sent {
+  readonly body?: BodyInit;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+}
+
+interface Answer {
+  readonly headers: Headers;
+  readonly bytes: Uint8Array<ArrayBuffer>;
+}
+
+export function textOfAnswer({ bytes }: Answer): string {
+  return new TextDecoder().decode(bytes);
+}
+
+/** `path` is below /v1/. The address is relative, so the console also works below a path of a proxy. Throws ApiError. */
+export async function request(
+  method: string,
+  path: string,
+  { body, headers, timeoutMs = TIMEOUT_MS }: Sent = {},
+): Promise<Answer> {
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(), timeoutMs);
+  const init = {
+    method,
+    body: body ?? null,
+    headers: { "x-csrf-token": login.csrfToken, ...headers },
+    signal: timeout.signal,
+  };
+  const response = await fetch(`../v1/${path}`, init).catch(() => null);
+  const content = await (response?.ok ? response.arrayBuffer() : response?.json())?.catch(() => null);
+  clearTimeout(timer);
+  if (response === null || (response.ok && content === null)) {
+    throw new ApiError(
+      0,
+      `The node does not answer.${method === "GET" ? "" : " The change may or may not have been made."}`,
+    );
+  }
+  if (response.ok) return { headers: response.headers, bytes: new Uint8Array(content) };
+  if (response.status === 401 && path !== "session") login.onEnded();
+  throw new ApiError(response.status, content?.error?.message ?? `The answer has the status ${response.status}.`);
+}
+
+export async function get<Reply>(path: string, sent?: Sent): Promise<Reply> {
+  return JSON.parse(textOfAnswer(await request("GET", path, sent)));
+}
+
+export function send(method: string, path: string, body?: object): Promise<Answer> {
+  return request(method, path, body && { body: JSON.stringify(body), headers: { "content-type": "application/json" } });
+}
+
+export function bucketPath(bucket: string): string {
+  return `buckets/${encodeURIComponent(bucket)}`;
+}
+
+export interface Bucket {
+  readonly name: string;
+  readonly durability: string;
+  /** 0: no limit. */
+  readonly quotaBytes: number;
+  readonly quotaKeys: number;
+  readonly rate: number;
+  /** In milliseconds; 0: off. */
+  readonly history: number;
+  readonly changes: number;
+}
+
+/** Buckets 1 to 15 exist for SELECT of Redis clients, and are mostly unused. */
+export function isSpareBucket(name: string): boolean {
+  return /^([1-9]|1[0-5])$/.test(name);
+}
+
+/** The spare ones last. */
+export async function listBuckets(): Promise<readonly Bucket[]> {
+  const rank = ({ name }: Bucket): number => (isSpareBucket(name) ? Number(name) : 0);
+  return (await get<{ buckets: Bucket[] }>("buckets")).buckets.sort((a, b) => rank(a) - rank(b));
+}

@@ -1,0 +1,163 @@
+/** What surrounds every page: navigation, the health of the cluster, theme and user. */
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { link, useAddress } from "./address.ts";
+import type { Session } from "./api.ts";
+import { useLive } from "./live.ts";
+import { BackupsPage } from "./pages/backups.tsx";
+import { BucketsPage } from "./pages/buckets.tsx";
+import { ChartsPage } from "./pages/charts.tsx";
+import { ClusterPage } from "./pages/cluster.tsx";
+import { HotKeysPage } from "./pages/hot-keys.tsx";
+import { EventsPage, SlowPage } from "./pages/journals.tsx";
+import { KeysPage } from "./pages/keys.tsx";
+import { SettingsPage } from "./pages/settings.tsx";
+import { ShardPage } from "./pages/shard.tsx";
+import { UsersPage } from "./pages/users.tsx";
+import { Button, Choice } from "./parts/forms.tsx";
+import { Badge, Empty, Failure, Name } from "./parts/layout.tsx";
+
+/** An icon is a path in a square of 20. */
+const SECTIONS = {
+  Monitor: [
+    { path: "cluster", title: "Cluster", Page: ClusterPage, icon: "M3 3h14v6H3zM3 11h14v6H3zM6 6h1M6 14h1" },
+    { path: "charts", title: "Charts", Page: ChartsPage, icon: "M3 3v14h14M6 13l3-5 3 3 5-6" },
+    { path: "shards", title: "Shards", Page: ShardPage, icon: "M10 3l7 4-7 4-7-4zM3 10.5l7 4 7-4M3 14l7 4 7-4" },
+    { path: "slow", title: "Slow operations", Page: SlowPage, icon: "M3 10a7 7 0 1 0 14 0 7 7 0 1 0-14 0M10 6v4l3 2" },
+    { path: "events", title: "Events", Page: EventsPage, icon: "M3 5h1M7 5h10M3 10h1M7 10h10M3 15h1M7 15h10" },
+  ],
+  Data: [
+    { path: "keys", title: "Keys", Page: KeysPage, icon: "M2 10a3 3 0 1 0 7 0 3 3 0 1 0-7 0M9 10h9v3M14 10v3" },
+    { path: "hot-keys", title: "Hot keys", Page: HotKeysPage, icon: "M11 2l-7 9h5v7l7-9h-5z" },
+    {
+      path: "buckets",
+      title: "Buckets",
+      Page: BucketsPage,
+      icon: "M3 5c0-3 14-3 14 0s-14 3-14 0l2 11c1 2 9 2 10 0l2-11",
+    },
+  ],
+  Manage: [
+    {
+      path: "users",
+      title: "Users and tokens",
+      Page: UsersPage,
+      icon: "M7 6a3 3 0 1 0 6 0 3 3 0 1 0-6 0M4 17c0-7 12-7 12 0",
+    },
+    { path: "backups", title: "Backups", Page: BackupsPage, icon: "M2 4h16v4H2zM4 8v9h12V8M8 11h4" },
+    { path: "settings", title: "Settings", Page: SettingsPage, icon: "M3 6h14M3 14h14M7 3v6M13 11v6" },
+  ],
+};
+const HEALTH_TONES = { healthy: "good", degraded: "warn", unavailable: "bad" } as const;
+
+interface FrameProps {
+  readonly session: Session;
+  readonly onLogOut: () => void;
+}
+
+export function Frame(props: FrameProps): VNode {
+  const { page, query } = useAddress();
+  const { data: live, error } = useLive();
+  const { title = "No such page", Page } =
+    Object.values(SECTIONS)
+      .flat()
+      .find(({ path }) => path === page) ?? {};
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => {
+    document.title = `${title} · EnvelopeDB`;
+    // After a link was followed, keyboard and screen reader continue in the new page.
+    if (document.activeElement?.tagName === "A") heading.current?.focus();
+    scrollTo(0, 0);
+  }, [title]);
+  return (
+    <div class="frame">
+      <Sidebar {...props} page={page} onSkip={() => heading.current?.focus()} />
+      <main>
+        <div class="page-head">
+          <div>
+            <h1 ref={heading} tabIndex={-1}>
+              {title}
+            </h1>
+            <p class="muted">
+              {live ? (
+                <>
+                  <Name text={live.overview.cluster} /> · connected to <Name text={live.overview.node} />
+                </>
+              ) : (
+                "Connecting…"
+              )}
+            </p>
+          </div>
+          <div role="status">
+            {error ? (
+              <Badge tone="bad">no connection</Badge>
+            ) : (
+              live && <Badge tone={HEALTH_TONES[live.overview.health]}>{live.overview.health}</Badge>
+            )}
+          </div>
+        </div>
+        {Page === undefined ? <Empty>Choose a page from the menu.</Empty> : live && <Page live={live} query={query} />}
+        <div class="toast">
+          <Failure error={error && new Error(`The figures are out of date. ${error.message}`)} />
+        </div>
+      </main>
+    </div>
+  );
+}
+
+function Sidebar({
+  page,
+  session,
+  onLogOut,
+  onSkip,
+}: FrameProps & { readonly page: string; readonly onSkip: () => void }): VNode {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <header class={isOpen ? "sidebar open" : "sidebar"}>
+      <button type="button" class="skip" onClick={onSkip}>
+        Skip to content
+      </button>
+      <span class="brand">EnvelopeDB</span>
+      <button type="button" class="menu" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        Menu
+      </button>
+      <nav aria-label="Pages">
+        {Object.entries(SECTIONS).map(([section, pages]) => (
+          <div key={section}>
+            <p>{section}</p>
+            {pages.map(({ path, title, icon }) => (
+              <a
+                key={path}
+                href={link(path)}
+                aria-current={path === page ? "page" : undefined}
+                onClick={() => setOpen(false)}
+              >
+                <svg viewBox="0 0 20 20" aria-hidden="true">
+                  <path d={icon} />
+                </svg>
+                {title}
+              </a>
+            ))}
+          </div>
+        ))}
+      </nav>
+      <div class="account">
+        <Choice
+          label="Theme"
+          value={document.documentElement.dataset["theme"] ?? ""}
+          options={["system", "light", "dark"]}
+          onChange={setTheme}
+        />
+        {session.loginRequired && (
+          <Button onClick={onLogOut}>
+            Log out <Name text={session.user ?? ""} />
+          </Button>
+        )}
+      </div>
+    </header>
+  );
+}
+
+function setTheme(theme: string): void {
+  document.documentElement.dataset["theme"] = theme;
+  localStorage.setItem("theme", theme);
+}

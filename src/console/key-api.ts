@@ -1,0 +1,77 @@
+/** Requests on keys. The console holds a key as its shown text (core/shown-bytes.ts) and sends it as base64url. */
+import { showKey, typedKey } from "../core/shown-bytes.ts";
+import { ApiError, bucketPath, request, textOfAnswer } from "./api.ts";
+
+const PAGE_KEYS = 50;
+
+export interface KeyPlace {
+  readonly bucket: string;
+  readonly name: string;
+}
+
+export interface StoredValue {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly etag: string;
+  readonly expiresAtMs: number | null;
+}
+
+export interface KeyPage {
+  readonly keys: readonly { readonly name: string; readonly expiresAtMs: number | null }[];
+  readonly hasMore: boolean;
+}
+
+export function base64Of(name: string): string {
+  return btoa(Array.from(typedKey(name), (byte) => String.fromCharCode(byte)).join(""));
+}
+
+function encoded(name: string): string {
+  return base64Of(name).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") || "=";
+}
+
+/** Replies have bytes in one of two fields. */
+export function bytesOf(text: string | undefined, base64: string | undefined): Uint8Array {
+  return base64 === undefined
+    ? new TextEncoder().encode(text)
+    : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+}
+
+export function keyPath({ bucket, name }: KeyPlace, part = ""): string {
+  return `${bucketPath(bucket)}/keys/${encoded(name)}${part}?keyEncoding=base64url`;
+}
+
+export async function listKeys(bucket: string, prefix: string, after: string | undefined): Promise<KeyPage> {
+  const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(PAGE_KEYS + 1) });
+  if (prefix !== "") query.set("prefix", encoded(prefix));
+  if (after !== undefined) query.set("after", encoded(after));
+  const lines = textOfAnswer(await request("GET", `${bucketPath(bucket)}/keys?${query}`)).split("\n");
+  const keys = lines
+    .filter((line) => line !== "")
+    .map((line) => {
+      const { key, keyBase64, expiresAtMs = null, error } = JSON.parse(line);
+      if (error !== undefined) throw new Error(error.message);
+      return { name: showKey(bytesOf(key, keyBase64)), expiresAtMs };
+    });
+  return { keys: keys.slice(0, PAGE_KEYS), hasMore: keys.length > PAGE_KEYS };
+}
+
+export async function readKey(place: KeyPlace): Promise<StoredValue> {
+  const { headers, bytes } = await request("GET", keyPath(place));
+  const expiry = headers.get("envelope-expires-at");
+  return { bytes, etag: headers.get("etag") ?? "", expiresAtMs: expiry === null ? null : Number(expiry) };
+}
+
+/** Replaces the version that the user has seen (null: none) and keeps the expiry. Without `value` it deletes the key. */
+export async function changeKey(place: KeyPlace, seen: StoredValue | null, value?: Uint8Array): Promise<void> {
+  const headers = seen === null ? { "if-none-match": "*" } : { "if-match": seen.etag };
+  try {
+    if (value === undefined) await request("DELETE", keyPath(place), { headers });
+    else await request("PUT", `${keyPath(place)}&keepTtl=true`, { headers, body: Uint8Array.from(value) });
+  } catch (cause) {
+    if (!(cause instanceof ApiError) || cause.status !== 412) throw cause;
+    throw new Error(
+      seen === null
+        ? "This key exists already."
+        : "The key has changed since it was loaded, so nothing was done. Reload it and try again.",
+    );
+  }
+}

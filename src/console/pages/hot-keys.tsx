@@ -1,0 +1,87 @@
+/** The hottest keys of a bucket, and how many different keys are in use. The nodes count while this page asks. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { HotKey, KeyUseReport } from "../../core/key-use-report.ts";
+import { showCount, showMs, showPercent, showRate } from "../../core/quantities.ts";
+import { go, link, type PageProps } from "../address.ts";
+import { bucketPath, get, listBuckets } from "../api.ts";
+import { POLL_MS } from "../live.ts";
+import { Button, Choice } from "../parts/forms.tsx";
+import { Bar, Card, Tiles, whenLoaded } from "../parts/layout.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { useLoaded } from "../use-loaded.ts";
+
+export function HotKeysPage({ live, query }: PageProps): VNode {
+  const [busiest] = useState(
+    () => live.overview.buckets.toSorted((a, b) => (b.opsPerSecond ?? 0) - (a.opsPerSecond ?? 0))[0]?.name,
+  );
+  return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => {
+    const names = buckets.map(({ name }) => name);
+    return <KeyUse names={names} bucket={query.bucket ?? names.find((name) => name === busiest) ?? names[0] ?? "0"} />;
+  });
+}
+
+function KeyUse({ names, bucket }: { readonly names: readonly string[]; readonly bucket: string }): VNode {
+  const [isPaused, setPaused] = useState(false);
+  const report = useLoaded(
+    bucket,
+    () => get<KeyUseReport>(`${bucketPath(bucket)}/hot-keys`),
+    isPaused ? {} : { everyMs: POLL_MS },
+  );
+  return (
+    <>
+      <div class="toolbar">
+        <Choice label="Bucket" value={bucket} options={names} onChange={(other) => go("hot-keys", { bucket: other })} />
+        <Button onClick={() => setPaused(!isPaused)}>{isPaused ? "Resume" : "Pause"}</Button>
+      </div>
+      {whenLoaded(report, reportView)}
+    </>
+  );
+}
+
+function reportView({ bucket, windowMs, operations, distinctKeys, hottest, missingNodes }: KeyUseReport): VNode {
+  const uses = (key: HotKey | undefined): number => (key === undefined ? 0 : key.reads + key.writes);
+  const rate = (count: number): string => showRate((1000 * count) / Math.max(1, windowMs));
+  const columns: readonly Column<HotKey>[] = [
+    [
+      "Key",
+      14,
+      ({ key, isCut }) => (
+        <a class="key-name" href={link("keys", isCut ? { bucket, prefix: key } : { bucket, key })}>
+          <bdi>
+            {key.trim() === "" ? `“${key}”` : key}
+            {isCut && "…"}
+          </bdi>
+        </a>
+      ),
+    ],
+    ["Share", 5, (key) => showPercent(uses(key) / operations), "number"],
+    ["Relative use", 12, (key) => <Bar share={uses(key) / uses(hottest[0])} />],
+    ["Reads", 7, ({ reads }) => rate(reads), "number"],
+    ["Writes", 7, ({ writes }) => rate(writes), "number"],
+  ];
+  return (
+    <>
+      <Tiles
+        tiles={[
+          ["Distinct keys in use", showCount(distinctKeys, "key"), "an estimate"],
+          ["Load", rate(operations), showCount(operations, "operation")],
+          ["Hottest key", showPercent(uses(hottest[0]) / operations), "of all operations"],
+          [
+            "Period",
+            showMs(windowMs),
+            missingNodes.length === 0 ? "on all nodes" : `without ${missingNodes.join(", ")}`,
+          ],
+        ]}
+      />
+      <Card title="Hottest keys" aside="The nodes count only while this page is open.">
+        <Table
+          label="Hottest keys"
+          columns={columns}
+          rows={hottest}
+          empty="No key of this bucket has been read or written in this period."
+        />
+      </Card>
+    </>
+  );
+}

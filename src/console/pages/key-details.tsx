@@ -1,0 +1,137 @@
+/** One key in the browser: value, expiry and history. An edit or deletion applies only to the version that is shown. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { showBytes, showCount, showMs } from "../../core/quantities.ts";
+import { link } from "../address.ts";
+import { get, send } from "../api.ts";
+import { bytesOf, changeKey, type KeyPlace, keyPath, readKey, type StoredValue } from "../key-api.ts";
+import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx";
+import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
+import { editedValue, ValueFields, ValueView } from "../parts/value.tsx";
+import { useLoaded } from "../use-loaded.ts";
+
+const EDITED_BYTES_MAX = 1024 * 1024;
+const VERSIONS_MAX = 50;
+
+interface DetailsProps extends KeyPlace {
+  readonly revision: number;
+  readonly nowMs: number;
+  readonly hasHistory: boolean;
+  readonly onChange: () => void;
+  readonly onDelete: () => void;
+}
+
+export function KeyDetails(props: DetailsProps): VNode {
+  const { name, revision, nowMs, hasHistory } = props;
+  const stored = useLoaded("value", () => readKey(props), { revision });
+  return (
+    <>
+      <Card
+        title={<bdi class="key-name">{name.trim() === "" ? `“${name}”` : name}</bdi>}
+        aside={stored.data && !stored.error && <Actions {...props} seen={stored.data} />}
+      >
+        {whenLoaded(stored, ({ bytes, expiresAtMs }) => (
+          <>
+            <div class="row">
+              <Badge tone="plain">{showBytes(bytes.length)}</Badge>
+              {expiresAtMs === null ? (
+                <Badge tone="plain">no expiry</Badge>
+              ) : (
+                <Badge tone="warn">
+                  {expiresAtMs > nowMs ? `expires in ${showMs(expiresAtMs - nowMs)}` : "expired"}
+                </Badge>
+              )}
+            </div>
+            <ValueView bytes={bytes} />
+          </>
+        ))}
+      </Card>
+      <Card title="History">
+        {hasHistory ? (
+          <History {...props} />
+        ) : (
+          <p class="muted">
+            This bucket keeps no earlier versions. Switch its history on under <a href={link("buckets")}>Buckets</a>.
+          </p>
+        )}
+      </Card>
+    </>
+  );
+}
+
+function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode {
+  const setTtl = (ttlMs: number): Promise<unknown> =>
+    ttlMs === 0 ? send("DELETE", keyPath(place, "/ttl")) : send("PUT", keyPath(place, "/ttl"), { ttlMs });
+  const download = (): void => {
+    const href = URL.createObjectURL(new Blob([seen.bytes], { type: "application/octet-stream" }));
+    Object.assign(document.createElement("a"), { href, download: "value.bin" }).click();
+    URL.revokeObjectURL(href);
+  };
+  return (
+    <>
+      {seen.bytes.length <= EDITED_BYTES_MAX && (
+        <DialogButton
+          label="Edit"
+          title={`Edit ${place.name}`}
+          action="Save"
+          submit={(form) => changeKey(place, seen, editedValue(form)).then(onChange)}
+        >
+          <ValueFields key={seen.etag} bytes={seen.bytes} />
+        </DialogButton>
+      )}
+      <DialogButton
+        label="Set TTL"
+        title={`Expiry of ${place.name}`}
+        action="Save"
+        submit={(form) => setTtl(millisecondsOf(form, "ttl")).then(onChange)}
+      >
+        <Field label="Time to live" name="ttl" hint="For example 90s, 15m or 7d. Empty: the key never expires." />
+      </DialogButton>
+      <Button onClick={download}>Download</Button>
+      <DialogButton
+        label="Delete"
+        title={`Delete ${place.name}?`}
+        action="Delete"
+        tone="danger"
+        submit={() => changeKey(place, seen).then(onDelete).then(onChange)}
+      />
+    </>
+  );
+}
+
+interface PastVersion {
+  readonly version: string;
+  readonly timeMs: number;
+  readonly deleted: boolean;
+  readonly value?: string;
+  readonly valueBase64?: string;
+}
+
+function History({ revision, ...place }: DetailsProps): VNode {
+  const history = useLoaded(
+    "history",
+    () => get<{ versions: PastVersion[] }>(`${keyPath(place, "/history")}&limit=${VERSIONS_MAX}`),
+    { revision },
+  );
+  return whenLoaded(history, ({ versions }) => (
+    <div>
+      {versions.map((version) => (
+        <Version key={version.version} {...version} />
+      ))}
+      <small>The latest {showCount(versions.length, "version")}, newest first.</small>
+    </div>
+  ));
+}
+
+function Version({ timeMs, deleted, value, valueBase64 }: PastVersion): VNode {
+  const [bytes] = useState(() => bytesOf(value, valueBase64));
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <Time ms={timeMs} /> <span class="muted">· {deleted ? "deleted" : showBytes(bytes.length)}</span>
+      </summary>
+      {isOpen && !deleted && <ValueView bytes={bytes} />}
+    </details>
+  );
+}

@@ -1,0 +1,141 @@
+/** The key browser: the keys of a bucket by prefix, page by page, beside the chosen key. */
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { showCount, showMs } from "../../core/quantities.ts";
+import { showKey, typedKey } from "../../core/shown-bytes.ts";
+import { go, link, type PageProps } from "../address.ts";
+import { type Bucket, listBuckets } from "../api.ts";
+import { changeKey, listKeys } from "../key-api.ts";
+import { Button, Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
+import { Card, Empty, whenLoaded } from "../parts/layout.tsx";
+import { editedValue, ValueFields } from "../parts/value.tsx";
+import { useLoaded } from "../use-loaded.ts";
+import { KeyDetails } from "./key-details.tsx";
+
+const TYPING_MS = 150;
+const NO_VALUE = new Uint8Array(0);
+
+export function KeysPage(props: PageProps): VNode {
+  return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => <Browser {...props} buckets={buckets} />);
+}
+
+function Browser({ live, query, buckets }: PageProps & { readonly buckets: readonly Bucket[] }): VNode {
+  const { bucket = buckets[0]?.name ?? "0", prefix = "" } = query;
+  // A link from elsewhere may have characters that need escapes.
+  const chosen = query.key && showKey(typedKey(query.key));
+  const [typed, setTyped] = useTyped(prefix, (text) =>
+    location.replace(link("keys", { bucket, prefix: text, key: chosen })),
+  );
+  const [revision, setRevision] = useState(0);
+  const onChange = (): void => setRevision((count) => count + 1);
+  const create = async (form: FormData): Promise<void> => {
+    await changeKey({ bucket, name: textOf(form, "key") }, null, editedValue(form));
+    go("keys", { bucket, prefix, key: textOf(form, "key") });
+    onChange();
+  };
+  const common = { bucket, revision, nowMs: live.overview.timeMs };
+  const hasHistory = buckets.some(({ name, history }) => name === bucket && history > 0);
+  return (
+    <>
+      <div class="toolbar">
+        <Choice
+          label="Bucket"
+          value={bucket}
+          options={buckets.map(({ name }) => name)}
+          onChange={(other) => go("keys", { bucket: other })}
+        />
+        <Search label="Key prefix" value={typed} onChange={setTyped} />
+        <Button onClick={onChange}>Reload</Button>
+        <DialogButton label="New key" title="New key" action="Create" tone="primary" submit={create}>
+          <Field label="Key" name="key" defaultValue={prefix} required />
+          <ValueFields bytes={NO_VALUE} />
+        </DialogButton>
+      </div>
+      <div class="browser">
+        <KeyList key={`${bucket}/${prefix}`} {...common} prefix={prefix} chosen={chosen} />
+        <div class="stack">
+          {chosen === undefined ? (
+            <div class="card">
+              <Empty>Choose a key to see its value, expiry and history.</Empty>
+            </div>
+          ) : (
+            <KeyDetails
+              key={`${bucket}/${chosen}`}
+              {...common}
+              name={chosen}
+              hasHistory={hasHistory}
+              onChange={onChange}
+              onDelete={() => go("keys", { bucket, prefix })}
+            />
+          )}
+        </div>
+      </div>
+    </>
+  );
+}
+
+/** The text of a field that is sent after a pause. The echo of what was sent must not undo what has been typed since. */
+function useTyped(value: string, send: (text: string) => void): readonly [string, (text: string) => void] {
+  const [typed, setTyped] = useState(value);
+  const { current: latest } = useRef({ value, send });
+  latest.send = send;
+  useEffect(() => {
+    if (value !== latest.value) setTyped(value);
+    latest.value = value;
+  }, [value]);
+  useEffect(() => {
+    const timer = setTimeout(() => {
+      if (typed !== latest.value) latest.send(typed);
+      latest.value = typed;
+    }, TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  return [typed, setTyped];
+}
+
+interface ListProps {
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly chosen: string | undefined;
+  readonly revision: number;
+  readonly nowMs: number;
+}
+
+function KeyList({ bucket, prefix, chosen, revision, nowMs }: ListProps): VNode {
+  // The last key of each earlier page.
+  const [passed, setPassed] = useState<readonly string[]>([]);
+  const page = useLoaded(String(passed.length), () => listKeys(bucket, prefix, passed.at(-1)), { revision });
+  const { keys = [], hasMore = false } = page.data ?? {};
+  return (
+    <Card title="Keys" aside={`page ${passed.length + 1} · ${showCount(keys.length, "key")}`}>
+      <div class="key-list">
+        {whenLoaded(page, () =>
+          keys.length === 0 ? (
+            <Empty>{prefix === "" ? "This bucket has no keys." : "No key begins with this prefix."}</Empty>
+          ) : (
+            <ul aria-label="Keys">
+              {keys.map(({ name, expiresAtMs }) => (
+                <li key={name}>
+                  <a href={link("keys", { bucket, prefix, key: name })} aria-current={name === chosen}>
+                    <bdi>{name.trim() === "" ? <em>“{name}”</em> : name}</bdi>
+                    {expiresAtMs !== null && (
+                      <small>{expiresAtMs > nowMs ? `TTL ${showMs(expiresAtMs - nowMs)}` : "expired"}</small>
+                    )}
+                  </a>
+                </li>
+              ))}
+            </ul>
+          ),
+        )}
+      </div>
+      <div class="row end">
+        <Button disabled={passed.length === 0} onClick={() => setPassed(passed.slice(0, -1))}>
+          Previous
+        </Button>
+        <Button disabled={!hasMore} onClick={() => setPassed([...passed, keys.at(-1)!.name])}>
+          Next
+        </Button>
+      </div>
+    </Card>
+  );
+}

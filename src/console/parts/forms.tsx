@@ -1,0 +1,199 @@
+/** Buttons, fields, and forms that show their failure. Dialogs are the browser's, which keep and return the focus. */
+import type { ComponentChildren, VNode } from "preact";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { parseDuration } from "../../core/duration.ts";
+import { visibleText } from "../../core/visible-text.ts";
+import { Failure, type Parent } from "./layout.tsx";
+
+type Tone = "primary" | "danger" | undefined;
+
+export function Button({
+  tone,
+  ...rest
+}: Parent & { readonly tone?: Tone; readonly disabled?: boolean; readonly onClick: () => void }): VNode {
+  return <button type="button" class={tone} {...rest} />;
+}
+
+interface FieldProps {
+  readonly label: string;
+  readonly name: string;
+  readonly hint?: string;
+  readonly type?: "password";
+  readonly defaultValue?: string;
+  readonly placeholder?: string;
+  readonly autocomplete?: string;
+  readonly required?: boolean;
+}
+
+export function Field({ label, hint, type, ...input }: FieldProps): VNode {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <input
+        id={id}
+        autocomplete="off"
+        spellcheck={false}
+        aria-describedby={hint && `${id}-hint`}
+        {...(type && { type })}
+        {...input}
+      />
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+}
+
+export function Search({ label, value, onChange }: Omit<ChoiceProps, "options">): VNode {
+  return (
+    <label class="field search">
+      {label}
+      <input
+        type="search"
+        spellcheck={false}
+        autocapitalize="off"
+        value={value}
+        onInput={(event) => onChange?.(event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+interface ChoiceProps {
+  readonly label: string;
+  readonly name?: string;
+  readonly value: string;
+  readonly options: readonly string[];
+  readonly onChange?: (value: string) => void;
+}
+
+export function Choice({ label, name, value, options, onChange }: ChoiceProps): VNode {
+  const id = useId();
+  const [chosen, setChosen] = useState(value);
+  useLayoutEffect(() => setChosen(value), [value]);
+  const choose = (option: string): void => {
+    setChosen(option);
+    onChange?.(option);
+  };
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <select id={id} name={name} value={chosen} onChange={(event) => choose(event.currentTarget.value)}>
+        {options.map((option) => (
+          <option key={option} value={option}>
+            {visibleText(option)}
+          </option>
+        ))}
+      </select>
+    </div>
+  );
+}
+
+export function Check({
+  name,
+  value,
+  isOn,
+}: {
+  readonly name: string;
+  readonly value: string;
+  readonly isOn: boolean;
+}): VNode {
+  return (
+    <label class="check">
+      <input type="checkbox" name={name} value={value} defaultChecked={isOn} />
+      {visibleText(value)}
+    </label>
+  );
+}
+
+interface FormProps extends Parent {
+  /** The text of the button that submits. */
+  readonly action: string;
+  readonly tone?: Tone;
+  /** What it throws is shown in the form. */
+  readonly submit: (form: FormData) => Promise<unknown>;
+}
+
+export function Form({
+  action,
+  tone = "primary",
+  submit,
+  other,
+  children,
+}: FormProps & { readonly other: ComponentChildren }): VNode {
+  const [state, setState] = useState<Error | "busy">();
+  const onSubmit = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault();
+    if (state === "busy") return;
+    setState("busy");
+    try {
+      await submit(new FormData(event.currentTarget as HTMLFormElement));
+      setState(undefined);
+    } catch (cause) {
+      setState(cause as Error);
+    }
+  };
+  return (
+    <form onSubmit={onSubmit}>
+      {children}
+      {state !== "busy" && <Failure error={state} />}
+      <div class="row end">
+        {other}
+        <button type="submit" class={tone} aria-disabled={state === "busy"}>
+          {action}
+        </button>
+      </div>
+    </form>
+  );
+}
+
+/** A button that opens a form in a dialog. */
+export function DialogButton({
+  label,
+  title,
+  submit,
+  ...form
+}: FormProps & { readonly label: string; readonly title: string }): VNode {
+  const [isOpen, setOpen] = useState(false);
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => dialog.current?.showModal(), [isOpen]);
+  const close = (): void => dialog.current?.close();
+  return (
+    <>
+      <Button tone={form.tone} onClick={() => setOpen(true)}>
+        {label}
+      </Button>
+      {isOpen && (
+        <dialog ref={dialog} aria-label={title} onClose={() => setOpen(false)}>
+          <h2>{title}</h2>
+          <Form {...form} submit={(data) => submit(data).then(close)} other={<Button onClick={close}>Cancel</Button>} />
+        </dialog>
+      )}
+    </>
+  );
+}
+
+export function textOf(form: FormData, name: string): string {
+  return String(form.get(name) ?? "");
+}
+
+/** 0 for an empty field. `parse` gives null for text that is not what `wanted` describes. */
+export function numberOf(form: FormData, name: string, parse = wholeNumber, wanted = "a whole number"): number {
+  const text = textOf(form, name).trim();
+  const value = text === "" ? 0 : parse(text);
+  if (value === null) throw new Error(`“${text}” is not ${wanted}.`);
+  return value;
+}
+
+/** The unit is required: a TTL of "60" that meant seconds would remove its key at once. */
+export function millisecondsOf(form: FormData, name: string): number {
+  return numberOf(
+    form,
+    name,
+    (text) => (/\d$/.test(text) ? null : parseDuration(text)),
+    "a duration like 90s, 15m, 12h or 7d",
+  );
+}
+
+function wholeNumber(text: string): number | null {
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
+}

@@ -1,0 +1,120 @@
+/** The small parts from which pages are made. Their sizes do not depend on the figures in them, so updates move nothing. */
+import type { ComponentChildren, VNode } from "preact";
+import { visibleLines, visibleText } from "../../core/visible-text.ts";
+import { ApiError } from "../api.ts";
+import type { Loaded } from "../use-loaded.ts";
+
+export interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+/** Text from users: invisible characters are escaped, and its direction does not affect its neighbours. */
+export function Name({ text }: { readonly text: string }): VNode {
+  return <bdi title={visibleText(text)}>{visibleText(text)}</bdi>;
+}
+
+export function Card({
+  title,
+  aside,
+  children,
+}: Parent & { readonly title: ComponentChildren; readonly aside?: ComponentChildren }): VNode {
+  return (
+    <section class="card">
+      <div class="card-head">
+        <h2>{title}</h2>
+        {aside && <div class="row muted">{aside}</div>}
+      </div>
+      {children}
+    </section>
+  );
+}
+
+export function Tiles({
+  tiles,
+}: {
+  readonly tiles: readonly (readonly [title: string, value: string, note: string])[];
+}): VNode {
+  return (
+    <dl class="tiles">
+      {tiles.map(([title, value, note]) => (
+        <div class="card" key={title}>
+          <dt>{title}</dt>
+          <dd class="figure">{value}</dd>
+          <dd class="muted" title={note}>
+            {note}
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export function Facts({ facts }: { readonly facts: Readonly<Record<string, ComponentChildren>> }): VNode {
+  return (
+    <dl class="facts">
+      {Object.entries(facts).map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export function Badge({
+  tone,
+  children,
+}: Parent & { readonly tone: "good" | "warn" | "bad" | "accent" | "plain" }): VNode {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+/** Illustrates a figure that stands beside it. */
+export function Bar({ share }: { readonly share: number }): VNode {
+  return (
+    <div class="bar">
+      <i style={{ transform: `scaleX(${Math.min(1, share || 0)})` }} />
+    </div>
+  );
+}
+
+const TIME = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+
+/** In the browser's time zone. */
+export function Time({ ms }: { readonly ms: number }): VNode {
+  const iso = new Date(ms).toJSON();
+  return iso === null ? (
+    <span>in the far future</span>
+  ) : (
+    <time dateTime={iso} title={iso}>
+      {TIME.format(ms)}
+    </time>
+  );
+}
+
+export function Empty({ children }: Parent): VNode {
+  return <p class="empty">{children}</p>;
+}
+
+export function Failure({ error }: { readonly error: Error | undefined }): VNode | null {
+  if (error === undefined) return null;
+  const isForbidden = error instanceof ApiError && error.status === 403;
+  return (
+    <p class="failure" role="alert">
+      {isForbidden && "Not allowed: "}
+      {visibleLines(error.message)}
+    </p>
+  );
+}
+
+/** The view of the data, or else the error or a placeholder. */
+export function whenLoaded<Data>({ data, error }: Loaded<Data>, view: (data: Data) => VNode): VNode {
+  if (error !== undefined) return <Failure error={error} />;
+  return data === undefined ? (
+    <p class="empty" aria-busy="true">
+      Loading…
+    </p>
+  ) : (
+    view(data)
+  );
+}

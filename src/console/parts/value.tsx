@@ -1,0 +1,75 @@
+/** Shows and edits one value. Editing changes no byte that the user has not changed. */
+import type { VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import { JSON_TOKEN, showKey, showValue, textIn, typedKey } from "../../core/shown-bytes.ts";
+import { visibleLines } from "../../core/visible-text.ts";
+import { Choice, textOf } from "./forms.tsx";
+
+const FORMATS = {
+  compact: "JSON, stored without white space",
+  json: "JSON, stored as typed",
+  text: "Text",
+  escaped: "Bytes, with escapes like \\xff",
+};
+const TOKENS_AND_BLANKS = new RegExp(`(${JSON_TOKEN.source})`);
+
+export function ValueView({ bytes }: { readonly bytes: Uint8Array }): VNode {
+  return useMemo(() => {
+    const { format, text, isCut } = showValue(bytes);
+    return (
+      <>
+        {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls */}
+        <pre class={`value ${format}`} tabIndex={0}>
+          {format === "JSON" ? highlighted(text) : text}
+        </pre>
+        {isCut && <p class="muted">This is only the beginning of the value.</p>}
+      </>
+    );
+  }, [bytes]);
+}
+
+function highlighted(json: string): (VNode | string)[] {
+  return json.split(TOKENS_AND_BLANKS).map((part, i, parts) => {
+    if (!/^["\w-]/.test(part)) return part;
+    return (
+      <bdi key={i} class={parts[i + 2] === ":" ? "json-name" : part[0] === '"' ? "json-text" : "json-literal"}>
+        {part}
+      </bdi>
+    );
+  });
+}
+
+function compact(json: string): string {
+  return json.match(JSON_TOKEN)?.join("") ?? "";
+}
+
+function editable(bytes: Uint8Array): readonly [format: string, text: string] {
+  const text = textIn(bytes);
+  // A text area would hide invisible characters and change carriage returns.
+  if (text === null || text.includes("\r") || visibleLines(text) !== text) return [FORMATS.escaped, showKey(bytes)];
+  const shown = showValue(bytes);
+  if (shown.format !== "JSON") return [FORMATS.text, text];
+  return compact(text) === text ? [FORMATS.compact, shown.text] : [FORMATS.json, text];
+}
+
+/** Fields of a form, which `editedValue` reads. */
+export function ValueFields({ bytes }: { readonly bytes: Uint8Array }): VNode {
+  const [format, text] = useMemo(() => editable(bytes), [bytes]);
+  return (
+    <>
+      <div class="field">
+        <label for="value">Value</label>
+        <textarea id="value" name="value" rows={14} spellcheck={false} defaultValue={text} />
+      </div>
+      <Choice label="Format" name="format" value={format} options={Object.values(FORMATS)} />
+    </>
+  );
+}
+
+/** Throws SyntaxError for invalid JSON. */
+export function editedValue(form: FormData): Uint8Array {
+  const [format, text] = [textOf(form, "format"), textOf(form, "value")];
+  if (format === FORMATS.escaped) return typedKey(text);
+  if (format !== FORMATS.text) JSON.parse(text);
+  return new TextEncoder().encode(format === FORMATS.compact ? compact(text) : text);
+}

@@ -1,0 +1,278 @@
+/** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
+import type { NodeFigures } from "../core/node-figures.ts";
+import { showBytes, showCount, showMs } from "../core/quantities.ts";
+import { sumOf } from "./latencies.ts";
+import { intervalOf, isSilent } from "./overview.ts";
+import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
+
+const SKEW_MS_MAX = 250;
+/** Of a write to the log with its sync, on average. */
+const SYNC_MS_MAX = 25;
+const SYNC_SAMPLES_MIN = 3;
+const OPEN_FILES_MIN = 4096;
+const USED_SHARE_MAX = 0.8;
+const FREE_BYTES_MIN = 1024 ** 3;
+const LAG_ENTRIES_MAX = 10_000;
+const UNEVEN_BYTES_MIN = 16 * 1024 * 1024;
+const UNEVEN_RATIO = 3;
+const CERTIFICATE_MS_MIN = 30 * 86_400_000;
+
+export interface Finding {
+  readonly severity: "warning" | "error";
+  /** Null if it concerns the whole cluster. */
+  readonly node: string | null;
+  readonly message: string;
+  readonly advice: string;
+}
+
+export interface CheckResult {
+  readonly check: string;
+  readonly status: "ok" | Finding["severity"];
+  readonly findings: readonly Finding[];
+}
+
+interface Evidence {
+  readonly earlier: Figures | null;
+  readonly figures: Figures;
+  /** Those that have answered. */
+  readonly nodes: readonly (NodeFigures & { readonly name: string })[];
+  readonly shards: readonly ShardRow[];
+}
+
+const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>> = {
+  members,
+  replication,
+  "clock-skew": clockSkew,
+  "disk-speed": diskSpeed,
+  "disk-space": diskSpace,
+  storage,
+  "file-limits": fileLimits,
+  versions,
+  "leader-balance": leaderBalance,
+  "shard-balance": shardBalance,
+  certificates,
+};
+
+export function diagnose(earlier: Figures | null, figures: Figures): readonly CheckResult[] {
+  const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
+  const evidence = { earlier, figures, nodes, shards: shardRows(figures) };
+  return Object.entries(CHECKS).map(([check, find]) => {
+    const findings = [...find(evidence)];
+    return { check, status: statusOf(findings), findings };
+  });
+}
+
+export function statusOf(findings: readonly Finding[]): CheckResult["status"] {
+  return findings.some(({ severity }) => severity === "error") ? "error" : findings.length > 0 ? "warning" : "ok";
+}
+
+function warning(node: string | null, message: string, advice: string): Finding {
+  return { severity: "warning", node, message, advice };
+}
+
+function error(node: string | null, message: string, advice: string): Finding {
+  return { severity: "error", node, message, advice };
+}
+
+function* members({ figures, nodes }: Evidence): Iterable<Finding> {
+  for (const { name } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
+    yield error(
+      name,
+      `${name} does not answer.`,
+      `Start it, or check the network. If it is gone for good: envelopedb cluster remove ${name}`,
+    );
+  }
+  for (const { name, peers } of nodes) {
+    const lost = peers.filter((peer) => !peer.connected && nodes.some((node) => node.name === peer.name));
+    for (const peer of lost)
+      yield warning(name, `${name} cannot reach ${peer.name}.`, "Check firewalls and peer addresses between the two.");
+  }
+}
+
+function* replication({ shards }: Evidence): Iterable<Finding> {
+  const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
+  if (orphans.length > 0) {
+    yield error(
+      null,
+      `Shards without a leader: ${orphans.join(", ")}.`,
+      "Bring back a majority of their replicas. If those are lost, see envelopedb cluster recover --help",
+    );
+  }
+  if (shards.some(({ replicas }) => replicas.length === 2)) {
+    yield warning(
+      null,
+      "Shards with two replicas tolerate no failure.",
+      "Run at least three nodes, then: envelopedb cluster replicas 3",
+    );
+  }
+  for (const { shard, node, role, lagEntries } of shards.flatMap(({ replicas }) => replicas)) {
+    if (role === "unknown" || (lagEntries ?? 0) <= LAG_ENTRIES_MAX) continue;
+    yield warning(
+      node,
+      `${node} is ${showCount(lagEntries, "entry", "entries")} behind in shard ${shard}.`,
+      "Restart no other node until it has caught up. If the lag stays, check its disk and network.",
+    );
+  }
+}
+
+/** Compares with the median clock, because the node that was asked may have the wrong one. */
+function* clockSkew({ figures }: Evidence): Iterable<Finding> {
+  const clocks = figures.nodes.filter(({ report }) => report !== null).sort((a, b) => a.clockAheadMs - b.clockAheadMs);
+  const median = clocks[clocks.length >> 1];
+  if (median === undefined) return;
+  for (const { name, clockAheadMs, roundTripMs } of clocks) {
+    const aheadMs = clockAheadMs - median.clockAheadMs;
+    if (Math.abs(aheadMs) <= SKEW_MS_MAX + (roundTripMs + median.roundTripMs) / 2) continue;
+    yield warning(
+      name,
+      `The clock of ${name} is ${showMs(Math.abs(aheadMs))} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${median.name}.`,
+      "Keys may expire early or late. Run NTP on every machine: timedatectl set-ntp true",
+    );
+  }
+}
+
+/** Judges the syncs between the two reports, or those since the start if there were too few. */
+function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
+  const advice = "Every write waits for this. Put the data directory on a local SSD that no other busy program uses.";
+  const syncCount = (node?: NodeFigures): number => sumOf(node?.shards ?? [], ({ syncTimes }) => syncTimes.count);
+  const meanMs = (field: "writeTimes" | "syncTimes", now: NodeFigures, before?: NodeFigures): number => {
+    const growth = (part: "sumMs" | "count"): number =>
+      sumOf(now.shards, (shard) => shard[field][part] - (before?.shards[shard.shard]?.[field][part] ?? 0));
+    return growth("count") < SYNC_SAMPLES_MIN ? 0 : growth("sumMs") / growth("count");
+  };
+  for (const node of nodes) {
+    const before = intervalOf(earlier, figures, node.name)?.before;
+    const since = syncCount(node) - syncCount(before) >= SYNC_SAMPLES_MIN ? before : undefined;
+    const ms = meanMs("writeTimes", node, since) + meanMs("syncTimes", node, since);
+    if (ms > SYNC_MS_MAX)
+      yield warning(
+        node.name,
+        `The disk of ${node.name} is slow: a synced write takes ${showMs(ms)} on average.`,
+        advice,
+      );
+    else if (node.shards.some(({ disk }) => disk === "slow")) {
+      yield warning(
+        node.name,
+        `The disk of ${node.name} is slow: a recent write took longer than an election waits.`,
+        advice,
+      );
+    }
+  }
+}
+
+function* diskSpace({ nodes }: Evidence): Iterable<Finding> {
+  const advice = "Enlarge the disk or remove other files from it. Compaction needs free space too.";
+  for (const { name, disk, shards } of nodes) {
+    const neededBytes = Math.max(
+      FREE_BYTES_MIN,
+      sumOf(shards, (shard) => shard.storage.tableBytes + shard.storage.valueFileBytes) / 4,
+    );
+    if (shards.some((shard) => shard.disk === "full")) yield error(name, `The disk of ${name} is full.`, advice);
+    else if (disk !== null && disk.freeBytes < neededBytes) {
+      yield warning(
+        name,
+        `The disk of ${name} has ${showBytes(disk.freeBytes)} free and should have ${showBytes(neededBytes)}.`,
+        advice,
+      );
+    }
+  }
+}
+
+function* storage({ nodes }: Evidence): Iterable<Finding> {
+  for (const { name, shards } of nodes) {
+    const damaged = sumOf(shards, ({ quarantined }) => quarantined);
+    if (damaged > 0) {
+      yield error(
+        name,
+        `${name} has ${showCount(damaged, "damaged file")}.`,
+        "Check its disk. Other replicas repair the files; without any, restore a backup.",
+      );
+    }
+    if (shards.some((shard) => shard.storage.writeDelayMicros > 0)) {
+      yield warning(
+        name,
+        `${name} delays writes because compaction is behind.`,
+        "Write less, use a faster disk, or raise the setting compactors if there are idle cores.",
+      );
+    }
+  }
+}
+
+function* fileLimits({ nodes }: Evidence): Iterable<Finding> {
+  for (const { name, openFiles, openFilesMax, connections } of nodes) {
+    if (openFilesMax !== null && (openFilesMax < OPEN_FILES_MIN || (openFiles ?? 0) > USED_SHARE_MAX * openFilesMax)) {
+      const limit = Math.max(65_536, 2 * openFilesMax);
+      yield warning(
+        name,
+        `${name} may open only ${showCount(openFilesMax, "file")}.`,
+        `Restart it after ulimit -n ${limit}, or with LimitNOFILE=${limit} under systemd.`,
+      );
+    } else if (connections.open > USED_SHARE_MAX * connections.max) {
+      yield warning(
+        name,
+        `${name} uses ${connections.open} of ${connections.max} connections.`,
+        "Raise the setting connectionsMax, or make the clients' pools smaller.",
+      );
+    }
+  }
+}
+
+function* versions({ figures }: Evidence): Iterable<Finding> {
+  const present = figures.nodes.filter(({ problem }) => !isSilent(problem));
+  const groups = Map.groupBy(present, ({ report }) =>
+    report === null ? "an older release" : `${report.version} with Bun ${report.bunVersion}`,
+  );
+  if (groups.size < 2) return;
+  const list = Array.from(groups, ([version, nodes]) => `${version} on ${nodes.map(({ name }) => name).join(", ")}`);
+  yield warning(
+    null,
+    `The nodes run different versions: ${list.join("; ")}.`,
+    "Finish the upgrade, one node at a time. New features stay off until all nodes have them.",
+  );
+}
+
+function* leaderBalance({ nodes, shards }: Evidence): Iterable<Finding> {
+  const led = Map.groupBy(shards, ({ leader }) => leader);
+  const countOf = (node: string): number => led.get(node)?.length ?? 0;
+  for (const { name } of nodes) {
+    const followers = (led.get(name) ?? []).flatMap(({ replicas }) =>
+      replicas.filter(({ role }) => role === "follower"),
+    );
+    const [idlest] = followers.sort((a, b) => countOf(a.node) - countOf(b.node));
+    if (idlest === undefined || countOf(name) - countOf(idlest.node) < 2) continue;
+    yield warning(
+      name,
+      `Leaders are unbalanced: ${name} leads ${showCount(countOf(name), "shard")}, ${idlest.node} leads ${countOf(idlest.node)}.`,
+      `They normally spread within a minute. If not: envelopedb cluster transfer ${idlest.shard} ${idlest.node}`,
+    );
+  }
+}
+
+function* shardBalance({ nodes, shards }: Evidence): Iterable<Finding> {
+  const [first, ...others] = shards
+    .flatMap(({ shard, bytes }) => (bytes === null ? [] : { shard, bytes }))
+    .sort((a, b) => b.bytes - a.bytes);
+  if (first === undefined || others.length === 0) return;
+  const meanBytes = sumOf(others, ({ bytes }) => bytes) / others.length;
+  // A flush shrinks data. So the others may be smaller by a memtable only because they were flushed first.
+  const flushed = nodes
+    .flatMap((node) => node.shards)
+    .find((one) => one.shard !== first.shard && one.storage.tableCount > 0);
+  if (first.bytes < UNEVEN_RATIO * meanBytes + Math.max(UNEVEN_BYTES_MIN, flushed?.storage.memtableBytesMax ?? 0))
+    return;
+  yield warning(
+    null,
+    `Shards are unbalanced: shard ${first.shard} holds ${showBytes(first.bytes)}, the others ${showBytes(meanBytes)} on average.`,
+    "Keys with the same {tag} share a shard: use more tags or none. Find large prefixes with envelopedb explore",
+  );
+}
+
+function* certificates({ nodes }: Evidence): Iterable<Finding> {
+  const advice = "Replace the files of tlsCertificate and tlsKey. The node loads them without a restart.";
+  for (const { name, certificateExpiryMs, timeMs } of nodes) {
+    const leftMs = (certificateExpiryMs ?? Number.POSITIVE_INFINITY) - timeMs;
+    if (leftMs <= 0) yield error(name, `The certificate of ${name} has expired.`, advice);
+    else if (leftMs < CERTIFICATE_MS_MIN)
+      yield warning(name, `The certificate of ${name} expires in ${showMs(leftMs)}.`, advice);
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * The files of the web console, and the hottest keys of a bucket. The files are bundled into lib/console.json and loaded at the
+ * first request. They contain no data, so they need no login. Their names have a hash of their content, except the page's.
+ */
+import { z } from "zod";
+import { HttpError } from "../http-error.ts";
+import { HttpReply } from "../http-reply.ts";
+import { type Route, route } from "../route.ts";
+
+const PAGE = "index.html";
+const POLICY = "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const HIDDEN = { method: "GET", summary: "The web console", access: "public", isHidden: true } as const;
+
+const KEY_USE = z.object({
+  bucket: z.string(),
+  windowMs: z.int().describe("The time that the report covers, up to a minute."),
+  operations: z.int(),
+  distinctKeys: z.int().describe("Estimated number of different keys in these operations."),
+  hottest: z.array(
+    z.object({ key: z.string().describe("With escapes."), isCut: z.boolean(), reads: z.int(), writes: z.int() }),
+  ),
+  missingNodes: z.array(z.string()),
+});
+
+/** Relative, for a node below a path of a proxy. */
+const toConsole = (): HttpReply => new HttpReply(302, { location: "console/" });
+const compressed = new Map<string, Uint8Array>();
+
+export const CONSOLE_ROUTES: readonly Route[] = [
+  route({ ...HIDDEN, id: "getRoot", path: "/", handle: toConsole }),
+  route({ ...HIDDEN, id: "getConsole", path: "/console", handle: toConsole }),
+  route({
+    ...HIDDEN,
+    id: "getConsoleFile",
+    path: "/console/{file*}",
+    handle: ({ params, headers }) => fileReply(params.file || PAGE, String(headers["accept-encoding"])),
+  }),
+  route({
+    id: "getHotKeys",
+    method: "GET",
+    path: "/v1/buckets/{bucket}/hot-keys",
+    summary: "The hottest keys and the number of distinct keys in use; the first request starts the counting",
+    access: "login",
+    reply: KEY_USE,
+    handle: async ({ params, caller }) => JSON.parse(String(await caller.command("BUCKET", "HOTKEYS", params.bucket))),
+  }),
+];
+
+async function fileReply(name: string, encodings: string): Promise<HttpReply> {
+  const { default: files } = await import("../../../../lib/console.json");
+  const file = files.find((one) => one.name === name);
+  if (file === undefined) throw new HttpError(404, "INVALID_ARGUMENT", "the console has no such file");
+  const headers = {
+    "content-type": file.type,
+    "content-security-policy": POLICY,
+    "cache-control": name === PAGE ? "no-cache" : "max-age=31536000, immutable",
+    "referrer-policy": "same-origin",
+    vary: "accept-encoding",
+  };
+  if (!/\bgzip\b(?!\s*;\s*q=0(?!\.\d*[1-9]))/.test(encodings)) return new HttpReply(200, headers, file.text);
+  if (!compressed.has(name)) compressed.set(name, Bun.gzipSync(file.text));
+  return new HttpReply(200, { ...headers, "content-encoding": "gzip" }, compressed.get(name));
+}

@@ -1,0 +1,69 @@
+/**
+ * Takes the tour in a copy of the checkout: runs every command of docs/tour.md, on free ports. A comment after a
+ * command is a part of its output. So this also shows that the single program contains console, sketches and terminal views.
+ *
+ *   bun run test:tour
+ */
+import { afterAll, expect, test } from "bun:test";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { follow, freeBasePort } from "../cli/followed-cluster.ts";
+import { HAS_TMUX, openTerminal } from "../cli/tmux.ts";
+import { CHROMIUM, launchBrowser } from "../console/browser.ts";
+import { blocksIn, textOf } from "./pages.ts";
+import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";
+
+const TOUR = "docs/tour.md";
+const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers", "lib", "packaging", "examples"];
+const running: Bun.Subprocess[] = [];
+
+afterAll(async () => {
+  for (const child of running) child.kill();
+  await Promise.all(running.map(({ exited }) => exited));
+  removeProjects();
+}, 60_000);
+
+function onPorts(line: string, base: number): string {
+  if (/envelopedb cluster/.test(line)) return `${line} --base-port ${base}`;
+  if (/envelopedb (?!backup verify)/.test(line)) return `${line} --target 127.0.0.1:${base}`;
+  return line.replace(/:(920\d)\b/, (_, port) => `:${base + Number(port) - 9001}`);
+}
+
+test.skipIf(!HAS_TMUX || Bun.which("npx") === null || Bun.which("curl") === null)(
+  "every command of the tour does what the page says",
+  async () => {
+    const cwd = temporaryProject();
+    for (const name of CHECKOUT) cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
+    const base = await freeBasePort();
+    for (const line of blocksIn(TOUR, "sh").join("").trim().split("\n")) {
+      const [typed, shown = ""] = line.split(/ +# /);
+      const command = onPorts(typed, base);
+      const [, name] = command.split(" ");
+      if (name === "cluster" || name === "bench") {
+        const env = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
+        const child = Bun.spawn(command.split(" "), { cwd, env, stderr: "ignore" });
+        running.push(child);
+        if (name === "cluster") await follow(child.stdout).until(/leaders: shard 0 n\d/);
+      } else if (name === "top" || name === "explore") {
+        using terminal = openTerminal(`cd "${cwd}" && ${command}`);
+        await terminal.shows(shown);
+        terminal.press("q");
+        await terminal.shows("exit 0");
+      } else if (name === "doctor")
+        expect(run(["sh", "-c", command], cwd).out).toMatch(/ok +clock-skew.*problems? found/s);
+      else expect(succeed(["sh", "-c", command], cwd)).toContain(shown);
+    }
+    expect(running.map(({ exitCode }) => exitCode)).toEqual([null, null]);
+    if (CHROMIUM === null) return;
+    await using browser = await launchBrowser();
+    const page = await browser.newPage();
+    await page.goto(onPorts(/Open <(.*)>/.exec(textOf(TOUR))![1], base));
+    await page.getByRole("link", { name: "Hot keys" }).click();
+    await page
+      .getByText(/^[1-9][\d.k]* ops\/s$/)
+      .first()
+      .waitFor();
+    await page.getByLabel("Hottest keys").waitFor();
+  },
+  300_000,
+);

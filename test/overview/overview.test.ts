@@ -1,0 +1,88 @@
+/** Rates and findings, from the figures of a healthy cluster into which one fault at a time is put. */
+import { expect, test } from "bun:test";
+import { withSample } from "../../src/console/live.ts";
+import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../src/core/node-figures.ts";
+import { diagnose } from "../../src/overview/diagnosis.ts";
+import { overviewOf } from "../../src/overview/overview.ts";
+
+const NAMES = ["n1", "n2", "n3"];
+const times = (count: number, ms: number) => ({
+  count,
+  sumMs: count * ms,
+  counts: LATENCY_BOUNDS_MS.map((bound) => (bound === ms ? count : 0)),
+});
+
+/** Each node serves 100 reads a second. */
+function figuresAt(seconds: number, leaders = NAMES) {
+  const reads = times(100 * seconds, 10);
+  const shardsOf = (name: string) =>
+    leaders.map((leader, shard) => ({
+      ...{ shard, leader, role: leader === name ? "leader" : "follower", term: 1, voters: NAMES, learners: [] },
+      ...{ readable: true, disk: "well", quarantined: 0, lags: [], levels: [] },
+      ...{ writeTimes: times(10 * seconds, 1), syncTimes: times(10 * seconds, 1) },
+      storage: Object.fromEntries(STORAGE_FIGURES.map((figure) => [figure, 0])),
+    }));
+  const reportOf = (name: string) => ({
+    ...{ version: "1.0.0", bunVersion: "1.4.4", timeMs: 0, uptimeMs: 1000 * seconds, cpuMs: 250 * seconds },
+    ...{ openFiles: 50, openFilesMax: 65_536, disk: { freeBytes: 1e11 }, connections: { open: 1, max: 100 } },
+    ...{ addresses: {}, peers: [], errors: {}, totals: { read: reads, write: times(0, 1) }, shards: shardsOf(name) },
+    operations: [{ protocol: "resp", command: "get", bucket: "shop", kind: "read", latencies: reads }],
+  });
+  const nodes = NAMES.map((name) => ({ name, problem: null, roundTripMs: 1, clockAheadMs: 0, report: reportOf(name) }));
+  return { node: "n1", nodes };
+}
+
+test("rates add up over nodes, without one that has restarted", () => {
+  const now = figuresAt(12);
+  expect(overviewOf(null, now).opsPerSecond).toBeNull();
+  now.nodes[2] = figuresAt(1).nodes[2];
+  expect(overviewOf(figuresAt(10), now)).toMatchObject({
+    ...{ health: "healthy", opsPerSecond: 200, readP50Ms: 7.5, writeP99Ms: null },
+    nodes: [{ cpu: 0.25, leads: 1 }, { opsPerSecond: 100 }, { opsPerSecond: null }],
+    buckets: [{ name: "shop", readsPerSecond: 200 }],
+  });
+});
+
+test("the history of the charts is bounded, and ascends after the clock was set back", () => {
+  let history = [];
+  for (let second = 0; second < 3600; second++) history = withSample(history, { timeMs: 1000 * second, values: {} });
+  expect(history.length).toBe(300);
+  expect(withSample(history, { timeMs: 5, values: {} }).length).toBe(1);
+});
+
+const findingsOf = (now): string[] =>
+  diagnose(figuresAt(999), now).flatMap(({ check, findings }) =>
+    findings.map(({ message, advice }) => `${check}: ${message} ${advice}`),
+  );
+
+test.each([
+  ["member", { report: null, problem: "timeout" }, /^members: n2 does not answer/],
+  ["member", { clockAheadMs: -900 }, /^clock-skew: .* n2 is 900 ms behind.*NTP/],
+  ["member", { report: null, problem: "outdated" }, /^versions: .*older release on n2/],
+  ["report", { version: "1.1.0" }, /^versions: .*1.0.0.* on n1, n3; 1.1.0.* on n2/],
+  ["report", { peers: [{ name: "n3", connected: false }] }, /^members: n2 cannot reach n3/],
+  ["report", { openFilesMax: 1024 }, /^file-limits: .*ulimit -n 65536/],
+  ["report", { openFiles: 60_000 }, /^file-limits: .*ulimit -n 131072/],
+  ["report", { disk: { freeBytes: 1e8 } }, /^disk-space: .*95.4 MiB free/],
+  ["report", { certificateExpiryMs: 86_400_000 }, /^certificates: .*in 1 d/],
+  ["shard", { syncTimes: { count: 10_000, sumMs: 12_000 } }, /^disk-speed: .*n2.*68.7 ms/],
+  ["shard", { disk: "slow" }, /^disk-speed: .*n2/],
+  ["shard", { disk: "full" }, /^disk-space: .*n2 is full/],
+  ["shard", { quarantined: 2 }, /^storage: n2 has 2 damaged files/],
+  ["shard", { readable: false }, /^replication: .*without a leader: 1/],
+  ["shard", { lags: [{ name: "n3", entries: 20_000 }] }, /^replication: n3 is 20,000 entries behind/],
+  ["storage", { tableBytes: 2 ** 30 }, /^shard-balance: .*shard 1 holds 1 GiB/],
+])("%s with %j gives one finding", (part, fault, finding) => {
+  const now = figuresAt(1000);
+  const member = now.nodes[1];
+  const shard = member.report.shards[1];
+  Object.assign({ member, report: member.report, shard, storage: shard.storage }[part], fault);
+  expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
+});
+
+test("a slow answer is no clock skew, and uneven leaders get a command", () => {
+  const now = figuresAt(1000);
+  Object.assign(now.nodes[1], { clockAheadMs: 400, roundTripMs: 800 });
+  expect(findingsOf(now)).toEqual([]);
+  expect(findingsOf(figuresAt(1000, ["n1", "n1", "n2"]))).toEqual([expect.stringMatching(/cluster transfer 0 n3$/)]);
+});

@@ -1,0 +1,291 @@
+/** The console in headless Chromium, by clicks and keys, on a cluster of three. The tests build on each other. */
+import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { replyText } from "../../src/client/reply.ts";
+import type { RespClient } from "../../src/client/resp-client.ts";
+import { runMain } from "../cli/run-main.ts";
+import {
+  CHROMIUM,
+  firstView,
+  launchBrowser,
+  memoryOf,
+  newPage,
+  takeUpdates,
+  violationsOf,
+} from "../console/browser.ts";
+import { TestCluster } from "./test-cluster.ts";
+
+const MARKUP = `<img src=x onerror="alert(1)">'\u202e\x1b[31m`;
+const SHOWN_MARKUP = String.raw`<img src=x onerror="alert(1)">'\u{202e}\u{1b}[31m`;
+const PASSWORD = "correct-horse";
+
+let cluster: TestCluster;
+let client: RespClient;
+let browser: Browser;
+let page: Page;
+let origin: string;
+const problems: string[] = [];
+
+const ask = async (...words) => replyText(await client.command(...words));
+const sees = (text: string | RegExp, within = "main") => page.locator(within).getByText(text).first().waitFor();
+const click = (name: string, within = "body") =>
+  page.locator(within).getByRole("button", { name, exact: true }).click();
+const follow = (name: string, within = "nav") => page.locator(within).getByRole("link", { name, exact: true }).click();
+const row = (text: string): string => `tr:has(:text-is("${text}"))`;
+
+/** Fills the open form and submits it. */
+async function submit(fields: Record<string, string> = {}, refusal?: RegExp): Promise<void> {
+  const form = page.locator("form");
+  for (const [label, text] of Object.entries(fields)) await form.getByLabel(label, { exact: true }).fill(text);
+  await form.locator("[type=submit]").press("Enter");
+  await (refusal === undefined ? form.waitFor({ state: "detached" }) : sees(refusal, "form"));
+}
+
+/** Accessible in both themes, and no wider than a small phone. Leaves the window as it was. */
+async function expectUsable(): Promise<void> {
+  const violations = await violationsOf(page);
+  await Promise.all([page.emulateMedia({ colorScheme: "dark" }), page.setViewportSize({ width: 360, height: 740 })]);
+  violations.push(...(await violationsOf(page, ["color-contrast", "scrollable-region-focusable"])));
+  const width = await page.evaluate(() => document.documentElement.scrollWidth);
+  await Promise.all([page.emulateMedia({ colorScheme: "light" }), page.setViewportSize({ width: 1440, height: 900 })]);
+  expect(violations).toEqual([]);
+  expect(width).toBeLessThanOrEqual(360);
+  expect(await page.locator("img").count()).toBe(0);
+}
+
+/** Writes one key and reads another until `run` has ended. */
+async function underLoad(run: () => Promise<void>): Promise<void> {
+  const load = setInterval(
+    () => void Promise.all([ask("SET", MARKUP, MARKUP), ask("GET", MARKUP), ask("GET", "doc")]),
+    25,
+  );
+  await run().finally(() => clearInterval(load));
+}
+
+setDefaultTimeout(120_000);
+
+describe.skipIf(CHROMIUM === null)("the console", () => {
+  beforeAll(async () => {
+    const flagsOf = (node: number) => ["--rack", `rack-${node + 1}`, "--workers", node === 0 ? "1" : "0"];
+    [cluster, browser] = await Promise.all([TestCluster.start({ nodes: 3, shards: 2, flagsOf }), launchBrowser()]);
+    await cluster.leader(1);
+    origin = `http://${(await cluster.status(0)).addresses.http}`;
+    client = await cluster.client([1]);
+    page = await newPage(browser, 250);
+    page.on("pageerror", (error) => problems.push(String(error.stack)));
+    // Also reports every attempt to load from another site.
+    page.on("console", (line) => line.text().includes("Content Security Policy") && problems.push(line.text()));
+  });
+  afterEach(() => expect(problems.splice(0)).toEqual([]));
+  afterAll(async () => {
+    client?.close();
+    await Promise.all([browser?.close(), cluster?.stop()]);
+  });
+
+  test("the first view is small and shows all nodes", async () => {
+    expect((await firstView(page, origin)).bytes).toBeWithin(20_000, 300_000);
+    await sees("3 of 3 up");
+    await sees("rack-3", row("n3"));
+    await expectUsable();
+    expect((await fetch(`${origin}/console/constructor`)).status).toBe(404);
+  });
+
+  test("updates move nothing and keep no memory", async () => {
+    await page.evaluate(() => {
+      window.shifts = [];
+      window.observer = new PerformanceObserver((list) => {
+        // Digits of a figure may move within their cell, and the findings at the end of the page may change.
+        const nodes = list.getEntries().flatMap(({ sources }) => sources.map(({ node }) => node));
+        window.shifts.push(
+          ...nodes.filter((node) => node?.matches?.(":not(.finding, [role=status] *)")).map((node) => node.outerHTML),
+        );
+      });
+      window.observer.observe({ type: "layout-shift" });
+    });
+    await underLoad(async () => {
+      await sees(/^[1-9][\d.]* ops\/s/, row("n2"));
+      await takeUpdates(page, 10);
+      expect(await page.evaluate(() => window.shifts)).toEqual([]);
+      // Painting is most of the time of an update.
+      await page.evaluate(() => window.observer.disconnect());
+      await page.setViewportSize({ width: 360, height: 100 });
+      await takeUpdates(page, 30);
+      const before = await memoryOf(page);
+      await takeUpdates(page, 100);
+      const after = await memoryOf(page);
+      // Compiled code and the history of the charts still grow. Keeping the reports would take over a megabyte.
+      expect(after.heapBytes - before.heapBytes).toBeLessThan(500_000);
+      expect(after.nodes - before.nodes).toBeLessThan(40);
+      expect(after.listeners).toBeLessThanOrEqual(before.listeners + 2);
+    });
+    await page.setViewportSize({ width: 1440, height: 900 });
+  });
+
+  test("a bucket is created by keyboard alone, and its settings change", async () => {
+    const tabTo = async (text: string): Promise<void> => {
+      for (let i = 0; (await page.evaluate(() => document.activeElement.textContent)) !== text; i++) {
+        expect(i).toBeLessThan(12);
+        await page.keyboard.press("Tab");
+      }
+      await page.keyboard.press("Enter");
+    };
+    await tabTo("Buckets");
+    await page.locator("h1:focus").waitFor();
+    await tabTo("New bucket");
+    await page.keyboard.type("shop\n");
+    await click("Settings", row("shop"));
+    await submit({ History: "1h", "Size limit": "much" }, /not a size/);
+    await submit({ "Size limit": "100MiB" });
+    await sees("100 MiB", row("shop"));
+    await expectUsable();
+  });
+
+  test("keys are found by prefix, page by page", async () => {
+    await ask("USE", "shop");
+    await Promise.all(Array.from({ length: 52 }, (_, i) => ask("SET", `item:${100 + i}`, "x")));
+    await ask("SET", "doc", '{"id":12345678901234567890,"name":"Ann"}');
+    await follow("shop", "main");
+    await page.getByLabel("Key prefix").fill("item:");
+    await sees("item:149");
+    await click("Next");
+    await sees("page 2 · 2 keys");
+    await page.getByLabel("Key prefix").fill("d");
+    await sees("page 1 · 1 key");
+  });
+
+  test("an edit keeps digits and TTL, and never overwrites a newer value", async () => {
+    await follow("doc", "main");
+    await click("Set TTL");
+    await submit({ "Time to live": "60" }, /not a duration/);
+    await submit({ "Time to live": "2h" });
+    await sees("expires in 2 h");
+    await click("Edit");
+    const text = await page.locator("textarea").inputValue();
+    await submit({ Value: "{" }, /JSON at position/);
+    await expectUsable();
+    await submit({ Value: text.replace("Ann", "Bea") });
+    await sees('"Bea"');
+    expect(await ask("GET", "doc")).toBe('{"id":12345678901234567890,"name":"Bea"}');
+    expect(Number(await ask("TTL", "doc"))).toBeGreaterThan(7000);
+    await page.locator("summary").nth(2).click();
+    await sees('"Ann"');
+    await expectUsable();
+    await ask("SET", "doc", "newer");
+    await click("Edit");
+    await submit({}, /has changed since/);
+    await page.keyboard.press("Escape");
+    expect(await ask("GET", "doc")).toBe("newer");
+  });
+
+  test("markup, controls, paths and bytes stay what they are", async () => {
+    const binary = Uint8Array.of(0xff, 0x5c, 0x0d, 0x0a);
+    await Promise.all([ask("SET", MARKUP, MARKUP), ask("SET", "..", binary)]);
+    await page.getByLabel("Key prefix").fill("");
+    await follow(SHOWN_MARKUP, "main");
+    await sees(SHOWN_MARKUP, "pre");
+    await follow("..", "main");
+    await sees("ff 5c 0d 0a", "pre");
+    await click("Edit");
+    await submit();
+    expect([...(await client.command("GET", "..")).bytes]).toEqual([...binary]);
+    await click("New key");
+    await submit({ Key: "doc", Value: "made here" }, /exists already/);
+    await submit({ Key: String.raw`\xff\\\x0d\x0a` });
+    await sees("made here", "pre");
+    expect(await ask("GET", binary)).toBe("made here");
+    await click("Delete");
+    await submit();
+    expect(await ask("EXISTS", binary)).toBe("0");
+  });
+
+  test("charts and hot keys show the load on another node", () =>
+    underLoad(async () => {
+      await follow("Charts");
+      await sees(/^[1-9][\d.]* ops\/s/, row("shop"));
+      await expectUsable();
+      await follow("Hot keys");
+      await page.getByLabel("Bucket").selectOption("shop");
+      await sees(SHOWN_MARKUP, "tbody tr:first-child");
+      await sees(/^2 keys$/);
+      await expectUsable();
+    }));
+
+  test("a shard shows its tables through flush and compaction", async () => {
+    await follow("Shards");
+    await follow("n2", "main");
+    await ask("FLUSH");
+    await sees("1 table", ".levels li:first-child");
+    await ask("MERGE");
+    await sees("1 table", ".levels li:not(:first-child)");
+    await follow("n1", "main");
+    await sees("Replies");
+    await expectUsable();
+  });
+
+  test("a changed setting fills the slow operations, and is an event", async () => {
+    await follow("Settings");
+    await page.getByLabel("Filter").fill("slowLogMicros");
+    await click("Change");
+    await submit({ Value: "soon" }, /slowLogMicros/i);
+    await submit({ Value: "0" });
+    await expectUsable();
+    const first = await cluster.client([0]);
+    await first.command("GETDEL", MARKUP);
+    first.close();
+    await click("Reset");
+    await submit();
+    await follow("Slow operations");
+    await sees("Newest first");
+    await page.getByLabel("Filter").fill("getdel");
+    await sees(`GETDEL ${SHOWN_MARKUP}`);
+    await expectUsable();
+    await follow("Events");
+    await sees("Module");
+    await page.getByLabel("Filter").fill("slowLogMicros");
+    await sees("slowLogMicros", "tbody");
+    await expectUsable();
+  });
+
+  test("a backup is listed", async () => {
+    expect((await runMain(["backup", join(cluster.directory, "backups"), "--target", cluster.targets])).code).toBe(0);
+    await follow("Backups");
+    await sees("done", "tbody");
+    await expectUsable();
+  });
+
+  test("the first user brings the login, and a token has only its rights", async () => {
+    await follow("Users and tokens");
+    await click("New user");
+    await submit({ Name: "root", Password: PASSWORD }, /Use a token/);
+    await submit({ User: "root", Password: "wrong-horse" }, /invalid|wrong/);
+    await expectUsable();
+    await submit({ Password: PASSWORD });
+    await click("Issue a token");
+    await click("Add a grant");
+    await submit({ Buckets: "shop", "Key prefix": "item:" });
+    const token = await page.getByLabel("New token").inputValue();
+    await expectUsable();
+    await click("Log out root");
+    await click("Use a token");
+    await submit({ Token: token });
+    await sees("Not allowed");
+    await follow("Keys");
+    await page.getByLabel("Key prefix").fill("item:");
+    await sees("item:100");
+    await follow("Hot keys");
+    await sees("Not allowed");
+  });
+
+  test("a lost node and a lost connection are shown, also on a phone", async () => {
+    await page.setViewportSize({ width: 360, height: 740 });
+    await click("Menu");
+    await follow("Cluster");
+    await cluster.kill(2);
+    await sees("unreachable", row("n3"));
+    await sees("n3 does not answer");
+    await cluster.kill(0);
+    await sees("The figures are out of date");
+    await expectUsable();
+  });
+});
