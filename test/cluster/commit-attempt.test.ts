@@ -53,6 +53,7 @@ test("an attempt is repeated only if it certainly did nothing, and keeps its loc
   const both = [locked(0), locked(0)];
   expect(attemptWith(both, [stamped(OK)])).toBe("done, commit 1");
   expect(attemptWith([locked(0), NIL])).toBe("again, abort 0");
+  expect(attemptWith([locked(0), errorResult("DISKFULL", "full")])).toBe("DISKFULL, abort 0");
   expect(attemptWith([locked(0), LOST])).toBe("again, abort 0, abort 1");
   expect(attemptWith([locked(1), locked(0)])).toBe("again, abort 0, abort 1");
   expect(attemptWith(both, [stamped(NIL)])).toBe("again, abort 0, abort 1");

@@ -226,7 +226,8 @@ export class Attempt {
 
   #takeAnswer(part: Part, result: Result): Ending | null {
     if (result.kind === "nil") return AGAIN;
-    this.#locked.push(part);
+    // An abort may use the reserve of a full disk, so a refused lock must not get one.
+    if (this.isUnlogged || result.kind !== "error" || retryOf(result.code) !== "safe") this.#locked.push(part);
     if (result.kind === "error") return this.#refused(part, result);
     const answer = lockAnswerIn(result.kind === "written" ? result.result : result);
     // The session has executed the transaction before.
