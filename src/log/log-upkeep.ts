@@ -242,6 +242,8 @@ export class LogUpkeep {
   }
 
   #prepareStep(active: Segment): boolean {
+    // By an old figure of the free bytes, a new segment could take the reserve.
+    if (this.#preparation === null && this.#isPreparing(active)) this.#room.look();
     if (!this.#isPreparing(active)) return false;
     try {
       this.#withRoom(() => {
