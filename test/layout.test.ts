@@ -36,12 +36,13 @@ const ARROWS: Record<string, readonly string[]> = {
   log: ["record", "core", "env-interfaces"],
   storage: ["record", "log", "bridge", "core", "env-interfaces"],
   raft: ["core"],
+  lua: ["core"],
   bridge: ["record", "core"],
   shard: ["keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
   wire: ["record", "core"],
   cluster: ["keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
-  server: ["cluster", "keys", "wire", "core", "record", "env-interfaces"],
+  server: ["lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
   client: ["wire", "core"],
   "client.ts": ["client"],
   sim: [

@@ -13,6 +13,7 @@ const GROUPS: Readonly<Record<string, readonly SettingName[]>> = {
     ...(["keyBytesMax", "valueBytesMax", "argumentsMax", "lineBytesMax", "requestTimeoutMs"] as const),
     ...(["connectionsMax", "requestsInflightMax", "requestsPerSecond", "rateDelayMs", "clientMemoryBytes"] as const),
     ...(["outputBytesMax", "outputIdleMs", "frameIdleMs", "bucketsCreateByUse", "debugCommands"] as const),
+    ...(["scriptTimeMs", "scriptStallMs", "scriptMemoryBytes"] as const),
     ...(["notifyKeyspaceEvents", "trackedKeysMax"] as const),
   ],
   "Durability, logs and audit": [

@@ -1,6 +1,6 @@
 /**
  * Asks every member the same question, for reports about the whole cluster. Questions and answers are plain values. They need no
- * leader and no majority, and must not change anything: a member that is silent is reported as such. Main thread only.
+ * leader and no majority, and must not change anything durable: a member that is silent is reported as such. Main thread only.
  *
  *   question   MessagePack [id, topic, argument]
  *   answer     MessagePack [id, wall clock in ms, value]; the value is nil if the topic is unknown

@@ -156,6 +156,12 @@ export interface ServeOptions {
   readonly requestsPerSecond?: number;
   /** Limit of the mean wait of commands above the rate; more are refused (default: 1,000). */
   readonly rateDelayMs?: number;
+  /** Running time after which a script is stopped. */
+  readonly scriptTimeMs?: number;
+  /** How long a slow script may delay other clients. */
+  readonly scriptStallMs?: number;
+  /** Memory above which a script is stopped. */
+  readonly scriptMemoryBytes?: number;
   /** Requests and unread replies of all connections in total (default: 512 MiB). */
   readonly clientMemoryBytes?: number;
   /** Arguments of one command. */

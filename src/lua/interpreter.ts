@@ -54,7 +54,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
       }
       case 6 satisfies Ops["set"]: {
         const table = registers[b];
-        if (!(table instanceof Table) || table.metatable !== undefined) break;
+        if (!(table instanceof Table) || table.metatable !== undefined || table.isReadOnly) break;
         table.set(registers[c], registers[a]);
         continue;
       }

@@ -43,7 +43,7 @@ export class Lexer {
 
   constructor(source: string, chunk: string) {
     this.#chunk = chunk;
-    if (source.length > SOURCE_BYTES_MAX) throw this.error(`chunk has more than ${SOURCE_BYTES_MAX} bytes`, null);
+    if (source.length > SOURCE_BYTES_MAX) throw this.syntaxError(`chunk has more than ${SOURCE_BYTES_MAX} bytes`, null);
     this.#source = source.replace(/\r\n?|\n\r/g, "\n");
     this.token = this.#scan();
   }
@@ -73,19 +73,19 @@ export class Lexer {
   }
 
   expect(kind: string): Token {
-    if (!this.is(kind)) throw this.error(`'${kind}' expected`);
+    if (!this.is(kind)) throw this.syntaxError(`'${kind}' expected`);
     return this.take();
   }
 
   /** Expects the counterpart of `opening`. */
   close(kind: string, opening: Token): void {
     if (!this.is(kind) && opening.line !== this.#line) {
-      throw this.error(`'${kind}' expected (to close '${opening.kind}' at line ${opening.line})`);
+      throw this.syntaxError(`'${kind}' expected (to close '${opening.kind}' at line ${opening.line})`);
     }
     this.expect(kind);
   }
 
-  error(problem: string, near: string | null = this.token.text): LuaError {
+  syntaxError(problem: string, near: string | null = this.token.text): LuaError {
     const place = near === null ? "" : ` near '${near.slice(0, QUOTED_BYTES_MAX)}'`;
     return new LuaError(`${this.#chunk}:${this.#line}: ${problem}${place}`, 0);
   }
@@ -120,7 +120,7 @@ export class Lexer {
   #number(): number | null {
     const numeral = this.#match(NUMERAL);
     const value = numeral === "" ? null : parseNumber(numeral);
-    if (value === undefined) throw this.error("malformed number", numeral);
+    if (value === undefined) throw this.syntaxError("malformed number", numeral);
     return value;
   }
 
@@ -130,7 +130,7 @@ export class Lexer {
     const end = this.#source.indexOf(closing, this.#at);
     const text = this.#source.slice(this.#at, end < 0 ? undefined : end);
     this.#countLines(text);
-    if (end < 0) throw this.error(`unfinished long ${what}`, "<eof>");
+    if (end < 0) throw this.syntaxError(`unfinished long ${what}`, "<eof>");
     this.#at = end + closing.length;
     return text.startsWith("\n") ? text.slice(1) : text;
   }
@@ -141,11 +141,11 @@ export class Lexer {
       text += this.#match(PLAIN_TEXT);
       const stop = this.#source[this.#at++];
       if (stop === quote) return text;
-      if (stop === undefined) throw this.error("unfinished string", "<eof>");
-      if (stop === "\n") throw this.error("unfinished string", quote + text);
+      if (stop === undefined) throw this.syntaxError("unfinished string", "<eof>");
+      if (stop === "\n") throw this.syntaxError("unfinished string", quote + text);
       const escaped = stop === "\\" ? this.#match(ESCAPED) : stop;
       const code = Number.parseInt(escaped, 10);
-      if (code > 255) throw this.error("escape sequence too large", quote + text);
+      if (code > 255) throw this.syntaxError("escape sequence too large", quote + text);
       this.#countLines(escaped);
       text += code >= 0 ? String.fromCharCode(code) : (ESCAPES.get(escaped) ?? escaped);
     }
@@ -164,6 +164,6 @@ export class Lexer {
   }
 
   #countToken(): void {
-    if (++this.#count > TOKENS_MAX) throw this.error(`chunk has more than ${TOKENS_MAX} tokens`, null);
+    if (++this.#count > TOKENS_MAX) throw this.syntaxError(`chunk has more than ${TOKENS_MAX} tokens`, null);
   }
 }

@@ -82,6 +82,7 @@ function* assign(first: Value, key: Value, value: Value, name?: string | null): 
     if (!(object instanceof Table)) throw typeError("index", object, step === 0 ? name : null);
     const handler = metamethod(object, "__newindex");
     if (handler === undefined || object.get(key) !== undefined) {
+      object.checkWritable(1);
       object.set(key, value);
       return undefined;
     }

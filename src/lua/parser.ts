@@ -109,7 +109,7 @@ class Parser {
       return { kind: "return", values: BLOCK_ENDS.has(lexer.token.kind) || lexer.is(";") ? [] : this.#expressions() };
     }
     if (!lexer.accept("break")) return this.#callOrAssignment();
-    if (this.#scope.loopDepth === 0) throw lexer.error("no loop to break");
+    if (this.#scope.loopDepth === 0) throw lexer.syntaxError("no loop to break");
     return { kind: "break" };
   }
 
@@ -140,7 +140,7 @@ class Parser {
     const lexer = this.#lexer;
     const names = this.#list(() => this.#name());
     const isNumeric = names.length === 1 && lexer.is("=");
-    if (names.length === 1 && !isNumeric && !lexer.is("in")) throw lexer.error("'=' or 'in' expected");
+    if (names.length === 1 && !isNumeric && !lexer.is("in")) throw lexer.syntaxError("'=' or 'in' expected");
     lexer.expect(isNumeric ? "=" : "in");
     const values = isNumeric ? [this.#expression()] : this.#expressions();
     if (isNumeric) {
@@ -179,7 +179,7 @@ class Parser {
 
   #target(target: Expression): Target {
     if (target.kind === "variable" || target.kind === "global" || target.kind === "index") return target;
-    throw this.#lexer.error("syntax error");
+    throw this.#lexer.syntaxError("syntax error");
   }
 
   #expressions(): Expression[] {
@@ -215,7 +215,7 @@ class Parser {
     if (lexer.is("{")) return this.#table();
     if (lexer.is("function")) return this.#function(lexer.take(), false);
     if (!lexer.is("...")) return this.#suffixed();
-    if (!this.#scope.syntax.isVariadic) throw lexer.error("cannot use '...' outside a vararg function");
+    if (!this.#scope.syntax.isVariadic) throw lexer.syntaxError("cannot use '...' outside a vararg function");
     return { kind: "varargs", line: lexer.take().line };
   }
 
@@ -234,7 +234,7 @@ class Parser {
   #primary(): Expression {
     const opening = this.#lexer.token;
     if (opening.kind === "<name>") return this.#reference();
-    if (!this.#lexer.accept("(")) throw this.#lexer.error("unexpected symbol");
+    if (!this.#lexer.accept("(")) throw this.#lexer.syntaxError("unexpected symbol");
     const inner = this.#expression();
     this.#lexer.close(")", opening);
     return { kind: "parentheses", inner, line: inner.line };
@@ -249,9 +249,9 @@ class Parser {
     const lexer = this.#lexer;
     const { line } = lexer.token;
     if (method !== null) this.#constant(method);
-    if (!this.#isAtArguments) throw lexer.error("function arguments expected");
+    if (!this.#isAtArguments) throw lexer.syntaxError("function arguments expected");
     if (!lexer.is("(")) return { kind: "call", callee, method, args: [this.#simple()], line };
-    if (line !== lexer.lastLine) throw lexer.error("ambiguous syntax (function call x new statement)");
+    if (line !== lexer.lastLine) throw lexer.syntaxError("ambiguous syntax (function call x new statement)");
     const opening = lexer.take();
     const args = lexer.is(")") ? [] : this.#expressions();
     lexer.close(")", opening);
@@ -286,7 +286,7 @@ class Parser {
     for (let hasMore = !lexer.is(")"); hasMore; hasMore = !syntax.isVariadic && lexer.accept(",")) {
       if (lexer.accept("...")) syntax.isVariadic = true;
       else if (lexer.is("<name>")) syntax.parameters.push(this.#declare(this.#name()));
-      else throw lexer.error("<name> or '...' expected");
+      else throw lexer.syntaxError("<name> or '...' expected");
     }
     lexer.expect(")");
     syntax.body = this.#statements();
@@ -315,7 +315,7 @@ class Parser {
     for (let scope = this.#scope; scope !== owner && !scope.syntax.upvalues.includes(variable); scope = scope.outer!) {
       variable.isCaptured = true;
       const count = scope.syntax.upvalues.push(variable);
-      if (count > UPVALUES_MAX) throw this.#lexer.error(`function has more than ${UPVALUES_MAX} upvalues`, null);
+      if (count > UPVALUES_MAX) throw this.#lexer.syntaxError(`function has more than ${UPVALUES_MAX} upvalues`, null);
     }
     return variable;
   }
@@ -325,7 +325,7 @@ class Parser {
     if (!this.#declared.has(name)) this.#declared.set(name, []);
     this.#declared.get(name)!.push({ variable, owner: this.#scope });
     if (this.#scope.visible.push(variable) <= LOCALS_MAX) return variable;
-    throw this.#lexer.error(`function has more than ${LOCALS_MAX} local variables`, null);
+    throw this.#lexer.syntaxError(`function has more than ${LOCALS_MAX} local variables`, null);
   }
 
   #constant(value: Constant): Expression {
@@ -345,6 +345,6 @@ class Parser {
   }
 
   #descend(): void {
-    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels", null);
+    if (++this.#level > LEVELS_MAX) throw this.#lexer.syntaxError("chunk has too many syntax levels", null);
   }
 }

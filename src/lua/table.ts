@@ -82,8 +82,8 @@ export class Table extends LuaObject {
     }
   }
 
-  checkWritable(): void {
-    if (this.isReadOnly) throw new LuaError("Attempt to modify a readonly table");
+  checkWritable(level = 0): void {
+    if (this.isReadOnly) throw new LuaError("Attempt to modify a readonly table", level);
   }
 
   /** The entry behind this key, or the first one for nil; null at the end. */

@@ -321,6 +321,18 @@ const SHAPE = {
     .default(0)
     .describe("commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit")
     .register(LIVE, IN_CLUSTER),
+  scriptTimeMs: count(1, 600_000)
+    .default(1_000)
+    .describe("running time after which a script is stopped")
+    .register(LIVE, IN_CLUSTER),
+  scriptStallMs: count(1, 1_000)
+    .default(50)
+    .describe("how long a slow script may delay other clients")
+    .register(LIVE, IN_CLUSTER),
+  scriptMemoryBytes: bytes(MIB, 256 * MIB)
+    .default(64 * MIB)
+    .describe("memory above which a script is stopped")
+    .register(LIVE, IN_CLUSTER),
   rateDelayMs: count(0, 60_000)
     .default(1_000)
     .describe("limit of the mean wait of commands above the rate; more are refused")

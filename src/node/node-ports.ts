@@ -86,6 +86,7 @@ export async function openPorts(
     control,
   );
   node.onTurnEnd(() => clients.turnEnded());
+  clients.scripts.topics.join(node.questions);
   let http: HttpPort | null = null;
   const close = async (): Promise<void> => {
     clients.close();

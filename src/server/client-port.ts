@@ -29,6 +29,7 @@ import type { PortClient } from "./connection-port.ts";
 import type { PortConnection } from "./port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { Scripts } from "./scripts/scripts.ts";
 import { Traffic } from "./traffic.ts";
 import { parseTenant, TurnShares } from "./turn-shares.ts";
 import { type ClientPortSettings, outputPauseBytes, respLimits } from "./settings.ts";
@@ -54,6 +55,7 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly operations: Operations;
   readonly commands: CommandTable = commandTable();
   readonly cursors = new ScanCursors();
+  readonly scripts: Scripts;
   readonly channels: Channels;
   readonly tracking: Tracking;
   readonly #notifications: KeyspaceNotifications;
@@ -133,6 +135,7 @@ export class ClientPort implements BinaryPort, RespPort {
     this.#notifications = new KeyspaceNotifications(coordinator, this.channels);
     this.#configureMessages();
     this.startedMs = clock.monotonicMs();
+    this.scripts = new Scripts(this);
   }
 
   /** Begins to accept clients at `host:port` (port 0: a free one); returns the port. Throws CONFIG. */

@@ -31,6 +31,7 @@ import type { ConnectionShare } from "./connection-share.ts";
 import type { NodeControl } from "./node-control.ts";
 import type { ReplyShape } from "./reply-shape.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
+import type { Invocation, Scripting } from "./scripts/scripting.ts";
 import type { ReadChoice, Session } from "./session.ts";
 import type { ClientPortSettings } from "./settings.ts";
 import type { Traffic } from "./traffic.ts";
@@ -115,6 +116,8 @@ export interface TransactionState {
   readonly isQueueing: boolean;
   /** The handlers of queued commands run. */
   readonly isGathering: boolean;
+  /** Makes a script a step of the transaction that is being gathered. */
+  gatherScript(invocation: Invocation, done: (result: Result) => void): void;
   beginQueue(): void;
   /** Takes what was queued; null: MULTI was not sent. */
   endQueue(): QueuedCommands | null;
@@ -196,6 +199,7 @@ export interface CommandPort {
   readonly control: NodeControl;
   readonly clock: Clock;
   readonly cursors: ScanCursors;
+  readonly scripts: Scripting;
   readonly channels: Channels;
   readonly tracking: Tracking;
   readonly traffic: Traffic;

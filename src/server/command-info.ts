@@ -35,6 +35,8 @@ export interface CommandInfo {
   readonly ordered?: boolean;
   /** It is executed at once between MULTI and EXEC instead of being queued. */
   readonly immediate: boolean;
+  /** EVAL or a relative; see `scriptKeys`. */
+  readonly isScript?: boolean;
   readonly subcommands: readonly SubcommandInfo[];
 }
 
@@ -58,4 +60,10 @@ export function longKey(entry: CommandInfo, request: RequestArguments, keyBytesM
     if (byteCount > keyBytesMax) return byteCount;
   }
   return 0;
+}
+
+/** The keys that a script declares. An invalid count gives an empty range. */
+export function scriptKeys(request: RequestArguments): CommandKeys {
+  const last = 2 + Number(request.integer(2) ?? 0);
+  return [3, last > 2 && last < request.count ? last : 2, 1];
 }

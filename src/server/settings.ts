@@ -18,6 +18,12 @@ export interface ClientPortSettings {
   readonly requestsPerSecond: number;
   /** Longest average delay of commands beyond the rate; more are refused. */
   readonly rateDelayMs: number;
+  /** Running time after which a script is stopped. */
+  readonly scriptTimeMs: number;
+  /** How long a slow script may delay other clients. */
+  readonly scriptStallMs: number;
+  /** Memory above which a script is stopped. */
+  readonly scriptMemoryBytes: number;
   /** Unanswered commands of one connection. */
   readonly requestsInflightMax: number;
   readonly connectionsMax: number;

@@ -5,6 +5,7 @@ import { rawText } from "../wire/resp-writer.ts";
 
 export const RATE_LIMITED = "RATELIMIT too many commands a second; it was not executed, and it is safe to retry";
 export const SYNTAX = "ERR syntax error";
+export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
 export const NOT_A_FLOAT = "ERR value is not a valid float";
 /** Clients know `valueBytesMax` by Redis's name. */
@@ -41,6 +42,14 @@ export function noPermission(what: "command" | "key" | "channel", name: string):
 
 export function notWhileSubscribed(name: string): string {
   return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+}
+
+export function keyTooLarge(byteCount: number, bytesMax: number): string {
+  return `ERR key of ${byteCount} bytes is too large, the limit is ${bytesMax}`;
+}
+
+export function manyArguments(name: string, count: number, countMax: number): string {
+  return `ERR too many arguments for '${name}': ${count}, the limit is ${countMax}`;
 }
 
 export function wrongArity(name: string): string {

@@ -18,7 +18,7 @@ test.skipIf(REDIS_SERVER === null)(
   `${COMMANDS} random commands get the same replies from a node and from a real redis-server (which must be installed)`,
   async () => {
     const redis = await startRedis();
-    const cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 0 });
+    const cluster = await TestCluster.start({ nodes: 1, shards: 4, workers: 0 });
     try {
       const ports = { redisPort: redis.port, ourPort: cluster.clientPorts[0] ?? 0 };
       const found = await findDifferences({ ...ports, seed: SEED, commands: COMMANDS, differencesMax: 3 });

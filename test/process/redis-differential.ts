@@ -1,7 +1,7 @@
 /**
  * Looks for differences between a node and a real Redis:
  *
- *   bun test/process/redis-differential.ts --commands 100000 --seed 1 [--differences 10] [--self]
+ *   bun test/process/redis-differential.ts --commands 100000 --seed 1 [--shards 4] [--differences 10] [--self]
  *
  * `--self` compares Redis with itself, which shows what the machine takes for a difference and is none.
  */
@@ -15,12 +15,13 @@ const { values } = parseArgs({
     commands: { type: "string", default: "100000" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
     differences: { type: "string", default: "1" },
+    shards: { type: "string", default: "4" },
     self: { type: "boolean", default: false },
   },
 });
 const redis = await startRedis();
 const other = values.self ? await startRedis() : null;
-const cluster = values.self ? null : await TestCluster.start({ nodes: 1, shards: 1, workers: 0 });
+const cluster = values.self ? null : await TestCluster.start({ nodes: 1, shards: Number(values.shards), workers: 0 });
 const seed = Number(values.seed);
 process.stdout.write(`seed ${seed}\n`);
 let exitCode = 1;

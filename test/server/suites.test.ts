@@ -29,9 +29,8 @@ test("tuning that is accepted is told again; what would be a lie is refused by n
   expect(await ask("CONFIG GET maxmemory")).toEndWith("$1\r\n0\r\n");
 });
 
-test("scripts are not loaded without a word", async () => {
-  expect(await ask("SCRIPT LOAD return")).toStartWith("-ERR scripts are not supported");
-  expect(await ask("FUNCTION LOAD x")).toStartWith("-ERR scripts are not supported");
+test("functions are not loaded without a word", async () => {
+  expect(await ask("FUNCTION LOAD x")).toStartWith("-ERR functions are not supported");
 });
 
 test("a save is as recent as the last answer", async () => {

@@ -14,6 +14,16 @@ export const PLANTED_COMMIT_BUGS = {
     this.isClean = false;
     return done(result);`,
   ),
+  "a script commits without checking what it has read": bug(
+    "server/scripts/key-view",
+    "[...watched, ...this.#conditions]",
+    "[...watched]",
+  ),
+  "a script misses a key that was added to its listing": bug(
+    "server/scripts/key-view",
+    "ranges: this.#ranges",
+    "ranges: []",
+  ),
   "a lock is lost with its leader": bug("cluster/commit/lock-table", 'if (held.state !== "applied") this', "this"),
   "a lock is lost at a flush": bug(
     "shard/version-store",

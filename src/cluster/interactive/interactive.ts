@@ -62,8 +62,17 @@ export interface ListedLock {
   readonly ageMs: number | null;
 }
 
+/** Locks for work that commits by itself, with its reads as conditions. */
+export interface KeyHold {
+  /** Call it again with `isCommitting` before the commit, which the locks would delay otherwise. */
+  take(isCommitting: boolean, done: (isHeld: boolean) => void): void;
+  release(): void;
+}
+
 export interface Interactive {
   begin(terms: TransactionTerms): InteractiveTransaction;
+  /** Other writes of the keys wait for at most `delayMs`. */
+  hold(locks: readonly { bucket: string; key: Uint8Array; isExclusive: boolean }[], delayMs: number): KeyHold;
   /** Integer 1 if the commit with this session and sequence has happened. 0 if it has not, and then it never will. */
   settle(once: Once, done: Done): void;
   /** The locks of all shards, those of commits included, or an error. */

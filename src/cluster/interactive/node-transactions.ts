@@ -13,10 +13,19 @@ import { Feature } from "../features.ts";
 import type { ArrivedCall, LeaderCalls } from "../leader-calls.ts";
 import { NO_BYTES, Write } from "../write.ts";
 import { awaited, type Host, throwIfError } from "./host.ts";
-import type { Done, Interactive, InteractiveTransaction, ListedLock, TransactionTerms } from "./interactive.ts";
+import type {
+  Done,
+  Interactive,
+  InteractiveTransaction,
+  KeyHold,
+  ListedLock,
+  TransactionTerms,
+} from "./interactive.ts";
 import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { ShardLocks } from "./shard-locks.ts";
+import { LockSet, type WantedLock } from "./lock-set.ts";
+import type { LockOwner } from "./lock-table.ts";
 
 /** In the empty bucket it always ends with CONFLICT. */
 const FAILING = rangeOf(encodeTransaction({ conditions: [{ kind: "present", key: EMPTY_BYTES }], operations: [] }));
@@ -43,11 +52,35 @@ export class NodeTransactions implements Interactive {
   }
 
   begin(terms: TransactionTerms): InteractiveTransaction {
+    return new OpenTransaction(this.#host, terms, {
+      owner: this.#newOwner(),
+      conflictCount: 0,
+      locks: [],
+      needsMoment: false,
+    });
+  }
+
+  hold(locks: readonly WantedLock[], delayMs: number): KeyHold {
+    const { node, dispatcher } = this.#host;
+    const set = Object.assign(new LockSet(this.#host, this.#newOwner()), { delayMs });
+    function* take(isCommitting: boolean, done: (isHeld: boolean) => void): Steps<void> {
+      if (!node.features.isAgreed(Feature.interactiveTransactions)) return done(false);
+      try {
+        yield* set.take(locks, isCommitting);
+      } catch (cause) {
+        if (cause instanceof EnvelopeError) return done(false);
+        throw cause;
+      }
+      done(true);
+    }
+    return { take: (isCommitting, done) => runSteps(dispatcher, take(isCommitting, done)), release: () => set.close() };
+  }
+
+  #newOwner(): LockOwner {
     const { node, coordinator } = this.#host;
     // The locks of this node's previous process may still stand.
     this.#lastNumber = (this.#lastNumber ?? node.random.u32()) + 1;
-    const owner = { id: `${coordinator.nodeName}:${this.#lastNumber.toString(36)}`, beganMs: node.time.wallMs() };
-    return new OpenTransaction(this.#host, terms, { owner, conflictCount: 0, locks: [], needsMoment: false });
+    return { id: `${coordinator.nodeName}:${this.#lastNumber.toString(36)}`, beganMs: node.time.wallMs() };
   }
 
   settle(once: Once, done: Done): void {

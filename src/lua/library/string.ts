@@ -39,8 +39,7 @@ export const STRING: Library = {
     const text = stringAt(args, 0);
     const count = Math.max(0, integerAt(args, 1));
     allocate(STRING_BYTES + text.length * count);
-    if (text.length * count <= PIECE_BYTES) return text === "" ? "" : text.repeat(count);
-    return Buffer.alloc(text.length * count, text, "latin1").toString("latin1");
+    return text === "" ? "" : text.repeat(count);
   },
   lower: (args) => converted(args, (piece) => piece.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())),
   upper: (args) => converted(args, (piece) => piece.replace(/[a-z]+/g, (letters) => letters.toUpperCase())),

@@ -8,7 +8,7 @@ import { globPrefix } from "../../core/glob.ts";
 import { Right } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../argument-range.ts";
-import type { CommandInfo } from "../command-info.ts";
+import { type CommandInfo, scriptKeys } from "../command-info.ts";
 import { maySubscribe } from "./channel-rights.ts";
 import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
 import type { Principal } from "./principal.ts";
@@ -17,6 +17,8 @@ type Need =
   /** No rights; permitted even before the login. */
   | { readonly kind: "nothing" }
   | { readonly kind: "login" }
+  /** Read, on the declared keys. Each command of the script is checked when it is called. */
+  | { readonly kind: "script" }
   /** On every key among the arguments. */
   | { readonly kind: "keys"; readonly rights: number }
   /** As `keys`, and on the first of them in the bucket that an option DB names. */
@@ -37,6 +39,7 @@ type Need =
 
 const NOTHING: Need = { kind: "nothing" };
 const LOGIN: Need = { kind: "login" };
+const SCRIPT: Need = { kind: "script" };
 const READ_KEYS: Need = { kind: "keys", rights: Right.read };
 const BOTH_KEYS: Need = { kind: "keys", rights: Right.read | Right.write };
 const SELF: Need = { kind: "self", at: 2 };
@@ -78,6 +81,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   bgrewriteaof: LOGIN,
   function: LOGIN,
   script: LOGIN,
+  ...{ eval: SCRIPT, eval_ro: SCRIPT, evalsha: SCRIPT, evalsha_ro: SCRIPT },
   sentinel: LOGIN,
   readonly: LOGIN,
   readwrite: LOGIN,
@@ -245,6 +249,11 @@ export function judge(principal: Principal, bucket: string, entry: CommandInfo, 
       return "allowed";
     case "login":
       return principal.isLoggedIn ? "allowed" : "command";
+    case "script":
+      if (!principal.isLoggedIn) return "command";
+      return deniedIndex(principal, Right.read, bucket, { ...entry, keys: scriptKeys(request) }, request) === 0
+        ? "allowed"
+        : "key";
     case "keys":
       return mayKeys(principal, need.rights, bucket, entry, request) ? "allowed" : "key";
     case "copy":

@@ -4,7 +4,7 @@ import { globMatches } from "../../core/glob.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { detailsOf } from "./kit/command-details.ts";
-import type { CommandInfo, CommandKeys, SubcommandInfo } from "../command-info.ts";
+import { type CommandInfo, type CommandKeys, type SubcommandInfo, scriptKeys } from "../command-info.ts";
 import { type CommandEntry, NO_KEYS } from "../command-table.ts";
 import { containerCommand, hasArity, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX } from "../texts.ts";
@@ -82,6 +82,11 @@ function infoOf(entry: CommandInfo): ReplyValue {
   return [...infoFields(entry, entry.name, entry.arity, entry.keys), setOf([])];
 }
 
+const COUNTED_KEYS = {
+  begin_search: { type: "index", spec: { index: 2 } },
+  find_keys: { type: "keynum", spec: { keynumidx: 0, firstkey: 1, keystep: 1 } },
+};
+
 /** The first nine fields of Redis 7. The tenth has the subcommands. */
 function infoFields(entry: CommandInfo, name: string, arity: number, keys: CommandKeys): ReplyValue[] {
   const { flags, categories, tips, keySpecs } = detailsOf(name, entry, keys);
@@ -91,6 +96,7 @@ function infoFields(entry: CommandInfo, name: string, arity: number, keys: Comma
     flags: setOf(spec.flags.map(status)),
     begin_search: { type: "index", spec: { index: spec.first } },
     find_keys: { type: "range", spec: { lastkey: spec.last, keystep: spec.step, limit: 0 } },
+    ...(entry.isScript === true && COUNTED_KEYS),
   }));
   return [name, arity, setOf(flags.map(status)), ...keys, setOf(marked), setOf(tips), setOf(specs)];
 }
@@ -137,7 +143,8 @@ function innerCommand(client: ConnectedClient): { entry: CommandInfo; name: stri
   const inner: SubcommandInfo | null = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;
   if (entry === null || (entry.subcommands.length > 0 && inner === null)) return "ERR Invalid command specified";
   const { keys, arity } = inner ?? entry;
-  if (keys[0] === 0) return "ERR The command has no key arguments";
+  if (keys[0] === 0 && entry.isScript !== true) return "ERR The command has no key arguments";
   if (!hasArity(INNER, arity)) return "ERR Invalid number of arguments specified for command";
+  if (entry.isScript === true) return { entry, keys: scriptKeys(INNER), name: entry.name };
   return { entry, keys, name: inner === null ? entry.name : `${entry.name}|${inner.name}` };
 }

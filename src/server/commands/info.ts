@@ -100,7 +100,7 @@ function clientsFields(port: CommandPort): Fields {
   ];
 }
 
-function memoryFields(): Fields {
+function memoryFields(port: CommandPort): Fields {
   const { rss, heapUsed } = process.memoryUsage();
   const peak = Math.max(rss, process.resourceUsage().maxRSS * 1024);
   return [
@@ -111,6 +111,8 @@ function memoryFields(): Fields {
     ["used_memory_peak", peak],
     ["used_memory_peak_human", sizeText(peak)],
     ["used_memory_heap", heapUsed],
+    ["used_memory_scripts", port.scripts.cache.byteCount],
+    ["number_of_cached_scripts", port.scripts.cache.count],
     ["maxmemory", 0],
     ["maxmemory_human", "0B"],
     ["maxmemory_policy", "noeviction"],

@@ -23,6 +23,7 @@ import type { CommandInfo } from "../command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../commands/kit/watch-list.ts";
+import type { Invocation } from "../scripts/scripting.ts";
 
 /** In the tags of replies within a transaction, above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
@@ -130,9 +131,20 @@ export class ClientTransactions implements TransactionState {
     this.gathering = run;
     for (const request of requests) this.#gather(run, request);
     this.gathering = null;
-    const transaction = run.transaction(conditions);
-    if (transaction === null) run.decided();
-    else coordinator.transact(session.ordering, session.bucket, transaction, run, 0);
+    const { steps } = run;
+    if (steps.length + conditions.length === 0) run.decided();
+    else if (steps.every((step) => step.kind !== "script")) {
+      coordinator.transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
+    } else {
+      const byteCount = requests.reduce((sum, { bytes }) => sum + bytes.length, 0);
+      const finish = (result: Result): void => run.resolve(0, result);
+      client.port.scripts.submit({ caller: client, bucket: client.bucketName, steps, conditions, byteCount, finish });
+    }
+  }
+
+  gatherScript(invocation: Invocation, done: (result: Result) => void): void {
+    const run = this.gathering!;
+    run.add({ ...invocation, earlierEffects: run.effects.splice(0) }, { resolve: (_, result) => done(result) }, 0);
   }
 
   afterCommit(run: () => void): void {

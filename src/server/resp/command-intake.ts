@@ -26,6 +26,8 @@ import { subcommandProblem } from "../commands/kit/subcommands.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
+  keyTooLarge,
+  manyArguments,
   noPermission,
   NOT_LOGGED_IN,
   notWhileSubscribed,
@@ -34,6 +36,7 @@ import {
   wrongArity,
 } from "../texts.ts";
 
+const SCRIPT_ARGUMENTS_MAX = 65_536;
 /** In RESP2 a subscriber could not tell the replies of other commands from messages. */
 const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
 
@@ -58,6 +61,7 @@ export class CommandIntake {
   /** With whose rights it came. */
   #judgedAs: Principal = ANYBODY;
   #exclusive = false;
+  #isAfterScript = false;
   #recording = false;
   /** The command that waits is this act. */
   #act: RecordedAct | null = null;
@@ -152,9 +156,18 @@ export class CommandIntake {
     }
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if ((entry.exclusive || entry.ordered === true || count > ARGUMENTS_AT_ONCE) && this.#replies.openCount > 0)
-      this.#wait(entry);
+    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry))) this.#wait(entry);
     else this.#run(entry, request);
+  }
+
+  /** Scripts keep their order among each other, but their keys are not known in advance. */
+  #mustFollow(entry: CommandEntry): boolean {
+    return entry.exclusive || entry.ordered === true || (entry.isScript === true) !== this.#isAfterScript;
+  }
+
+  /** Of scripts that have no answer yet. */
+  get scriptBytes(): number {
+    return this.#isAfterScript ? this.#client.port.scripts.heldBytesOf(this.#client) : 0;
   }
 
   /** Rejects a command with an error. */
@@ -216,7 +229,7 @@ export class CommandIntake {
     if (request.ends[request.count - 1]! - request.starts[0]! <= keyBytesMax) return true;
     const byteCount = longKey(entry, request, keyBytesMax);
     if (byteCount === 0) return true;
-    this.#client.replyError(`ERR key of ${byteCount} bytes is too large, the limit is ${keyBytesMax}`);
+    this.#client.replyError(keyTooLarge(byteCount, keyBytesMax));
     return false;
   }
 
@@ -239,6 +252,8 @@ export class CommandIntake {
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
     if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);
+    this.#isAfterScript = entry.isScript === true;
+    if (this.#isAfterScript) this.#exclusive ||= this.#client.port.scripts.isBusyWith(this.#client);
     run.awaited = this.#replies.lastTag;
     if (this.#client.session.replies !== "on") this.#afterSilence();
   }
@@ -266,11 +281,12 @@ export class CommandIntake {
 
   /** What was allowed when the command came may not be so any more. */
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
+    const isRecorded = this.#act !== null;
     this.#beginAct();
     if (this.#client.login.principal === this.#judgedAs || this.#isPermitted(entry, request)) this.#run(entry, request);
     else this.#afterSilence();
     // Later commands must see the effect of an act.
-    this.#exclusive = true;
+    this.#exclusive ||= isRecorded;
   }
 
   #afterSilence(): void {
@@ -282,5 +298,6 @@ export class CommandIntake {
 
 function countProblem(entry: CommandInfo, request: RequestArguments): string | null {
   if (takesManyKeys(entry)) return null;
-  return `ERR too many arguments for '${entry.name}': ${request.count}, the limit is ${ARGUMENTS_AT_ONCE}`;
+  const countMax = entry.isScript === true ? SCRIPT_ARGUMENTS_MAX : ARGUMENTS_AT_ONCE;
+  return request.count > countMax ? manyArguments(entry.name, request.count, countMax) : null;
 }

@@ -136,6 +136,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   get heldBytes(): number {
     return (
       this.#intake.parser.heldBytes +
+      this.#intake.scriptBytes +
       this.replies.heldBytes +
       this.transactions.heldBytes +
       (this.subscriptions?.heldBytes ?? 0)

@@ -11,10 +11,10 @@
 import type { Waiter } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
-import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "../error-reply.ts";
 import type { ReplyStream } from "./reply-stream.ts";
+import type { Step } from "../scripts/scripting.ts";
 
 /** Writes the reply to EXEC. */
 type Finish = (write: (reply: RespWriter) => void) => void;
@@ -23,7 +23,7 @@ export class TransactionRun implements Waiter {
   readonly replies: ReplyStream;
   /** Effects besides writes. They run if the transaction commits. */
   readonly effects: (() => void)[] = [];
-  readonly #operations: TransactionOperation[] = [];
+  readonly steps: Step[] = [];
   readonly #waiters: Waiter[] = [];
   readonly #tags: number[] = [];
   readonly #finish: Finish;
@@ -37,9 +37,9 @@ export class TransactionRun implements Waiter {
     this.#finish = finish;
   }
 
-  /** Adds an operation of the running handler; its result goes to `waiter`. */
-  add(operation: TransactionOperation, waiter: Waiter, tag: number): void {
-    this.#operations.push(operation);
+  /** Adds an operation or a script of the running handler; its result goes to `waiter`. */
+  add(step: Step, waiter: Waiter, tag: number): void {
+    this.steps.push(step);
     this.#waiters.push(waiter);
     this.#tags.push(tag);
   }
@@ -47,12 +47,6 @@ export class TransactionRun implements Waiter {
   /** A handler has returned; its reply is in the stream or has a slot there. */
   replied(): void {
     this.#replyCount += 1;
-  }
-
-  /** All handlers have returned: their operations under these conditions. Null if there are none. */
-  transaction(conditions: readonly Condition[]): Transaction | null {
-    if (conditions.length === 0 && this.#operations.length === 0) return null;
-    return { conditions, operations: this.#operations };
   }
 
   /** Every operation is decided, or there is none. */

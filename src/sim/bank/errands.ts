@@ -11,6 +11,7 @@ import { CommandType, type Once, rangeOf } from "../../record/command-format.ts"
 import { OK, type Result } from "../../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Books } from "./books.ts";
+import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
 
 const ACCOUNT_COUNT = 8;
 /** Nothing else uses these buckets. Accounts alternate between them. */
@@ -49,6 +50,8 @@ export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
   transferOnce,
   transferIfUnchanged,
   transferLocked,
+  transferByScripts,
+  takeRoundByScript,
   postAlone,
   readAccount,
   readAccount,
@@ -104,6 +107,44 @@ function* transferLocked(desk: Desk): Errand {
     run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
   };
   noteOutcome(desk, id, yield (coordinator, ordering, waiter) => coordinator.transactLocked(ordering, work, waiter, 0));
+}
+
+/** Pipelines up to two transfers and an audit, which must show them. */
+function* transferByScripts(desk: Desk): Errand {
+  const transfers = Array.from({ length: desk.random.below(3) }, () => newTransfer(desk));
+  const accounts = Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account));
+  const call = (source: string, args: string[]) => ({ source, bucket: BUCKETS[0], keys: ["account/0"], args });
+  const askedAt = desk.books.now();
+  const answer = yield pipeline([
+    ...transfers.map(({ operations }) =>
+      call(
+        TRANSFER_SCRIPT,
+        operations.flatMap(({ bucket, key, value }) => [bucket, text(key), text(value)]),
+      ),
+    ),
+    call(
+      AUDIT_SCRIPT,
+      accounts.flatMap(({ bucket, key }) => [bucket, text(key)]),
+    ),
+  ]);
+  if (answer.kind !== "results") return;
+  for (const [i, { id }] of transfers.entries()) noteOutcome(desk, id, answer.results[i]!);
+  const audited = answer.results.at(-1)!;
+  if (audited.kind !== "bytes") return;
+  const journals = text(audited.bytes).split("\r\n")[1]!.split("|");
+  desk.books.checkTotal(journals, askedAt, "a script");
+  const isMissed = transfers.some(
+    ({ id }, i) => answer.results[i]!.kind !== "error" && !`;${journals.join("")}`.includes(`;${id}:`),
+  );
+  if (isMissed) desk.books.violations.push("a script does not see the one before it in its pipeline");
+}
+
+function* takeRoundByScript({ books, random, nowMs }: Desk): Errand {
+  const round = Math.floor(nowMs() / ROUND_MS);
+  const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
+  const answer = yield pipeline([{ source: ROUND_SCRIPT, bucket: BUCKETS[0], keys, args: [`round/${round}/*`] }]);
+  const [reply] = answer.kind === "results" ? answer.results : [];
+  if (reply?.kind === "bytes" && text(reply.bytes) === "+OK\r\n") books.tookRound(round);
 }
 
 /** A write outside of any transaction. */

@@ -5,10 +5,12 @@ import { GRAMMAR, type Production } from "./command-grammar.ts";
 import { isFleeting, isOmitted } from "./intended-differences.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 import { bytesOf, type Word, Words } from "./words.ts";
+import { isScriptable, scriptOf } from "./scripts.ts";
 
 /** Tried even when the server does not know it: to compare the replies to unknown commands. */
 const UNKNOWN = "nosuchcommand";
 const INLINE_SHARE = 0.1;
+const SCRIPT_SHARE = 0.15;
 const WRONG_SHARE = 0.06;
 const BROKEN_SHARE = 0.02;
 const STEPS_OF_BATCH_MAX = 40;
@@ -49,11 +51,11 @@ const NOT_IN_TRANSACTIONS = new Set([
 ]);
 
 /**
- * Keys of two buckets are never watched together. The other commands may end the watch of an absent key here although they
+ * These commands may end the watch of an absent key here although they
  * leave it absent: FLUSHDB always, and those that take a value from elsewhere when there is none.
  */
 const NOT_WHILE_WATCHING = new Set([
-  ...["select", "flushdb", "flushall"],
+  ...["flushdb", "flushall"],
   ...["rename", "renamenx", "copy", "bitop", "msetnx", "bitfield"],
 ]);
 
@@ -111,7 +113,10 @@ export class Generator {
       const step: Step = { protocol, form, args: args.map(bytesOf) };
       if (inTransaction && NOT_IN_TRANSACTIONS.has(nameOf(step))) continue;
       if (isWatching && NOT_WHILE_WATCHING.has(nameOf(step))) continue;
-      if (!isHarmful(step) && !isFleeting(step) && !isOmitted(step)) return step;
+      if (isHarmful(step) || isFleeting(step) || isOmitted(step)) continue;
+      if (!isScriptable(step) || !this.#random.chance(SCRIPT_SHARE)) return step;
+      const more = this.#words.many(0, 3, () => this.#step(protocol, inTransaction, isWatching)).filter(isScriptable);
+      return scriptOf([step, ...more], this.#random);
     }
   }
 
@@ -143,7 +148,7 @@ export class Generator {
   }
 }
 
-/** Whether keys may be watched behind a step; those of two buckets at once are refused, on purpose. */
+/** Whether keys may be watched behind a step. */
 function isStillWatching(before: boolean, inTransaction: boolean, step: Step): boolean {
   if (nameOf(step) === "watch") return true;
   const isOver = nameOf(step) === "reset" || nameOf(step) === (inTransaction ? "exec" : "unwatch");

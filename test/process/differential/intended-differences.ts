@@ -52,6 +52,10 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
       !redis.includes("$0\r\n\r\n"),
   },
   {
+    what: "A page has keys of one shard.",
+    admits: (step, redis, ours) => nameOf(step) === "scan" && isPartOfPage(ours, redis),
+  },
+  {
     what: "CLIENT PAUSE of more than 0 ms is refused, because clients of other nodes would continue to write.",
     omits: (step) =>
       wordAt(step, 0) === "client" && wordAt(step, 1) === "pause" && /^0*[1-9]\d*$/.test(textAt(step, 2)),
@@ -68,15 +72,6 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   {
     // The leader of the shard decides by what it proposes, not by what came of it. The generator keeps them apart.
     what: "a RENAME, COPY, BITOP or MSETNX that did nothing named it",
-  },
-  {
-    // As above.
-    what: "WATCH of keys of two buckets at once is refused.",
-  },
-  {
-    what: "COPY with DB to another bucket is refused.",
-    omits: (step) =>
-      nameOf(step) === "copy" && step.args.some((_, i) => i > 2 && /^(\d|1[0-5])$/.test(textAt(step, i))),
   },
   {
     // In Redis the name of SETNAME stays when a later option is wrong.
@@ -102,6 +97,12 @@ function isBetweenLimits(step: Step, offset: string): boolean {
   if (!/^\d{1,10}$/.test(offset)) return false;
   const byteOffset = nameOf(step) !== "setrange" ? Number(offset) / 8 : Number(offset);
   return byteOffset > 1_000_000 && byteOffset < 512 * 1024 * 1024;
+}
+
+/** Whether a reply of SCAN has only keys of the other, and a cursor for more. */
+function isPartOfPage(part: string, whole: string): boolean {
+  const keys = /^\*2\r\n\$\d+\r\n[1-9]\d*\r\n\*\d+\r\n(.*)$/s.exec(part)?.[1].split(/(?=\$\d+\r\n)/);
+  return whole.startsWith("*2") && keys?.every((key) => whole.includes(key)) === true;
 }
 
 function isEncoding(reply: string): boolean {

@@ -1,0 +1,154 @@
+/**
+ * Runs jobs one after the other over one view, within their budgets. Nothing leaves it before its lane has committed the view.
+ * A view cannot undo a job, so if a later job fails or is slow, the lane runs the earlier ones again without it. Main thread only.
+ */
+import type { Ordering } from "../../cluster/coordinator.ts";
+import type { BucketKey } from "../../cluster/interactive/host.ts";
+import { CONFLICT } from "../../keys/evaluation.ts";
+import { Halt } from "../../lua/errors.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
+import { bytesOf } from "./byte-strings.ts";
+import type { Waiting } from "./host.ts";
+import { KeyView, keysReadBy } from "./key-view.ts";
+import type { Scheduler, SlowJob } from "./scheduler.ts";
+import { ScriptRun, type Stage } from "./script-run.ts";
+import type { Job } from "./scripting.ts";
+
+/** A batch takes no further job after so many bytes of replies. */
+const OUTPUT_BYTES = 1024 * 1024;
+/** A job is slow when it has lasted this share of `scriptStallMs`. */
+const SLOW_SHARE = 1 / 4;
+/** Limit of a script's duration with all its waits, beyond twice its own time. */
+const WAIT_MS_MAX = 20_000;
+/** A script with less memory is not ended for that of others. */
+const MODEST_BYTES = 64 * 1024;
+/** The scheduler paces longer work. As a debt it would stall all connections of the tenant. */
+const CHARGED_MS_MAX = 1;
+
+function stopped(reason: string): Result {
+  return errorResult("INVALID_ARGUMENT", `the script was stopped: ${reason}; nothing was done`);
+}
+
+const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
+const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together; nothing was done");
+const DELAYS_OTHERS = stopped("it delays the scripts before it");
+
+export class Batch implements Stage {
+  readonly scheduler: Scheduler;
+  readonly view: KeyView;
+  readonly effects: (() => void)[] = [];
+  /** Of the jobs that have run to their end. */
+  readonly results: Result[] = [];
+  outputBytes = 0;
+  readonly #onSlow: () => void;
+  #slow: SlowJob | null = null;
+  #spentMs = 0;
+
+  /** `onSlow`: the first job has become slow, and stays the only one. */
+  constructor(scheduler: Scheduler, ordering: Ordering, onSlow: () => void) {
+    this.scheduler = scheduler;
+    this.view = new KeyView(scheduler.host, ordering);
+    this.#onSlow = onSlow;
+  }
+
+  /** Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view. */
+  *run(jobs: readonly Job[]): Waiting<Result | null> {
+    const { view, scheduler } = this;
+    for (const job of jobs) {
+      const results: Result[] = [];
+      for (const step of job.steps) {
+        if (view.failure !== null) return view.failure;
+        if (!scheduler.hasTime) yield scheduler.nextSlice(this.#slow !== null);
+        results.push(
+          step.kind === "script"
+            ? yield* this.#script(new ScriptRun(this, step, job.caller))
+            : this.#operation(job, step),
+        );
+      }
+      if (view.failure !== null) return view.failure;
+      this.results.push({ kind: "results", results });
+      if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs) break;
+    }
+    return null;
+  }
+
+  get #slowMs(): number {
+    return SLOW_SHARE * this.scheduler.host.settings.scriptStallMs;
+  }
+
+  /** Its keys were declared, so only a locked batch can miss one. */
+  #operation({ bucket }: Job, operation: TransactionOperation): Result {
+    const { view, scheduler } = this;
+    scheduler.start();
+    const result = view.execute(bucket, operation);
+    this.#spentMs += scheduler.stop();
+    view.failure ??= result === null ? CONFLICT : view.workspace.excess;
+    return result ?? CONFLICT;
+  }
+
+  *#script(run: ScriptRun): Waiting<Result> {
+    const { view, scheduler } = this;
+    const beganMs = scheduler.start();
+    for (let spentMs = 0, pauseCount = 0; view.failure === null; scheduler.start()) {
+      const stop = run.run();
+      spentMs += scheduler.stop();
+      if (stop === "done") {
+        this.#spentMs += spentMs;
+        run.caller.share.worked(1000 * Math.min(spentMs, CHARGED_MS_MAX));
+        return { kind: "bytes", bytes: bytesOf(run.reply) };
+      }
+      const ageMs = scheduler.host.clock.monotonicMs() - beganMs;
+      view.failure = stop instanceof Halt ? stopped(stop.reason) : this.#overrun(spentMs, ageMs);
+      // One long step may be a pause of the process.
+      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
+      if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
+    }
+    return view.failure;
+  }
+
+  #overrun(spentMs: number, ageMs: number): Result | null {
+    const { scriptTimeMs } = this.scheduler.host.settings;
+    if (spentMs > scriptTimeMs) return stopped(`it ran for more than its time limit of ${scriptTimeMs} ms`);
+    return ageMs > 2 * scriptTimeMs + WAIT_MS_MAX ? stopped("it waited too long for keys or for other scripts") : null;
+  }
+
+  #becomeSlow({ caller }: ScriptRun): void {
+    if (this.results.length > 0) this.view.failure = DELAYS_OTHERS;
+    else if (this.#slow === null) {
+      this.#slow = { user: caller.login.principal.name, isKilled: false };
+      this.#onSlow();
+    }
+  }
+
+  *#suspend(run: ScriptRun, awaited: Waiting | null): Waiting {
+    const { view, scheduler } = this;
+    const slow = this.#slow;
+    const bytes = run.bytes + view.byteCount + this.outputBytes;
+    scheduler.heldBytes += bytes;
+    if (slow !== null) scheduler.slowJobs.add(slow);
+    if (!scheduler.hasMemory && bytes > MODEST_BYTES) view.failure = NO_MEMORY;
+    else if (awaited !== null) yield* awaited;
+    if (view.failure === null && !scheduler.hasTime) yield scheduler.nextSlice(slow !== null);
+    scheduler.heldBytes -= bytes;
+    if (slow !== null) scheduler.slowJobs.delete(slow);
+    if (slow?.isKilled === true) view.failure = KILLED;
+  }
+}
+
+export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
+  const keys: BucketKey[] = [];
+  const seen = new Map<string, string>();
+  for (const job of jobs) {
+    for (const step of job.steps) {
+      if (step.kind !== "script") keys.push(...keysReadBy(job.bucket, step));
+      else {
+        for (const key of step.keys) {
+          if (seen.get(key) !== step.bucket) keys.push({ bucket: step.bucket, key: bytesOf(key) });
+          seen.set(key, step.bucket);
+        }
+      }
+    }
+  }
+  return keys;
+}

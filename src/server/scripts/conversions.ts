@@ -1,0 +1,132 @@
+/** Replies to Lua values and back, by the rules of Redis's "Lua API reference". */
+import type { Task } from "../../lua/functions.ts";
+import { shapeOf } from "../../lua/library/table.ts";
+import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";
+import { numberText, toInt64 } from "../../lua/numbers.ts";
+import { Table } from "../../lua/table.ts";
+import type { StringBuilder, Value } from "../../lua/values.ts";
+import type { RespVersion } from "../../wire/resp-writer.ts";
+import { stringOf } from "./byte-strings.ts";
+
+const DEPTH_MAX = 1000;
+/** Longer errors and statuses are cut. */
+const LINE_BYTES_MAX = 64 * 1024;
+const CR = 0x0d;
+/** Enough to read a double back exactly. */
+export const EXACT_DIGITS = 17;
+
+export function errorTable(text: string): Table {
+  allocate(text.length);
+  return Table.with("err", text);
+}
+
+export function statusTable(text: string): Table {
+  return Table.with("ok", text);
+}
+
+export function luaString(bytes: Uint8Array, start = 0, end = bytes.length): string {
+  allocate(STRING_BYTES + end - start);
+  return stringOf(bytes, start, end);
+}
+
+/** Decodes a reply of a command on keys. */
+export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
+  const type = String.fromCharCode(bytes[cursor.at]!);
+  const end = bytes.indexOf(CR, cursor.at);
+  const line = stringOf(bytes, cursor.at + 1, end);
+  cursor.at = end + 2;
+  if (type === "+") return statusTable(line);
+  if (type === "-") return errorTable(line);
+  if (type === "_") return undefined;
+  const count = Number(line);
+  if (type === ":") return count;
+  if (count < 0) return false;
+  if (type === "$") {
+    cursor.at += count + 2;
+    return luaString(bytes, end + 2, end + 2 + count);
+  }
+  const table = new Table();
+  for (let i = 1; i <= count; i++)
+    table.set(type === "%" ? valueOfReply(bytes, cursor) : i, valueOfReply(bytes, cursor));
+  return type === "%" ? Table.with("map", table) : table;
+}
+
+/** A text that cannot end its line. */
+export function oneLine(text: string): string {
+  spend(Math.min(text.length, LINE_BYTES_MAX));
+  return text
+    .slice(0, LINE_BYTES_MAX)
+    .split("\0", 1)[0]!
+    .replace(/[\r\n]/g, " ");
+}
+
+export function errorLine(text: string): string {
+  return `-${oneLine(text.endsWith("\r\n") ? text.slice(0, -2) : text)}\r\n`;
+}
+
+function bulk(text: string): string {
+  return `$${text.length}\r\n${text}\r\n`;
+}
+
+export class ReplyEncoder {
+  readonly #isResp3: boolean;
+  readonly #hasBooleans: boolean;
+
+  constructor(ofClient: RespVersion, ofScript: RespVersion) {
+    this.#isResp3 = ofClient === 3;
+    this.#hasBooleans = ofScript === 3;
+  }
+
+  scalar(value: Value): string {
+    if (typeof value === "string") return bulk(value);
+    if (typeof value === "number") return `:${Number.isSafeInteger(value) ? value : toInt64(value)}\r\n`;
+    if (typeof value === "boolean" && this.#hasBooleans && this.#isResp3) return value ? "#t\r\n" : "#f\r\n";
+    if (value === true || (value === false && this.#hasBooleans)) return `:${Number(value)}\r\n`;
+    return this.#isResp3 ? "_\r\n" : "$-1\r\n";
+  }
+
+  *table(reply: StringBuilder, table: Table, depth = 0): Task<void> {
+    const single = depth === DEPTH_MAX ? errorLine("ERR reached lua stack limit") : this.#single(table);
+    if (single !== null) return reply.add(single);
+    const map = table.get("map");
+    const keyed = map instanceof Table ? map : table.get("set");
+    let members: Iterable<Value>;
+    if (keyed instanceof Table) {
+      const { count } = yield* shapeOf(keyed);
+      const width = keyed === map ? 2 : 1;
+      reply.add(this.#isResp3 ? `${keyed === map ? "%" : "~"}${count}\r\n` : `*${width * count}\r\n`);
+      members = keyed.entries().flatMap((entry) => entry.slice(0, width));
+    } else {
+      const gap = table.array.indexOf(undefined);
+      reply.add(`*${gap < 0 ? table.array.length : gap}\r\n`);
+      members = table.array;
+    }
+    for (const member of members) {
+      if (member === undefined) return;
+      if (spend(10 + depth)) yield;
+      if (member instanceof Table) yield* this.table(reply, member, depth + 1);
+      else reply.add(this.scalar(member));
+    }
+  }
+
+  /** The reply of a table that stands for one value, or null. */
+  #single(table: Table): string | null {
+    const error = table.get("err");
+    if (typeof error === "string") return errorLine(error);
+    const status = table.get("ok");
+    if (typeof status === "string") return `+${oneLine(status)}\r\n`;
+    const double = table.get("double");
+    if (typeof double === "number") return this.#typed(",", numberText(double, EXACT_DIGITS));
+    const big = table.get("big_number");
+    if (typeof big === "string") return this.#typed("(", oneLine(big));
+    const verbatim = table.get("verbatim_string");
+    if (!(verbatim instanceof Table)) return null;
+    const [format, text] = [verbatim.get("format"), verbatim.get("string")];
+    if (typeof format !== "string" || typeof text !== "string") return null;
+    return this.#isResp3 ? `=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:${text}\r\n` : bulk(text);
+  }
+
+  #typed(type: string, text: string): string {
+    return this.#isResp3 ? `${type}${text}\r\n` : bulk(text);
+  }
+}

@@ -1,0 +1,24 @@
+/** What scripts need of their node. Types only. */
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { CommandPort } from "../command-client.ts";
+import type { CommandTable } from "../command-table.ts";
+import type { ClientPortSettings } from "../settings.ts";
+
+export interface ScriptHost {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly commands: CommandTable;
+  readonly channels: Pick<CommandPort["channels"], "publish" | "receiverCount">;
+  readonly settings: Pick<
+    ClientPortSettings,
+    "keyBytesMax" | "valueBytesMax" | "outputBytesMax" | "scriptTimeMs" | "scriptStallMs" | "scriptMemoryBytes"
+  >;
+}
+
+/** Starts something, and calls back when it has ended, possibly during the call. */
+export type Wait = (resume: () => void) => void;
+/** Work of several turns. Promises would not do, because the simulator runs without the event loop. */
+export type Waiting<Outcome = void> = Generator<Wait, Outcome, void>;

@@ -1,0 +1,97 @@
+/** The commands without keys that a script may call. Their usual handlers need a connection, or would act before the commit. */
+import { globMatches, globPrefix } from "../../core/glob.ts";
+import { Random } from "../../core/random.ts";
+import type { Program, Task } from "../../lua/functions.ts";
+import { spend } from "../../lua/meter.ts";
+import { Table } from "../../lua/table.ts";
+import type { Value } from "../../lua/values.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { NUMBERED_BUCKETS, numberedBucket } from "../commands/kit/bucket-steps.ts";
+import { scanOptions } from "../commands/scan.ts";
+import { NOT_AN_INTEGER, noPermission, wrongArity } from "../texts.ts";
+import { bytesOf, stringOf } from "./byte-strings.ts";
+import { errorTable, luaString, statusTable } from "./conversions.ts";
+import type { ScriptProgram } from "./script-program.ts";
+
+/** The request is valid until the first yield. */
+type Command<Reply> = (program: ScriptProgram, request: RequestArguments) => Reply;
+
+const EVERY_KEY = Uint8Array.of(0x2a);
+const LISTING_STEPS = 10_000;
+
+export const NODE_COMMANDS = new Map<string, Command<Value>>([
+  ["ping", ping],
+  ["echo", (_, request) => luaString(request.view(1))],
+  ["time", time],
+  ["select", select],
+  ["publish", (program, request) => publish(program, request, false)],
+  ["spublish", (program, request) => publish(program, request, true)],
+]);
+
+export const LISTING_COMMANDS = new Map<string, Command<Task<Value>>>([
+  ["keys", (program, request) => matching(program, request.copy(1))],
+  ["scan", scan],
+  ["dbsize", countKeys],
+  ["randomkey", randomKey],
+]);
+
+function ping(_: ScriptProgram, request: RequestArguments): Value {
+  if (request.count > 2) return errorTable(wrongArity("ping"));
+  return request.count === 1 ? statusTable("PONG") : luaString(request.view(1));
+}
+
+function time({ client }: ScriptProgram): Value {
+  const nowMs = client.timeOf();
+  return new Table([String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
+}
+
+function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {
+  if (request.integer(1) === null) return errorTable(NOT_AN_INTEGER);
+  if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable("ERR DB index is out of range");
+  const { name } = numberedBucket(client.host.coordinator, request.text(1));
+  if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
+  client.bucketName = name;
+  return statusTable("OK");
+}
+
+function publish(program: ScriptProgram, request: RequestArguments, isSharded: boolean): Value {
+  const { host, bucketName: bucket } = program.client;
+  const message = { bucket, channel: request.copy(1), payload: request.copy(2), isSharded };
+  program.afterCommit(message.channel.length + message.payload.length, () => host.channels.publish(message));
+  return host.channels.receiverCount(message);
+}
+
+function* matching(program: ScriptProgram, pattern: Uint8Array): Task<Table> {
+  const { view, bucketName } = program.client;
+  const prefix = stringOf(globPrefix(pattern));
+  const known = view.listing(bucketName, prefix);
+  if (known === null) yield program.waitFor(view.fetchListing(bucketName, prefix));
+  spend(LISTING_STEPS);
+  const keys: string[] = [];
+  for (const key of known ?? view.listing(bucketName, prefix)!) {
+    if (globMatches(pattern, bytesOf(key))) keys.push(key);
+    if (spend(key.length + pattern.length)) yield;
+  }
+  return new Table(keys);
+}
+
+/** COUNT is only a hint, so the first page has all keys. */
+function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
+  const options = request.integer(1) === null ? "ERR invalid cursor" : scanOptions(request);
+  if (typeof options === "string") return errorTable(options);
+  return new Table([
+    "0",
+    options.type === "string" ? yield* matching(program, options.pattern ?? EVERY_KEY) : new Table(),
+  ]);
+}
+
+function* countKeys(program: ScriptProgram): Task<Value> {
+  return (yield* matching(program, EVERY_KEY)).length;
+}
+
+const newRandom = ({ seed }: Program): Random => new Random(seed);
+
+function* randomKey(program: ScriptProgram): Task<Value> {
+  const { array } = yield* matching(program, EVERY_KEY);
+  return array.length > 0 && array[program.stateOf(newRandom).below(array.length)];
+}

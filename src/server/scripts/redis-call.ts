@@ -1,0 +1,139 @@
+/** `redis.call` and `redis.pcall`: checks a command as a connection would, and runs it. A command that misses keys is run again. */
+import { Halt, LuaError } from "../../lua/errors.ts";
+import type { Task } from "../../lua/functions.ts";
+import { type Args, RESULTS_MAX } from "../../lua/library/arguments.ts";
+import { allocate, spend } from "../../lua/meter.ts";
+import { numberText } from "../../lua/numbers.ts";
+import { Table } from "../../lua/table.ts";
+import type { Value } from "../../lua/values.ts";
+import { RequestArguments } from "../../wire/request-arguments.ts";
+import { judge } from "../access/command-rights.ts";
+import { ANYBODY } from "../access/principal.ts";
+import { longKey, takesManyKeys } from "../command-info.ts";
+import type { CommandEntry } from "../command-table.ts";
+import { COMMANDS_ON_KEYS } from "../commands.ts";
+import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
+import { hasArity } from "../commands/kit/subcommands.ts";
+import { keyTooLarge, manyArguments, VALUE_TOO_LARGE } from "../texts.ts";
+import { writeString } from "./byte-strings.ts";
+import { EXACT_DIGITS, errorTable } from "./conversions.ts";
+import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
+import type { ScriptProgram } from "./script-program.ts";
+
+const ARGUMENT_STEPS = 40;
+const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
+/** One for the thread. */
+const REQUEST = new RequestArguments();
+const REQUEST_BYTES = new Uint8Array(16 * 1024);
+/** A script may try without end, so only its first refusal is recorded. */
+const newRefusals = () => ({ count: 0 });
+
+/** `raises`: an error reply becomes a Lua error. */
+export function callCommand(program: ScriptProgram, args: Args, raises: boolean): Value | Task<Value> {
+  const reply = attempt(program, args);
+  return typeof reply === "function" ? complete(reply, raises) : checked(reply, raises);
+}
+
+export function mayCall(program: ScriptProgram, args: Args): boolean {
+  const entry = commandIn(program, args) ?? "ERR Invalid command passed to redis.acl_check_cmd()";
+  if (typeof entry === "string") throw new LuaError(errorTable(entry));
+  return judge(program.caller.login.principal, program.client.bucketName, entry, REQUEST) === "allowed";
+}
+
+/** A command that must wait. */
+type Later = () => Task<Value>;
+
+function* complete(later: Later, raises: boolean): Task<Value> {
+  return checked(yield* later(), raises);
+}
+
+function checked(reply: Value, raises: boolean): Value {
+  if (raises && reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
+  return reply;
+}
+
+function attempt(program: ScriptProgram, args: Args): Value | Later {
+  const { client } = program;
+  const entry = commandIn(program, args) ?? "ERR Unknown Redis command called from script";
+  if (typeof entry === "string") return errorTable(entry);
+  const problem = problemWith(program, entry);
+  if (problem !== null) return errorTable(problem);
+  const handler = KEY_HANDLERS.get(entry.name);
+  if (handler === undefined) return withoutKeys(program, args, entry);
+  const { view } = client;
+  // DEL must not remove its first key before it misses the second. Commands with values between their keys need no such care.
+  if (takesManyKeys(entry) && entry.keys[2] === 1) {
+    for (let i = entry.keys[0]; i < REQUEST.count; i++) view.has(client.bucketName, REQUEST.view(i));
+  }
+  if (view.missing.length === 0) handler(client, REQUEST);
+  if (view.workspace.excess !== null)
+    throw new Halt("it writes more than the longest value, or reads more than four of them");
+  return view.missing.length === 0 ? client.reply : () => fetchAndRepeat(program, args);
+}
+
+function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {
+  const { view } = program.client;
+  yield program.waitFor(view.fetch(view.missing.splice(0)));
+  const reply = attempt(program, args);
+  return typeof reply === "function" ? yield* reply() : reply;
+}
+
+function withoutKeys(program: ScriptProgram, args: Args, { name }: CommandEntry): Value | Later {
+  const command = NODE_COMMANDS.get(name);
+  if (command !== undefined) return command(program, REQUEST);
+  const listing = LISTING_COMMANDS.get(name);
+  if (listing === undefined) return errorTable("ERR This Redis command is not allowed from script");
+  return () => {
+    // Another script may have used the request during a pause.
+    commandIn(program, args);
+    return listing(program, REQUEST);
+  };
+}
+
+/** Fills the request. Returns its command, null for an unknown one, or an error reply. */
+function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string | null {
+  if (args.length === 0) return "ERR Please specify at least one argument for this redis lib call";
+  if (args.length > 2 * RESULTS_MAX) return `ERR a command of a script has at most ${2 * RESULTS_MAX} arguments`;
+  spend(ARGUMENT_STEPS * args.length);
+  const texts = new Array<string>(args.length);
+  let byteCount = 0;
+  REQUEST.count = 0;
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i];
+    const text = typeof arg === "number" ? numberText(arg, EXACT_DIGITS) : arg;
+    if (typeof text !== "string") return "ERR Lua redis lib command arguments must be strings or integers";
+    if (text.length > client.limits.valueBytesMax) return VALUE_TOO_LARGE;
+    texts[i] = text;
+    REQUEST.push(byteCount, byteCount + text.length);
+    byteCount += text.length;
+  }
+  allocate(byteCount);
+  REQUEST.bytes = byteCount > REQUEST_BYTES.length ? new Uint8Array(byteCount) : REQUEST_BYTES;
+  for (let i = 0; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
+  const entry = client.host.commands.find(REQUEST.bytes, 0, REQUEST.ends[0]!);
+  return entry === null || hasArity(REQUEST, entry.arity)
+    ? entry
+    : "ERR Wrong number of args calling Redis command from script";
+}
+
+function problemWith(program: ScriptProgram, entry: CommandEntry): string | null {
+  const { login } = program.caller;
+  const { bucketName, host } = program.client;
+  const verdict = login.principal === ANYBODY ? "allowed" : judge(login.principal, bucketName, entry, REQUEST);
+  if (verdict !== "allowed") {
+    if (program.stateOf(newRefusals).count++ === 0) login.refused(entry.name, bucketName, verdict);
+    const what =
+      verdict === "key"
+        ? "access at least one of the keys mentioned in the command arguments"
+        : "run this command or subcommand";
+    return `ERR The user executing the script can't ${what}`;
+  }
+  if (program.isReadOnly && (entry.flags.includes("write") || entry.name.endsWith("publish"))) {
+    return "ERR Write commands are not allowed from read-only scripts.";
+  }
+  if (REQUEST.count > ARGUMENTS_AT_ONCE && !takesManyKeys(entry))
+    return manyArguments(entry.name, REQUEST.count, ARGUMENTS_AT_ONCE);
+  const { keyBytesMax } = host.settings;
+  const byteCount = entry.keys[0] === 0 ? 0 : longKey(entry, REQUEST, keyBytesMax);
+  return byteCount === 0 ? null : keyTooLarge(byteCount, keyBytesMax);
+}

@@ -1,0 +1,98 @@
+/**
+ * Shares the main thread and the memory among a node's scripts. In each turn all quick scripts together get one slice, and one slow
+ * script gets another, so the delay of other clients does not grow with the number of scripts. Main thread only.
+ */
+import { Random } from "../../core/random.ts";
+import { RepeatedLine } from "../../core/repeated-line.ts";
+import type { ScriptHost, Wait } from "./host.ts";
+
+/** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
+const SLICE_SHARE = 1 / 25;
+/** All unfinished scripts may have so many times the memory of one. */
+const MEMORY_SHARES = 4;
+
+/** A job that has become slow. */
+export interface SlowJob {
+  readonly user: string;
+  isKilled: boolean;
+}
+
+export class Scheduler {
+  readonly host: ScriptHost;
+  readonly random: Random;
+  readonly logged: RepeatedLine;
+  readonly slowJobs = new Set<SlowJob>();
+  /** Of the scripts that are paused or waiting. */
+  heldBytes = 0;
+  readonly #quick: (() => void)[] = [];
+  readonly #slow: (() => void)[] = [];
+  #spentMs = 0;
+  #sinceMs = 0;
+  #isTurnDue = false;
+
+  constructor(host: ScriptHost) {
+    const { clock, log } = host;
+    this.host = host;
+    this.random = new Random(clock.wallMs() ^ (clock.monotonicMs() * 1e6));
+    this.logged = new RepeatedLine(clock, log, "info", "script log");
+  }
+
+  get hasTime(): boolean {
+    return this.#spentMs < this.#sliceMs;
+  }
+
+  get hasMemory(): boolean {
+    return this.heldBytes <= MEMORY_SHARES * this.host.settings.scriptMemoryBytes;
+  }
+
+  /** Work begins. Returns the time. */
+  start(): number {
+    this.#sinceMs = this.host.clock.monotonicMs();
+    return this.#sinceMs;
+  }
+
+  isSliceOver(): boolean {
+    return this.#spentMs + this.host.clock.monotonicMs() - this.#sinceMs >= this.#sliceMs;
+  }
+
+  /** Returns the duration of the work. */
+  stop(): number {
+    const durationMs = this.host.clock.monotonicMs() - this.#sinceMs;
+    this.#spentMs += durationMs;
+    return durationMs;
+  }
+
+  /** For work that holds locks and cannot pause. */
+  extendSlice(): void {
+    this.#spentMs = this.#sliceMs - this.host.settings.scriptStallMs / 2;
+  }
+
+  endSlice(): void {
+    this.#spentMs = this.#sliceMs;
+  }
+
+  nextSlice(isSlow: boolean): Wait {
+    return (resume) => {
+      (isSlow ? this.#slow : this.#quick).push(resume);
+      this.#turnSoon();
+    };
+  }
+
+  get #sliceMs(): number {
+    return SLICE_SHARE * this.host.settings.scriptStallMs;
+  }
+
+  #turnSoon(): void {
+    if (!this.#isTurnDue) this.host.clock.soon(() => this.#turn());
+    this.#isTurnDue = true;
+  }
+
+  #turn(): void {
+    this.#isTurnDue = false;
+    this.#spentMs = 0;
+    this.#slow.shift()?.();
+    this.#spentMs = 0;
+    for (let left = this.#quick.length; left > 0 && this.hasTime; left--) this.#quick.shift()?.();
+    if (this.#quick.length + this.#slow.length > 0) this.#turnSoon();
+  }
+}

@@ -1,0 +1,157 @@
+/** The client for which the ordinary handlers run a script's commands on keys. Every operation is answered at once, from a view. */
+import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Feature } from "../../cluster/features.ts";
+import type { Write } from "../../cluster/write.ts";
+import { assert } from "../../core/assert.ts";
+import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { allocate, spendOnBytes } from "../../lua/meter.ts";
+import type { Value } from "../../lua/values.ts";
+import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import { encodeTransaction, type Transaction } from "../../record/transaction-format.ts";
+import { BufferPool } from "../../wire/buffer-pool.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
+import type { CommandClient, Portions, WriteReply } from "../command-client.ts";
+import { ReplyShape, writeResult } from "../reply-shape.ts";
+import { luaString, statusTable, valueOfReply } from "./conversions.ts";
+import type { ScriptHost } from "./host.ts";
+import type { KeyView } from "./key-view.ts";
+
+const POOL = new BufferPool();
+const WRITER = new RespWriter(POOL);
+const AT_ONCE: Portions = {
+  areWhole: true,
+  areShared: false,
+  charge: (micros) => spendOnBytes(micros * 4096),
+  noteValue: allocate,
+  later: () => assert(false, "a script asks for all keys at once"),
+};
+
+export class ScriptClient implements CommandClient {
+  readonly host: ScriptHost;
+  readonly view: KeyView;
+  bucketName: string;
+  version: RespVersion = 2;
+  /** Of the last command, unless the view misses keys. */
+  reply: Value = undefined;
+
+  constructor(host: ScriptHost, view: KeyView, bucketName: string) {
+    this.host = host;
+    this.view = view;
+    this.bucketName = bucketName;
+  }
+
+  get limits(): CommandClient["limits"] {
+    return this.host.settings;
+  }
+
+  isAgreed(feature: Feature): boolean {
+    return this.host.coordinator.features.isAgreed(feature);
+  }
+
+  begin(): RespWriter {
+    WRITER.length = 0;
+    WRITER.version = this.version;
+    return WRITER;
+  }
+
+  end(): void {
+    this.reply = valueOfReply(WRITER.bytes);
+    WRITER.release();
+  }
+
+  replyOk(): void {
+    this.reply = statusTable("OK");
+  }
+
+  replyError(text: string): void {
+    this.begin().error(text);
+    this.end();
+  }
+
+  defer(): number {
+    return 0;
+  }
+
+  answer(_tag: number, write: (reply: RespWriter) => void): void {
+    write(this.begin());
+    this.end();
+  }
+
+  newWriter(): RespWriter {
+    return Object.assign(new RespWriter(POOL), { version: this.version });
+  }
+
+  portions(): Portions {
+    return AT_ONCE;
+  }
+
+  timeOf(): number {
+    return this.view.workspace.nowMs;
+  }
+
+  read(request: RequestArguments, keyIndex: number, shape: ReplyShape): void {
+    this.#reply(shape, this.#read(request, keyIndex, shape !== ReplyShape.plain));
+  }
+
+  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void {
+    const result = this.#read(request, keyIndex, false);
+    if (result !== null) this.answer(0, (reply) => write(reply, result.kind === "version" ? result.value : null));
+  }
+
+  readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
+    const result = this.#read(request, keyIndex, metadataOnly);
+    if (result !== null) waiter.resolve(tag, result);
+  }
+
+  write(
+    type: CommandType,
+    modifiers: number,
+    request: RequestArguments,
+    keyIndex: number,
+    valueIndex: number,
+    expiryMs: number,
+    shape: ReplyShape,
+  ): void {
+    const value = valueIndex === 0 ? EMPTY_BYTES : request.view(valueIndex);
+    this.#reply(shape, this.#write(type, request.view(keyIndex), value, modifiers, expiryMs));
+  }
+
+  writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
+    this.#reply(ReplyShape.plain, this.#write(type, request.view(keyIndex), bytesIn(value)));
+  }
+
+  writeFor({ type, key, value, modifiers, expiryMs }: Write, waiter: Waiter, tag: number): void {
+    const result = this.#write(type, bytesIn(key), bytesIn(value), modifiers, expiryMs);
+    if (result !== null) waiter.resolve(tag, result);
+  }
+
+  transact(transaction: Transaction, shape: ReplyShape): void {
+    // BITOP may work on all that was read.
+    spendOnBytes(this.limits.valueBytesMax);
+    this.#reply(shape, this.#write(CommandType.transaction, EMPTY_BYTES, encodeTransaction(transaction)));
+  }
+
+  #read(request: RequestArguments, keyIndex: number, metadataOnly: boolean): Result | null {
+    const result = this.view.execute(this.bucketName, { kind: "read", key: request.view(keyIndex), metadataOnly });
+    if (result?.kind === "version") spendOnBytes(result.value.length);
+    return result;
+  }
+
+  #write(type: CommandType, key: Uint8Array, value: Uint8Array, modifiers = 0, expiryMs = 0): Result | null {
+    return this.view.execute(this.bucketName, { kind: "write", type, modifiers, key, value, expiryMs });
+  }
+
+  #reply(shape: ReplyShape, result: Result | null): void {
+    if (result === null) return;
+    if (result.kind === "integer") this.reply = Number(result.value);
+    else if (result.kind === "version" && shape === ReplyShape.plain) this.reply = luaString(result.value);
+    else if (result.kind === "ok" && shape === ReplyShape.plain) this.replyOk();
+    else this.answer(0, (reply) => writeResult(reply, shape, result, this.timeOf()));
+  }
+}
+
+function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
+  return bytes.subarray(start, end);
+}

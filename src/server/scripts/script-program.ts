@@ -1,0 +1,15 @@
+/** A running script, as the functions of the library `redis` see it. Types only. */
+import type { Program, Request } from "../../lua/functions.ts";
+import type { Waiting } from "./host.ts";
+import type { ScriptClient } from "./script-client.ts";
+import type { Caller } from "./scripting.ts";
+
+export interface ScriptProgram extends Program {
+  readonly client: ScriptClient;
+  readonly caller: Caller;
+  readonly isReadOnly: boolean;
+  /** A task yields the result to continue after this work. */
+  waitFor(work: Waiting): Request;
+  afterCommit(byteCount: number, effect: () => void): void;
+  log(message: string): void;
+}

@@ -1,0 +1,76 @@
+/** Scripts as commands and connections see them. Types only. Strings of bytes have one character for each. Main thread only. */
+import type { Prototype } from "../../lua/instructions.ts";
+import type { Result } from "../../record/result.ts";
+import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
+import type { RespVersion } from "../../wire/resp-writer.ts";
+import type { Principal } from "../access/principal.ts";
+
+export interface Script {
+  readonly sha: string;
+  readonly source: string;
+  readonly main: Prototype;
+  /** What its first line declares; null: it has no such line. */
+  readonly flags: readonly string[] | null;
+}
+
+/** One EVAL. */
+export interface Invocation {
+  readonly kind: "script";
+  readonly sha: string;
+  /** Null: this node does not have it. */
+  script: Script | null;
+  readonly bucket: string;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  readonly isReadOnly: boolean;
+  readonly version: RespVersion;
+  /** In MULTI: what the commands before it do after the commit. Its own messages follow theirs. */
+  readonly earlierEffects?: readonly (() => void)[];
+}
+
+export interface Caller {
+  readonly isGone: boolean;
+  readonly login: {
+    readonly principal: Principal;
+    refused(command: string, bucket: string, outcome: string): unknown;
+  };
+  readonly share: { worked(micros: number): void };
+}
+
+export type Step = Invocation | TransactionOperation;
+
+/** Steps that take effect together: one script, or the commands of a MULTI that has scripts. */
+export interface Job {
+  readonly caller: Caller;
+  readonly bucket: string;
+  readonly steps: readonly Step[];
+  /** Those of WATCH. */
+  readonly conditions: readonly Condition[];
+  /** Of its arguments. */
+  readonly byteCount: number;
+  /** Gets an error, or `results` with one for each step. That of a script is `bytes`: its encoded reply. */
+  finish(result: Result): void;
+}
+
+export interface ScriptStore {
+  readonly count: number;
+  readonly byteCount: number;
+  /** Compiles a script and keeps it on this node, or returns an error reply. */
+  add(source: string): Script | string;
+  find(sha: string): Script | null;
+  /** These three involve all nodes that can be reached. */
+  share(script: Script, done: () => void): void;
+  exist(shas: readonly string[], done: (found: readonly boolean[]) => void): void;
+  flush(done: () => void): void;
+}
+
+export interface Scripting {
+  readonly cache: ScriptStore;
+  /** The jobs of one caller take effect in their order. */
+  submit(job: Job): void;
+  /** The caller must submit no more until one of its jobs has finished. */
+  isBusyWith(caller: Caller): boolean;
+  heldBytesOf(caller: Caller): number;
+  /** Ends the slow scripts of this user, or of all users, on all nodes. */
+  kill(user: string | null, done: (count: number) => void): void;
+}

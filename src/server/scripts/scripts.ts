@@ -1,0 +1,136 @@
+/**
+ * The scripts of a node. A script runs on the node of its client, and only its writes go to the log. Jobs with the same first key
+ * share a lane (lane.ts), so a hot key costs one commit for many scripts. A caller stays in its lane while it has jobs there, which
+ * keeps its order whatever keys they touch. Main thread only.
+ */
+import type { Result } from "../../record/result.ts";
+import { ScriptCache } from "./cache.ts";
+import type { ScriptHost, Waiting } from "./host.ts";
+import { Lane, type LaneOwner } from "./lane.ts";
+import { Scheduler } from "./scheduler.ts";
+import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
+import { Topics } from "./topics.ts";
+
+/** With more bytes of arguments in unfinished jobs, a connection waits. */
+const CALLER_BYTES = 512 * 1024;
+
+interface CallerState {
+  lane: Lane | null;
+  /** Its jobs in that lane. */
+  jobCount: number;
+  byteCount: number;
+  isFetching: boolean;
+}
+
+export class Scripts implements Scripting, LaneOwner {
+  readonly topics = new Topics();
+  readonly cache = new ScriptCache(this.topics);
+  readonly #scheduler: Scheduler;
+  readonly #lanes = new Map<string, Lane>();
+  readonly #callers = new WeakMap<Caller, CallerState>();
+
+  constructor(host: ScriptHost) {
+    this.#scheduler = new Scheduler(host);
+    this.topics.serve("script.kill", (user) => {
+      const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
+      for (const job of jobs) job.isKilled = true;
+      return jobs.length;
+    });
+  }
+
+  submit(job: Job): void {
+    this.#stateOf(job.caller).byteCount += job.byteCount;
+    if (job.steps.some(lacksScript)) drive(this.#fetchScripts(job));
+    else this.#enqueue(job);
+  }
+
+  isBusyWith(caller: Caller): boolean {
+    const { isFetching, byteCount } = this.#stateOf(caller);
+    return isFetching || byteCount > CALLER_BYTES;
+  }
+
+  heldBytesOf(caller: Caller): number {
+    return this.#stateOf(caller).byteCount;
+  }
+
+  kill(user: string | null, done: (count: number) => void): void {
+    this.topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
+  }
+
+  finished(job: Job, result: Result): void {
+    this.#leave(job).byteCount -= job.byteCount;
+    job.finish(result);
+  }
+
+  closed(lane: Lane, jobs: readonly Job[]): void {
+    if (this.#lanes.get(lane.name) === lane) this.#lanes.delete(lane.name);
+    for (const job of jobs) this.#leave(job);
+    for (const job of jobs) this.#enqueue(job);
+  }
+
+  *#fetchScripts(job: Job): Waiting {
+    const state = this.#stateOf(job.caller);
+    const asked = new Set<string>();
+    state.isFetching = true;
+    for (const step of job.steps.filter(lacksScript)) {
+      if (!asked.has(step.sha)) yield (resume) => this.cache.fetch(step.sha, resume);
+      step.script = this.cache.find(step.sha);
+      asked.add(step.sha);
+    }
+    state.isFetching = false;
+    this.#enqueue(job);
+  }
+
+  #enqueue(job: Job): void {
+    const state = this.#stateOf(job.caller);
+    state.jobCount += 1;
+    state.lane ??= this.#laneFor(job);
+    state.lane.add(job);
+  }
+
+  #leave({ caller }: Job): CallerState {
+    const state = this.#stateOf(caller);
+    if (--state.jobCount === 0) state.lane = null;
+    return state;
+  }
+
+  /** Without declared keys, the script itself is the best hint at its keys. */
+  #laneFor({ steps, bucket }: Job): Lane {
+    const { keys, sha } = steps.find((step) => step.kind === "script")!;
+    const name = `${bucket}/${keys[0] ?? sha}`;
+    let lane = this.#lanes.get(name);
+    if (lane === undefined) {
+      lane = new Lane(name, this.#scheduler, this);
+      this.#lanes.set(name, lane);
+      drive(lane.run());
+    }
+    return lane;
+  }
+
+  #stateOf(caller: Caller): CallerState {
+    let state = this.#callers.get(caller);
+    if (state === undefined) {
+      state = { lane: null, jobCount: 0, byteCount: 0, isFetching: false };
+      this.#callers.set(caller, state);
+    }
+    return state;
+  }
+}
+
+function lacksScript(step: Step): step is Invocation {
+  return step.kind === "script" && step.script === null;
+}
+
+/** Waits that end during their call continue in a loop, not by recursion. */
+function drive(work: Waiting): void {
+  for (let step = work.next(); step.done !== true; step = work.next()) {
+    let isWaiting = true;
+    let hasReturned = false;
+    step.value(() => {
+      isWaiting = false;
+      if (hasReturned) drive(work);
+    });
+    hasReturned = true;
+    if (isWaiting) return;
+  }
+}

@@ -1,0 +1,89 @@
+/** Scripts of tellers. They go to the real scripts of a node, without a connection. */
+import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
+import { assert } from "../../core/assert.ts";
+import type { Environment } from "../../env/environment.ts";
+import type { Result } from "../../record/result.ts";
+import { ANYBODY } from "../../server/access/principal.ts";
+import { commandTable } from "../../server/commands.ts";
+import { Scripts } from "../../server/scripts/scripts.ts";
+
+/** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
+export const TRANSFER_SCRIPT = `
+  for i = 1, #ARGV, 3 do
+    redis.call('select', ARGV[i])
+    redis.call('set', ARGV[i + 1], (redis.call('get', ARGV[i + 1]) or '') .. ARGV[i + 2])
+  end`;
+
+/** Arguments: bucket and key of each account. */
+export const AUDIT_SCRIPT = `
+  local journals = {}
+  for i = 1, #ARGV, 2 do
+    redis.call('select', ARGV[i])
+    table.insert(journals, redis.call('get', ARGV[i + 1]) or '')
+  end
+  return table.concat(journals, '|')`;
+
+/** Writes its key if no key matches the pattern. */
+export const ROUND_SCRIPT = "return #redis.call('keys', ARGV[1]) == 0 and redis.call('set', KEYS[1], 1)";
+
+const MIB = 1024 * 1024;
+const SETTINGS = {
+  keyBytesMax: MIB,
+  valueBytesMax: MIB,
+  outputBytesMax: MIB,
+  scriptMemoryBytes: MIB,
+  scriptTimeMs: 1000,
+  scriptStallMs: 50,
+};
+const NO_CHANNELS = { publish: () => 0, receiverCount: () => 0 };
+const COMMANDS = commandTable();
+const scriptsOf = new WeakMap<Coordinator, Scripts>();
+
+export interface ScriptCall {
+  readonly source: string;
+  readonly bucket: string;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+}
+
+export function startScripts(coordinator: Coordinator, { clock, log }: Pick<Environment, "clock" | "log">): void {
+  scriptsOf.set(
+    coordinator,
+    new Scripts({ coordinator, clock, log, commands: COMMANDS, channels: NO_CHANNELS, settings: SETTINGS }),
+  );
+}
+
+/** Sends the calls as one pipeline. Result: for each an error, or `bytes` with its encoded reply. */
+export function pipeline(
+  calls: readonly ScriptCall[],
+): (coordinator: Coordinator, ordering: unknown, waiter: Waiter) => void {
+  return (coordinator, _, waiter) => {
+    const scripts = scriptsOf.get(coordinator)!;
+    const caller = {
+      isGone: false,
+      login: { principal: ANYBODY, refused: () => false },
+      share: { worked: () => undefined },
+    };
+    const results: Result[] = [];
+    for (const [place, { source, bucket, keys, args }] of calls.entries()) {
+      const script = scripts.cache.add(source);
+      assert(typeof script !== "string", "the scripts of tellers compile");
+      const finish = (result: Result): void => {
+        assert(results.length === place, "the scripts of a caller end once each, in their order");
+        if (results.push(result.kind === "results" ? result.results[0]! : result) === calls.length)
+          waiter.resolve(0, { kind: "results", results });
+      };
+      const step = {
+        kind: "script",
+        sha: script.sha,
+        script,
+        bucket,
+        keys,
+        args,
+        isReadOnly: false,
+        version: 2,
+      } as const;
+      scripts.submit({ caller, bucket, steps: [step], conditions: [], byteCount: 0, finish });
+    }
+  };
+}
