@@ -26,7 +26,7 @@ const ENDLESS = {
 };
 const rounds = Number(process.argv[2] ?? 7);
 
-using node = await startNodes({ nodes: 1 });
+using node = await startNodes({ nodes: 1, flags: ["--script-time-ms", "1000"] });
 using redis = await startRedis("redis-server", false);
 const [client, other, ofRedis] = [node, node, redis].map(({ ports }) => new Redis(ports[0]!, "127.0.0.1"));
 const [sha] = await Promise.all([client, ofRedis].map((one) => one.script("LOAD", SCRIPT)));

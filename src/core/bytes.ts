@@ -5,6 +5,8 @@
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
 const CALL_ARGUMENTS_MAX = 4096;
+const RECENT_BYTES_MAX = 64;
+const RECENT = new Array<string>(256).fill("");
 const TWO_32 = 0x1_0000_0000;
 
 export const EMPTY_BYTES = new Uint8Array(0);
@@ -18,11 +20,24 @@ export function text(bytes: Uint8Array): string {
   return DECODER.decode(bytes);
 }
 
-/** One character for each byte, to use bytes as the key of a Map. */
-export function byteString(bytes: Uint8Array): string {
+/** One character for each byte, to use bytes as the key of a Map. Short strings are reused, which saves creating and hashing them. */
+export function byteString(bytes: Uint8Array, start = 0, end = bytes.length): string {
+  const length = end - start;
+  if (length === 0 || length > RECENT_BYTES_MAX) return newByteString(bytes.subarray(start, end));
+  const place = (31 * length + 7 * bytes[start]! + bytes[end - 1]!) % RECENT.length;
+  const recent = RECENT[place]!;
+  let differing = length - 1;
+  if (recent.length === length)
+    while (differing >= 0 && recent.charCodeAt(differing) === bytes[start + differing]) differing--;
+  if (differing < 0) return recent;
+  RECENT[place] = newByteString(length === bytes.length ? bytes : bytes.subarray(start, end));
+  return RECENT[place];
+}
+
+function newByteString(bytes: Uint8Array): string {
   if (bytes.length <= CALL_ARGUMENTS_MAX) return Reflect.apply(String.fromCharCode, null, bytes);
   const half = bytes.length >>> 1;
-  return byteString(bytes.subarray(0, half)) + byteString(bytes.subarray(half));
+  return newByteString(bytes.subarray(0, half)) + newByteString(bytes.subarray(half));
 }
 
 /** The reverse of `byteString`. */

@@ -24,6 +24,9 @@ export class ChangingValue {
 
   /** The bytes must not change while this value is used. */
   static of(bytes: Uint8Array, start: number, end: number): ChangingValue {
+    // The first view of a small array allocates its ArrayBuffer.
+    if (start === 0 && end === bytes.length && end > 0 && end <= PAGE_BYTES)
+      return new ChangingValue(end, [bytes], [false]);
     const pages: Uint8Array[] = [];
     for (let at = start; at < end; at += PAGE_BYTES) pages.push(bytes.subarray(at, Math.min(end, at + PAGE_BYTES)));
     return new ChangingValue(end - start, pages, new Array<boolean>(pages.length).fill(false));
@@ -71,9 +74,9 @@ export class ChangingValue {
 
   /** `target` has room for all bytes. */
   copyTo(target: Uint8Array, offset: number): void {
-    for (const [i, page] of this.#pages.entries()) {
+    for (let i = 0; i < this.#pages.length; i++) {
       const start = i * PAGE_BYTES;
-      copyBytes(page, 0, Math.min(PAGE_BYTES, this.#byteCount - start), target, offset + start);
+      copyBytes(this.#pages[i]!, 0, Math.min(PAGE_BYTES, this.#byteCount - start), target, offset + start);
     }
   }
 

@@ -86,7 +86,7 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   isPresent(): boolean {
-    return this.isPresentAt(this.command.key());
+    return this.isPresentAt(this.#key());
   }
 
   /** The same for any key. */
@@ -117,19 +117,19 @@ export class TransactionContext implements KeyContext, FoundValue {
     const value = isOwn
       ? ChangingValue.of(bytes, start, end)
       : ChangingValue.of(bytes.slice(start, end), 0, end - start);
-    this.#change(this.command.key(), value, expiryMs);
+    this.#change(this.#key(), value, expiryMs);
     return true;
   }
 
   overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
     const value = isPresent ? this.#foundValue() : ChangingValue.of(bytes, 0, 0);
     value.write(offset, bytes, start, end);
-    this.#change(this.command.key(), value, isPresent ? this.expiryMs : 0);
+    this.#change(this.#key(), value, isPresent ? this.expiryMs : 0);
     return true;
   }
 
   rewrite(expiryMs: number): boolean {
-    this.#change(this.command.key(), this.#foundValue(), expiryMs, this.#found?.cause);
+    this.#change(this.#key(), this.#foundValue(), expiryMs, this.#found?.cause);
     return true;
   }
 
@@ -140,7 +140,7 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   remove(): boolean {
-    this.#change(this.command.key(), null, 0);
+    this.#change(this.#key(), null, 0);
     return true;
   }
 
@@ -148,6 +148,12 @@ export class TransactionContext implements KeyContext, FoundValue {
   #foundValue(): ChangingValue {
     // The shard's value must not change if the transaction fails.
     return this.#found?.value ?? this.#outer.store.changingValue().share();
+  }
+
+  /** The command's key. A new view costs more than finding the one of an earlier change. */
+  #key(): Uint8Array {
+    const { command, versions } = this;
+    return versions.get(byteString(command.bytes, command.keyStart, command.keyEnd))?.key ?? command.key();
   }
 
   #change(key: Uint8Array, value: ChangingValue | null, expiryMs: number, cause: number = this.command.type): void {

@@ -3,9 +3,9 @@
  * shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed key. Any thread.
  */
 import { assert } from "../core/assert.ts";
-import { byteString, EMPTY_BYTES, viewOf } from "../core/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../core/bytes.ts";
 import { slabBytes } from "../core/slab-bytes.ts";
-import { CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
+import { type CommandReader, CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
@@ -56,7 +56,7 @@ export class Workspace {
     const { evaluation } = this.#of(bucket);
     if (operation.kind === "read") return evaluation.execute(operation, false);
     if (operation.toBucket !== undefined) return this.#transfer(bucket, operation.toBucket, operation);
-    return evaluation.execute({ kind: "write", command: encoded(operation) }, false);
+    return evaluation.execute({ kind: "write", command: encoded(operation, evaluation.changes.command) }, false);
   }
 
   /** TOO_LARGE if the operations have written or read more than a transaction may, else null. */
@@ -113,10 +113,11 @@ export class Workspace {
   }
 }
 
-function encoded({ type, modifiers, key, value, expiryMs }: Writing): Uint8Array {
+/** Shares one DataView with the reader that will decode it. */
+function encoded({ type, modifiers, key, value, expiryMs }: Writing, reader: CommandReader): Uint8Array {
   const command = { type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs };
   const bytes = slabBytes(encodedBytes(command));
-  encodeCommand(bytes, viewOf(bytes), 0, command);
+  encodeCommand(bytes, reader.over(bytes).view, 0, command);
   return bytes;
 }
 

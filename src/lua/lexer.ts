@@ -96,9 +96,14 @@ export class Lexer {
     const first = this.#source[start];
     if (first === undefined) return this.#token("<eof>", "<eof>");
     const name = this.#match(NAME);
-    if (name !== "") return this.#token(KEYWORDS.has(name) ? name : "<name>", name);
+    if (name !== "") return this.#token(KEYWORDS.has(name) ? name : "<name>", interned(name));
     const value = first === '"' || first === "'" ? this.#quoted(first) : (this.#long("string") ?? this.#number());
-    if (value !== null) return this.#token("<literal>", this.#source.slice(start, this.#at), value);
+    if (value !== null)
+      return this.#token(
+        "<literal>",
+        this.#source.slice(start, this.#at),
+        typeof value === "string" ? interned(value) : value,
+      );
     const symbol = this.#match(SYMBOL);
     return this.#token(symbol, symbol < " " ? `char(${symbol.charCodeAt(0)})` : symbol);
   }
@@ -166,4 +171,9 @@ export class Lexer {
   #countToken(): void {
     if (++this.#count > TOKENS_MAX) throw this.syntaxError(`chunk has more than ${TOKENS_MAX} tokens`, null);
   }
+}
+
+/** The host keeps one copy of each property name, and compares such strings by their address. */
+function interned(text: string): string {
+  return Object.keys({ [text]: 0 })[0]!;
 }

@@ -46,6 +46,11 @@ export class Table extends LuaObject {
     return [this.array, this.#keys, this.#values, [this.metatable]];
   }
 
+  /** False: it has nothing besides its array. */
+  get hasEntries(): boolean {
+    return this.#keys !== NONE;
+  }
+
   /** A border: an index with a value whose successor has none. */
   get length(): number {
     const { array } = this;

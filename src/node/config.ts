@@ -322,7 +322,7 @@ const SHAPE = {
     .describe("commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit")
     .register(LIVE, IN_CLUSTER),
   scriptTimeMs: count(1, 600_000)
-    .default(1_000)
+    .default(3_000)
     .describe("running time after which a script is stopped")
     .register(LIVE, IN_CLUSTER),
   scriptStallMs: count(1, 1_000)

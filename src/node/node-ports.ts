@@ -86,7 +86,7 @@ export async function openPorts(
     control,
   );
   node.onTurnEnd(() => clients.turnEnded());
-  clients.scripts.topics.join(node.questions);
+  clients.scripts.attach(node.questions, environment.garbage);
   let http: HttpPort | null = null;
   const close = async (): Promise<void> => {
     clients.close();

@@ -28,7 +28,6 @@ import { openSimShard, SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Survival } from "./sim-inode.ts";
 import type { Wire } from "./sim-network.ts";
 import type { Trace } from "./trace.ts";
-import { startScripts } from "./bank/script-requests.ts";
 
 const CLUSTER = "simulated";
 const DIRECTORY = "/data";
@@ -261,6 +260,7 @@ export class SimNode {
       return opened.port;
     };
     const names = memberNames.includes(this.name) ? memberNames : [this.name];
+    const peers = names.map((name) => ({ name, address: addressOf(name) }));
     const node = new ClusterNode(
       env,
       {
@@ -272,7 +272,7 @@ export class SimNode {
         durability: SYNC,
         syncsAllPins: true,
         peerAddress: addressOf(this.name),
-        peers: names.map((name) => ({ name, address: addressOf(name) })),
+        peers,
         rack: "",
       },
       identity,
@@ -281,7 +281,6 @@ export class SimNode {
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#scheduler.schedule(0, null, () => this.#forgotten(life)));
     life.node = node;
-    startScripts(node.coordinator, env);
     node.start();
   }
 

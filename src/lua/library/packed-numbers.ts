@@ -9,6 +9,11 @@ export function packInteger(value: number, size: number): string {
 }
 
 export function unpackInteger(bytes: string, isSigned: boolean): number {
+  if (!isSigned && bytes.length <= 4) {
+    let integer = 0;
+    for (let i = 0; i < bytes.length; i++) integer = 256 * integer + bytes.charCodeAt(i);
+    return integer;
+  }
   SCRATCH.write(bytes.slice(-8).padStart(8, "\0"), "latin1");
   const integer = SCRATCH.readBigUInt64BE();
   return Number(isSigned ? BigInt.asIntN(Math.min(64, 8 * bytes.length), integer) : integer);

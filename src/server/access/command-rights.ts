@@ -2,6 +2,8 @@
  * The operation of each RESP command (operation-rights.ts has the rights), and the check before a command runs. A command without
  * an entry may need more rights than necessary: `read` if it only reads keys, `read` and `write` if it changes them, `cluster` if
  * it has no keys. Main thread only.
+ *
+ * Length: its table has a row for each command.
  */
 import { unreachable } from "../../core/assert.ts";
 import { globPrefix } from "../../core/glob.ts";

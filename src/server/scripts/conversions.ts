@@ -9,6 +9,7 @@ import type { RespVersion } from "../../wire/resp-writer.ts";
 import { stringOf } from "./byte-strings.ts";
 
 const DEPTH_MAX = 1000;
+const SHORT_ITEMS_MAX = 16;
 /** Longer errors and statuses are cut. */
 const LINE_BYTES_MAX = 64 * 1024;
 const CR = 0x0d;
@@ -32,8 +33,10 @@ export function luaString(bytes: Uint8Array, start = 0, end = bytes.length): str
 /** Decodes a reply of a command on keys. */
 export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
   const type = String.fromCharCode(bytes[cursor.at]!);
-  const end = bytes.indexOf(CR, cursor.at);
-  const line = stringOf(bytes, cursor.at + 1, end);
+  const start = cursor.at + 1;
+  let end = start;
+  while (bytes[end] !== CR) end += 1;
+  const line = stringOf(bytes, start, end);
   cursor.at = end + 2;
   if (type === "+") return statusTable(line);
   if (type === "-") return errorTable(line);
@@ -75,6 +78,20 @@ export class ReplyEncoder {
   constructor(ofClient: RespVersion, ofScript: RespVersion) {
     this.#isResp3 = ofClient === 3;
     this.#hasBooleans = ofScript === 3;
+  }
+
+  /** The reply of a single value or a short list of them. Null: it takes `table`. */
+  short(value: Value): string | null {
+    if (!(value instanceof Table)) return this.scalar(value);
+    if (value.hasEntries) return this.#single(value);
+    const { array } = value;
+    if (array.length > SHORT_ITEMS_MAX) return null;
+    let reply = `*${array.length}\r\n`;
+    for (const item of array) {
+      if (item === undefined || typeof item === "object") return null;
+      reply += this.scalar(item);
+    }
+    return reply;
   }
 
   scalar(value: Value): string {

@@ -28,6 +28,12 @@ import type { ScriptHost, Waiting } from "./host.ts";
 const READS_AT_ONCE = 256;
 const KEYS_MAX = 50_000;
 const LISTINGS_MAX = 64;
+const ON_SEVERAL_KEYS = new Set<CommandType>([
+  CommandType.transaction,
+  CommandType.rename,
+  CommandType.copy,
+  CommandType.combineBits,
+]);
 const TOO_MUCH = errorResult(
   "TOO_LARGE",
   `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
@@ -206,6 +212,7 @@ export function keysReadBy(ownBucket: string, operation: TransactionOperation): 
   const { bucket = ownBucket, key } = operation;
   if (operation.kind === "read") return [{ bucket, key }];
   if (operation.type === CommandType.put) return [];
+  if (!ON_SEVERAL_KEYS.has(operation.type)) return [{ bucket, key }];
   const { toBucket = bucket } = operation;
   return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
     bucket: i === 0 ? bucket : toBucket,

@@ -4,12 +4,15 @@
  */
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/repeated-line.ts";
+import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { ScriptHost, Wait } from "./host.ts";
 
 /** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;
 /** All unfinished scripts may have so many times the memory of one. */
 const MEMORY_SHARES = 4;
+/** A script leaves about as much garbage as this traffic. */
+const TRAFFIC_BYTES_PER_MS = 32 * 1024;
 
 /** A job that has become slow. */
 export interface SlowJob {
@@ -24,6 +27,7 @@ export class Scheduler {
   readonly slowJobs = new Set<SlowJob>();
   /** Of the scripts that are paused or waiting. */
   heldBytes = 0;
+  garbage: YoungGarbage | undefined;
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
@@ -59,6 +63,7 @@ export class Scheduler {
   stop(): number {
     const durationMs = this.host.clock.monotonicMs() - this.#sinceMs;
     this.#spentMs += durationMs;
+    this.garbage?.note(durationMs * TRAFFIC_BYTES_PER_MS);
     return durationMs;
   }
 
@@ -89,6 +94,7 @@ export class Scheduler {
 
   #turn(): void {
     this.#isTurnDue = false;
+    this.garbage?.collectIfDue();
     this.#spentMs = 0;
     this.#slow.shift()?.();
     this.#spentMs = 0;

@@ -4,6 +4,7 @@ import type { Feature } from "../../cluster/features.ts";
 import type { Write } from "../../cluster/write.ts";
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { copyBytes } from "../../core/copy-bytes.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
 import { type ByteRange, CommandType } from "../../record/command-format.ts";
@@ -115,11 +116,11 @@ export class ScriptClient implements CommandClient {
     shape: ReplyShape,
   ): void {
     const value = valueIndex === 0 ? EMPTY_BYTES : request.view(valueIndex);
-    this.#reply(shape, this.#write(type, request.view(keyIndex), value, modifiers, expiryMs));
+    this.#reply(shape, this.#write(type, keyAt(request, keyIndex), value, modifiers, expiryMs));
   }
 
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.#reply(ReplyShape.plain, this.#write(type, request.view(keyIndex), bytesIn(value)));
+    this.#reply(ReplyShape.plain, this.#write(type, keyAt(request, keyIndex), bytesIn(value)));
   }
 
   writeFor({ type, key, value, modifiers, expiryMs }: Write, waiter: Waiter, tag: number): void {
@@ -134,7 +135,7 @@ export class ScriptClient implements CommandClient {
   }
 
   #read(request: RequestArguments, keyIndex: number, metadataOnly: boolean): Result | null {
-    const result = this.view.execute(this.bucketName, { kind: "read", key: request.view(keyIndex), metadataOnly });
+    const result = this.view.execute(this.bucketName, { kind: "read", key: keyAt(request, keyIndex), metadataOnly });
     if (result?.kind === "version") spendOnBytes(result.value.length);
     return result;
   }
@@ -147,11 +148,23 @@ export class ScriptClient implements CommandClient {
     if (result === null) return;
     if (result.kind === "integer") this.reply = Number(result.value);
     else if (result.kind === "version" && shape === ReplyShape.plain) this.reply = luaString(result.value);
+    else if (result.kind === "nil" && shape === ReplyShape.plain) this.reply = this.version === 2 ? false : undefined;
     else if (result.kind === "ok" && shape === ReplyShape.plain) this.replyOk();
     else this.answer(0, (reply) => writeResult(reply, shape, result, this.timeOf()));
   }
 }
 
 function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
-  return bytes.subarray(start, end);
+  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+}
+
+/** One array for each length of short keys, because a copy costs less than a new view. */
+const SHORT_KEYS = Array.from({ length: 64 }, (_, length) => new Uint8Array(length));
+
+/** Valid until the next call. */
+function keyAt(request: RequestArguments, index: number): Uint8Array {
+  const key = SHORT_KEYS[request.byteCount(index)];
+  if (key === undefined) return request.view(index);
+  copyBytes(request.bytes, request.starts[index]!, request.ends[index]!, key, 0);
+  return key;
 }

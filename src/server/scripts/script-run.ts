@@ -99,9 +99,10 @@ export class ScriptRun extends Machine implements ScriptProgram {
     try {
       const value = (yield calling(new Closure(script.main)))[0];
       const encoder = new ReplyEncoder(version, this.client.version);
-      if (!(value instanceof Table)) return this.#end(encoder.scalar(value));
+      const short = encoder.short(value);
+      if (short !== null) return this.#end(short);
       const reply = new StringBuilder();
-      yield* encoder.table(reply, value);
+      yield* encoder.table(reply, value as Table);
       return this.#end(reply.finish());
     } catch (cause) {
       if (cause instanceof LuaError) return this.#end(errorLine(errorText(cause, script)));

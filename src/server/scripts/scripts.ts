@@ -3,6 +3,8 @@
  * share a lane (lane.ts), so a hot key costs one commit for many scripts. A caller stays in its lane while it has jobs there, which
  * keeps its order whatever keys they touch. Main thread only.
  */
+import type { NodeQuestions } from "../../cluster/node-questions.ts";
+import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache } from "./cache.ts";
 import type { ScriptHost, Waiting } from "./host.ts";
@@ -23,19 +25,25 @@ interface CallerState {
 }
 
 export class Scripts implements Scripting, LaneOwner {
-  readonly topics = new Topics();
-  readonly cache = new ScriptCache(this.topics);
+  readonly #topics = new Topics();
+  readonly cache = new ScriptCache(this.#topics);
   readonly #scheduler: Scheduler;
   readonly #lanes = new Map<string, Lane>();
   readonly #callers = new WeakMap<Caller, CallerState>();
 
   constructor(host: ScriptHost) {
     this.#scheduler = new Scheduler(host);
-    this.topics.serve("script.kill", (user) => {
+    this.#topics.serve("script.kill", (user) => {
       const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
       for (const job of jobs) job.isKilled = true;
       return jobs.length;
     });
+  }
+
+  /** Connects it to the other nodes, and to the collections of its thread. */
+  attach(questions: NodeQuestions, garbage: YoungGarbage | undefined): void {
+    this.#topics.join(questions);
+    this.#scheduler.garbage = garbage;
   }
 
   submit(job: Job): void {
@@ -54,7 +62,7 @@ export class Scripts implements Scripting, LaneOwner {
   }
 
   kill(user: string | null, done: (count: number) => void): void {
-    this.topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
+    this.#topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
   }
 
   finished(job: Job, result: Result): void {

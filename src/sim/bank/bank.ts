@@ -8,6 +8,7 @@ import type { Scheduler } from "../scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
 import { audit, type Desk, type Errand, ERRANDS } from "./errands.ts";
+import { startScripts } from "./script-requests.ts";
 
 const GIVE_UP_MS = 700;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the teller has given up");
@@ -64,6 +65,7 @@ export class Bank {
     };
     const running = this.#nodes.filter((node) => node.coordinator !== null && !node.isRetired);
     const { coordinator = null, process = null } = running[scheduler.random.below(Math.max(1, running.length))] ?? {};
+    if (coordinator !== null) startScripts(coordinator, scheduler, process);
     if (coordinator !== null)
       scheduler.schedule(scheduler.random.fraction() * this.#thinkMsMax, process, () =>
         step.value(coordinator, coordinator.newOrdering(), { resolve }),

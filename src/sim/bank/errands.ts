@@ -142,7 +142,9 @@ function* transferByScripts(desk: Desk): Errand {
 function* takeRoundByScript({ books, random, nowMs }: Desk): Errand {
   const round = Math.floor(nowMs() / ROUND_MS);
   const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
-  const answer = yield pipeline([{ source: ROUND_SCRIPT, bucket: BUCKETS[0], keys, args: [`round/${round}/*`] }]);
+  const answer = yield pipeline([
+    { source: ROUND_SCRIPT, bucket: BUCKETS[0], keys, args: [`round/${round}/*`, String(books.now())] },
+  ]);
   const [reply] = answer.kind === "results" ? answer.results : [];
   if (reply?.kind === "bytes" && text(reply.bytes) === "+OK\r\n") books.tookRound(round);
 }

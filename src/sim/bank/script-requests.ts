@@ -1,17 +1,22 @@
-/** Scripts of tellers. They go to the real scripts of a node, without a connection. */
+/**
+ * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part, because a run
+ * that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
+ */
 import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
-import type { Environment } from "../../env/environment.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
+import type { Scheduler, SimProcess } from "../scheduler.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `
   for i = 1, #ARGV, 3 do
     redis.call('select', ARGV[i])
-    redis.call('set', ARGV[i + 1], (redis.call('get', ARGV[i + 1]) or '') .. ARGV[i + 2])
+    local posting = ARGV[i + 2]:gsub(';', ':' .. math.random(1e6) .. ';')
+    redis.call('set', ARGV[i + 1], (redis.call('get', ARGV[i + 1]) or '') .. posting)
   end`;
 
 /** Arguments: bucket and key of each account. */
@@ -24,7 +29,8 @@ export const AUDIT_SCRIPT = `
   return table.concat(journals, '|')`;
 
 /** Writes its key if no key matches the pattern. */
-export const ROUND_SCRIPT = "return #redis.call('keys', ARGV[1]) == 0 and redis.call('set', KEYS[1], 1)";
+export const ROUND_SCRIPT =
+  "return #redis.call('keys', ARGV[1]) == 0 and redis.call('set', KEYS[1], ARGV[2] .. ':' .. math.random(1e6))";
 
 const MIB = 1024 * 1024;
 const SETTINGS = {
@@ -46,7 +52,16 @@ export interface ScriptCall {
   readonly args: readonly string[];
 }
 
-export function startScripts(coordinator: Coordinator, { clock, log }: Pick<Environment, "clock" | "log">): void {
+/** Gives a node its scripts, once in each life. */
+export function startScripts(coordinator: Coordinator, scheduler: Scheduler, process: SimProcess | null): void {
+  if (scriptsOf.has(coordinator)) return;
+  const clock: Clock = {
+    wallMs: () => coordinator.wallMs(),
+    monotonicMs: () => scheduler.nowMs,
+    after: (ms, run) => scheduler.schedule(ms, process, run),
+    soon: (run) => scheduler.schedule(0, process, run),
+  };
+  const log = { debug() {}, info() {}, warn() {}, error() {} };
   scriptsOf.set(
     coordinator,
     new Scripts({ coordinator, clock, log, commands: COMMANDS, channels: NO_CHANNELS, settings: SETTINGS }),
