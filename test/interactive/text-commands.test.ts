@@ -1,4 +1,4 @@
-/** BEGIN, COMMIT, ROLLBACK, LOCK, RANGE and LOCKS on a node with four shards. */
+/** BEGIN, COMMIT, ROLLBACK, LOCK, RANGE and LOCKS, and MULTI over buckets, on a node with four shards. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Transaction } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
@@ -104,6 +104,20 @@ test("misplaced commands are refused, and a refused command prevents the commit"
       null,
     ]);
   }
+});
+
+test("SELECT and USE inside MULTI apply to the commands behind them, and last only if it commits", async () => {
+  using a = textClient(address);
+  const last = async (lines: string, count: number): Promise<unknown[]> => (await all(a, lines)).slice(-count);
+  await all(a, "BUCKET CREATE named; SET m 0");
+  const script = "EVAL return(redis.call('incr','m')) 0";
+  expect(await last("MULTI; SELECT 2; SET m 20; USE named; SET m 30; SELECT 2; EXEC; GET m", 1)).toEqual(["20"]);
+  expect(await last(`MULTI; ${script}; USE named; ${script}; INCR m; SELECT 0; EXEC; GET m`, 2)).toEqual([
+    [21, "OK", 31, 32, "OK"],
+    "0",
+  ]);
+  expect(await last("WATCH m; SET m 1; MULTI; SELECT 2; EXEC; GET m", 2)).toEqual([null, "1"]);
+  expect(await last("MULTI; USE missing; SET m 9; EXEC; GET m", 2)).toEqual([error("EXECABORT"), "1"]);
 });
 
 test("rights hold inside transactions, for locks and for LOCKS", async () => {

@@ -54,7 +54,7 @@ test("an empty transaction, one that is discarded, and what there is not without
 });
 
 test("an error while queueing spoils the transaction, and the next one is as new", async () => {
-  for (const wrong of ["SET w1", "NONSENSE", "KEYS *", "FLUSHDB", "SELECT 1"]) {
+  for (const wrong of ["SET w1", "NONSENSE", "KEYS *", "FLUSHDB", "BEGIN"]) {
     const said = await lines("MULTI", "SET w1 1", wrong, "EXEC", "GET w1", "MULTI", "EXEC");
     expect(said).toMatch(/^\+OK\r\n\+QUEUED\r\n-ERR [^\r]*\r\n/);
     expect(said).toEndWith(`${ABORTED}$-1\r\n+OK\r\n*0\r\n`);

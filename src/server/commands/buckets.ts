@@ -49,7 +49,10 @@ function select(client: ConnectedClient, request: RequestArguments): void {
   if (number === null) client.replyError(NOT_AN_INTEGER);
   else if (BigInt.asIntN(32, number) !== number) client.replyError(NOT_AN_INT32);
   else if (number < 0n || number >= NUMBERED_BUCKETS.length) client.replyError("ERR DB index is out of range");
-  else selectNumber(client, String(number));
+  else if (client.transactions.isGathering) {
+    client.useBucket(numberedBucket(client.coordinator, String(number)));
+    client.replyOk();
+  } else selectNumber(client, String(number));
 }
 
 /**
@@ -99,7 +102,7 @@ function use(client: ConnectedClient, request: RequestArguments): void {
   const name = bucketName(request.view(1));
   if (name === null) return client.replyError(INVALID_BUCKET_NAME);
   const { coordinator } = client;
-  if (coordinator.bucket(name).id !== 0) {
+  if (coordinator.bucket(name).id !== 0 || client.transactions.isGathering) {
     client.useBucket(coordinator.bucket(name));
     client.replyOk();
     return;

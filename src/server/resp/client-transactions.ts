@@ -18,7 +18,8 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command-client.ts";
-import { CommandQueue } from "./command-queue.ts";
+import { CommandQueue, selectsBucket } from "./command-queue.ts";
+import { queueSelection } from "./queued-selection.ts";
 import type { CommandInfo } from "../command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
@@ -69,6 +70,11 @@ export class ClientTransactions implements TransactionState {
     return this.#queue?.requests.length ?? null;
   }
 
+  /** The bucket in which the next command will run. */
+  get bucketName(): string {
+    return this.#queue?.bucket ?? this.#client.bucketName;
+  }
+
   get isQueueing(): boolean {
     return this.#queue !== null;
   }
@@ -95,6 +101,7 @@ export class ClientTransactions implements TransactionState {
     const client = this.#client;
     const problem = this.#queue.add(entry, request);
     if (problem !== null) client.replyError(problem);
+    else if (selectsBucket(entry)) queueSelection(client, this.#queue, request);
     else {
       client.begin().simple("QUEUED");
       client.end();
@@ -128,9 +135,16 @@ export class ClientTransactions implements TransactionState {
       client.answer(slot, write);
     });
     this.#run = run;
+    const first = session.bucket;
     this.gathering = run;
     for (const request of requests) this.#gather(run, request);
     this.gathering = null;
+    const last = session.bucket;
+    if (last !== first) {
+      // A queued SELECT lasts only if the transaction commits.
+      client.useBucket(first);
+      run.effects.push(() => client.isGone || client.useBucket(last));
+    }
     const { steps } = run;
     if (steps.length + conditions.length === 0) run.decided();
     else if (steps.every((step) => step.kind !== "script")) {

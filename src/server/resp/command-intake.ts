@@ -234,7 +234,7 @@ export class CommandIntake {
   }
 
   /** False: it has been answered that it is not allowed. */
-  #isPermitted(entry: CommandEntry, request: RequestArguments, bucket = this.#client.session.bucket.name): boolean {
+  #isPermitted(entry: CommandEntry, request: RequestArguments, bucket = this.#client.transactions.bucketName): boolean {
     const { principal } = this.#client.login;
     const verdict = judge(principal, bucket, entry, request);
     if (verdict === "allowed") return true;

@@ -19,6 +19,8 @@ export class CommandQueue implements QueuedCommands {
   readonly requests: RequestArguments[] = [];
   /** Whether a command was refused, so that EXEC does nothing. */
   isSpoiled = false;
+  /** The bucket that the last queued SELECT or USE will choose. */
+  bucket: string | null = null;
   /** Of the arguments. */
   byteCount = 0;
   /** Bytes of memory that all of it takes. */
@@ -42,8 +44,8 @@ export class CommandQueue implements QueuedCommands {
   }
 
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
-    if (entry.exclusive)
-      return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than keys of one shard`;
+    if (entry.exclusive && !selectsBucket(entry))
+      return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than single keys`;
     this.#argumentCount += request.count;
     if (this.#argumentCount > ARGUMENTS_MAX) return MANY_KEYS_QUEUED;
     if (this.requests.length >= QUEUED_COMMANDS_MAX)
@@ -53,6 +55,10 @@ export class CommandQueue implements QueuedCommands {
       ? `ERR the transaction is too large, the limit is ${this.#bytesMax} bytes`
       : null;
   }
+}
+
+export function selectsBucket({ name }: CommandInfo): boolean {
+  return name === "select" || name === "use";
 }
 
 function ownRequest(request: RequestArguments): RequestArguments {
