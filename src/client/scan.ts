@@ -29,11 +29,16 @@ export async function* scanPages(
   const walk = new Walk(caller, request, options);
   try {
     for (let page = await walk.next(); page !== null; page = await walk.next()) {
-      yield page.entries.map((entry) => ({ ...entry, key: entry.key.slice() }));
+      yield page.entries.map(withOwnKey);
     }
   } finally {
     walk.end();
   }
+}
+
+function withOwnKey(entry: ScanReplyEntry): ScanReplyEntry {
+  const { key, expiryMs, value, version } = entry;
+  return version === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
 }
 
 class Walk {

@@ -4,8 +4,8 @@ import { ByteWriter } from "./byte-writer.ts";
 import { EnvelopeError } from "./errors.ts";
 import type { Field } from "./message-fields.ts";
 
-export function encodeWhole<Value>(field: Field<Value>, value: Value): Uint8Array {
-  const writer = new ByteWriter();
+export function encodeWhole<Value>(field: Field<Value>, value: Value, expectedBytes?: number): Uint8Array {
+  const writer = new ByteWriter(expectedBytes);
   field.write(value, writer);
   return writer.written();
 }

@@ -21,6 +21,8 @@ import { VersionWalk } from "./version-walk.ts";
 const STEP_COST = 4096;
 /** Comparing so many bytes of values costs as much as a move. */
 const MOVE_BYTES = 256;
+/** Estimate of an encoded entry besides its key and value. */
+const ENTRY_BYTES = 32;
 
 export const MOMENT_GONE = errorResult(
   "HISTORY_GONE",
@@ -151,7 +153,7 @@ function versions(store: VersionStore, bucket: number, query: Query<"versions">,
   const { cursor } = walk;
   const page = new FillingPage(query);
   if (!walk.nextKey()) return page.end(null);
-  for (; walk.isOnKey && !isCutMark(cursor); cursor.next()) {
+  for (; walk.isOnKey && !isCutMark(cursor); walk.next()) {
     const stamp = stampOf(cursor);
     const isLast = !isAbove(stamp, start);
     const isValue = isVisibleAt(cursor, isLast ? start : stamp);
@@ -204,5 +206,9 @@ function removalAt({ key, cursor }: VersionWalk): PastEntry {
 }
 
 function pageResult(page: PastPage): Result {
-  return { kind: "bytes", bytes: encodeWhole(PAST_PAGE, page) };
+  const byteCount = page.entries.reduce(
+    (sum, { key, value }) => sum + key.length + value.length + ENTRY_BYTES,
+    ENTRY_BYTES,
+  );
+  return { kind: "bytes", bytes: encodeWhole(PAST_PAGE, page, byteCount) };
 }

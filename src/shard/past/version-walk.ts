@@ -19,6 +19,8 @@ export class VersionWalk implements Disposable {
   key: Uint8Array = EMPTY_BYTES;
   /** Moves of the cursor so far; a seek counts as several. */
   cost = 0;
+  /** Whether the cursor is at a version of the current key. */
+  isOnKey = false;
   readonly #range: KeyRange;
   readonly #isReverse: boolean;
   #hasBegun = false;
@@ -28,12 +30,6 @@ export class VersionWalk implements Disposable {
     this.#range = range;
     this.#isReverse = isReverse;
     this.cursor = store.cursor(range);
-  }
-
-  /** Whether the cursor is at a version of the current key. */
-  get isOnKey(): boolean {
-    const { cursor } = this;
-    return cursor.valid && cursor.bucket === this.#range.bucket && equalBytes(cursor.key, this.key);
   }
 
   /** Moves to the newest version of the next key; false at the end of the range. */
@@ -50,6 +46,7 @@ export class VersionWalk implements Disposable {
     const { key } = cursor;
     if (this.#isReverse ? compareBytes(key, low) < 0 : high !== null && compareBytes(key, high) >= 0) return false;
     this.key = key.slice();
+    this.isOnKey = true;
     if (this.#isReverse) this.#seek(this.key);
     return true;
   }
@@ -60,7 +57,7 @@ export class VersionWalk implements Disposable {
    */
   descendTo({ high, low }: Stamp, isPinned: boolean): boolean {
     const { cursor } = this;
-    for (; this.isOnKey; this.#next()) {
+    for (; this.isOnKey; this.next()) {
       if (!isPinned && isCutMark(cursor)) {
         throw new EnvelopeError("HISTORY_GONE", "a key has had more versions since then than its history keeps");
       }
@@ -76,13 +73,16 @@ export class VersionWalk implements Disposable {
   #passKey(): void {
     for (let passed = 0; this.isOnKey; passed++) {
       if (passed === NEIGHBOURS_MAX) return this.#seek(successorOf(this.key));
-      this.#next();
+      this.next();
     }
   }
 
-  #next(): void {
+  /** Moves to the next older version, or past the key. */
+  next(): void {
+    const { cursor } = this;
     this.cost += 1;
-    this.cursor.next();
+    cursor.next();
+    this.isOnKey = cursor.valid && cursor.bucket === this.#range.bucket && equalBytes(cursor.key, this.key);
   }
 
   #seek(key: Uint8Array): void {
