@@ -71,6 +71,7 @@ test("buckets are made and unmade by those who may, and scanned under their pref
     const { type } = request;
     if (type === "operation" || type === "batch") continue;
     if (type === "scan" && request.prefix.length === 0) continue;
-    expect([type, asked(request)]).toEqual([type, wanted[type] ?? []]);
+    const rights = type === "watch" ? [`read b ${Buffer.from(request.key)}`] : (wanted[type] ?? []);
+    expect([type, asked(request)]).toEqual([type, rights]);
   }
 });
