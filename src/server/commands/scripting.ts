@@ -7,7 +7,7 @@ import { type CommandEntry, type CommandHandler, sessionCommand } from "../comma
 import { ReplyShape, writeResult } from "../reply-shape.ts";
 import { stringOf } from "../scripts/byte-strings.ts";
 import type { Invocation, Script } from "../scripts/scripting.ts";
-import { keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER } from "../texts.ts";
+import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER } from "../texts.ts";
 import { reply, replyLater, replyWhenDone } from "./kit/replies.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 
@@ -35,7 +35,7 @@ export const SCRIPTING_COMMANDS: readonly CommandEntry[] = [
         ? client.replyOk()
         : client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"),
     ),
-    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", (client) => reply(client, [])),
+    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", listFunctions),
     subcommand("kill", 2, "", "Nothing runs.", (client) => client.replyError(NOT_BUSY)),
     subcommand("load", -3, "[REPLACE] <code>", "Refused.", refuse),
     subcommand("restore", -3, "<dump>", "Refused.", refuse),
@@ -154,4 +154,15 @@ function stringsIn(request: RequestArguments, first: number, end: number): strin
   const strings: string[] = [];
   for (let i = first; i < end; i++) strings.push(stringAt(request, i));
   return strings;
+}
+
+function listFunctions(client: ConnectedClient, request: RequestArguments): void {
+  const options = new Set(["withcode", "libraryname"]);
+  for (let i = 2; i < request.count; i++) {
+    const word = request.word(i);
+    if (!options.delete(word)) return client.replyError(`ERR Unknown argument ${echo(request, i)}`);
+    if (word === "libraryname" && ++i === request.count)
+      return client.replyError("ERR library name argument was not given");
+  }
+  reply(client, []);
 }

@@ -28,5 +28,7 @@ export function absoluteExpiry(
   if (ms > I64_MAX || ms < I64_MIN) return invalidExpiry(command);
   const absolute = option === "ex" || option === "px" ? ms + BigInt(nowMs) : ms;
   if (absolute > I64_MAX) return invalidExpiry(command);
+  // The command's stamp may be slightly older than `nowMs`, and the key must go all the same.
+  if (value <= 0n) return LONG_AGO_MS;
   return Math.min(Math.max(LONG_AGO_MS, Number(absolute)), Number.MAX_SAFE_INTEGER);
 }
