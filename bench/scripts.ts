@@ -15,9 +15,9 @@ const SCRIPT = `redis.call('get', KEYS[1]) local count = redis.call('incr', KEYS
   return {count, redis.call('pttl', KEYS[1])}`;
 const LOADS = [
   { key: "hot", clients: 50, depth: 16, requests: 40_000 },
-  { key: "hot", clients: 50, depth: 1, requests: 10_000 },
-  { key: "key:__rand_int__", clients: 50, depth: 16, requests: 10_000 },
-  { key: "hot", clients: 1, depth: 1, requests: 500 },
+  { key: "hot", clients: 50, depth: 1, requests: 5_000 },
+  { key: "key:__rand_int__", clients: 50, depth: 16, requests: 8_000 },
+  { key: "hot", clients: 1, depth: 1, requests: 200 },
 ];
 const ENDLESS = {
   loop: "while true do end",
@@ -38,13 +38,14 @@ for (const { key, ...load } of LOADS) {
   const trips = COMMANDS.map((text) => ({
     ...load,
     depth: 1,
-    requests: Math.min(load.requests, 3000),
+    requests: Math.min(load.requests, 2000),
     command: text.replace("KEY", key),
   }));
   const ways = [
     () => redisBenchmark(redis, script),
     ...[script, ...trips].map((one) => () => redisBenchmark(node, one)),
   ];
+  await redisBenchmark(node, { ...script, requests: 3 * load.requests });
   const [theirs, ours, ...single] = (await takeTurns(ways, rounds, (way) => way())).map(medians);
   const tripSeconds = single.reduce((sum, { rate }) => sum + 1 / rate, 0);
   print(

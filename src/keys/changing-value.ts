@@ -65,6 +65,12 @@ export class ChangingValue {
     return this.toBytes();
   }
 
+  /** All bytes, which the caller must not change. A shared page never changes, so it needs no copy. */
+  peek(): Uint8Array {
+    const page = this.#pages[0];
+    return page?.length === this.#byteCount && !this.#isOwn[0] ? page : this.toBytes();
+  }
+
   /** All bytes in one piece of their own. */
   toBytes(): Uint8Array {
     const whole = new Uint8Array(this.#byteCount);

@@ -79,8 +79,14 @@ export class Evaluation {
   execute(operation: EncodedOperation, isInner: boolean): Result {
     const { changes } = this;
     if (operation.kind === "read") return this.#counted(read(changes, operation.key, operation.metadataOnly));
+    changes.command.over(operation.command).read(0, operation.command.length);
+    return this.executeCommand(isInner);
+  }
+
+  /** Executes what `changes.command` has read. Its bytes must not change afterwards. */
+  executeCommand(isInner: boolean): Result {
+    const { changes } = this;
     const { command } = changes;
-    command.over(operation.command).read(0, operation.command.length);
     switch (command.type) {
       case CommandType.transaction:
         return isInner ? TOO_DEEP : this.#inner(command.value());

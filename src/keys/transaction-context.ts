@@ -63,9 +63,9 @@ export class TransactionContext implements KeyContext, FoundValue {
     return this;
   }
 
-  /** Of a version that the transaction has made, a copy: ask for the length first. */
+  /** Of a version that the transaction has made, often a copy: ask for the length first. */
   get valueBytes(): Uint8Array {
-    return this.#found?.value?.toBytes() ?? this.#outer.store.valueBytes;
+    return this.#found?.value?.peek() ?? this.#outer.store.valueBytes;
   }
 
   get valueStart(): number {

@@ -56,7 +56,8 @@ export class Workspace {
     const { evaluation } = this.#of(bucket);
     if (operation.kind === "read") return evaluation.execute(operation, false);
     if (operation.toBucket !== undefined) return this.#transfer(bucket, operation.toBucket, operation);
-    return evaluation.execute({ kind: "write", command: encoded(operation, evaluation.changes.command) }, false);
+    encodeFor(evaluation.changes.command, operation);
+    return evaluation.executeCommand(false);
   }
 
   /** TOO_LARGE if the operations have written or read more than a transaction may, else null. */
@@ -113,12 +114,21 @@ export class Workspace {
   }
 }
 
-/** Shares one DataView with the reader that will decode it. */
-function encoded({ type, modifiers, key, value, expiryMs }: Writing, reader: CommandReader): Uint8Array {
+/** Commands share arrays, because a view and a DataView for each would cost more than executing it. */
+const CHUNK_BYTES = 4096;
+let chunk: Uint8Array = EMPTY_BYTES;
+let chunkEnd = 0;
+
+function encodeFor(reader: CommandReader, { type, modifiers, key, value, expiryMs }: Writing): void {
   const command = { type, modifiers, bucket: 0, key: rangeOf(key), value: rangeOf(value), expiryMs };
-  const bytes = slabBytes(encodedBytes(command));
-  encodeCommand(bytes, reader.over(bytes).view, 0, command);
-  return bytes;
+  const byteCount = encodedBytes(command);
+  if (chunkEnd + byteCount > chunk.length) {
+    chunk = slabBytes(Math.max(CHUNK_BYTES, byteCount));
+    chunkEnd = 0;
+  }
+  reader.read(chunkEnd, encodeCommand(chunk, reader.over(chunk).view, chunkEnd, command));
+  chunkEnd += byteCount;
+  if (byteCount > CHUNK_BYTES) chunk = EMPTY_BYTES;
 }
 
 /** The loaded versions of one bucket. Its fields describe the version that was found last. */

@@ -63,7 +63,18 @@ export abstract class ExpressionCompiler {
   protected abstract compileInner(syntax: FunctionSyntax): Prototype;
 
   protected emit(op: Op, a = 0, b = 0, c = 0): Instruction {
-    const instruction = { op, a, b, c, resultCount: 1, list: NOTHING, isOpen: false, line: this.line, names: NOTHING };
+    const instruction = {
+      op,
+      a,
+      b,
+      c,
+      resultCount: 1,
+      list: NOTHING,
+      isOpen: false,
+      place: 0,
+      line: this.line,
+      names: NOTHING,
+    };
     this.prototype.source.ownBytes += OBJECT_BYTES;
     this.prototype.code.push(instruction);
     return instruction;

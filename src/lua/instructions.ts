@@ -72,6 +72,8 @@ export interface Instruction {
   list: readonly number[];
   /** The results of the instruction before follow the list. */
   isOpen: boolean;
+  /** Of `get`: where its key was in the last table. */
+  place: number;
   readonly line: number;
   /** What b and c are in the source, for messages: `local 'x'`. */
   names: readonly (string | null)[];

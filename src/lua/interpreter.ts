@@ -47,7 +47,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
       case 5 satisfies Ops["get"]: {
         const table = registers[b];
         if (!(table instanceof Table)) break;
-        const value = table.get(registers[c]);
+        const value = table.getAt(registers[c], instruction);
         if (value === undefined && table.metatable !== undefined) break;
         registers[a] = value;
         continue;

@@ -71,6 +71,18 @@ export class Table extends LuaObject {
     return place < 0 ? undefined : this.#values[place];
   }
 
+  /** As `get`, for an instruction that remembers where it found its key last time. */
+  getAt(key: Value, memo: { place: number }): Value {
+    if (typeof key !== "string") return this.get(key);
+    spendOnBytes(key.length);
+    if (memo.place >= this.#keys.length || this.#keys[memo.place] !== key) {
+      const place = this.#placeOf(key);
+      if (place < 0) return undefined;
+      memo.place = place;
+    }
+    return this.#values[memo.place];
+  }
+
   set(key: Value, value: Value): void {
     this.checkWritable();
     const { array } = this;

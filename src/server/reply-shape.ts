@@ -93,29 +93,17 @@ function writeResults(reply: RespWriter, shape: number, results: readonly Result
 }
 
 function writeField(reply: RespWriter, shape: number, version: VersionResult, nowMs: number): void {
-  const { expiryMs } = version;
-  switch (shape) {
-    case ReplyShape.flag:
-      reply.integer(1);
-      return;
-    case ReplyShape.length:
-      reply.integer(version.valueBytes);
-      return;
-    case ReplyShape.type:
-      reply.simple("string");
-      return;
-    case ReplyShape.ttlSeconds:
-      reply.integer(expiryMs === 0 ? NO_EXPIRY : Math.floor((Math.max(0, expiryMs - nowMs) + 500) / 1000));
-      return;
-    case ReplyShape.ttlMs:
-      reply.integer(expiryMs === 0 ? NO_EXPIRY : Math.max(0, expiryMs - nowMs));
-      return;
-    case ReplyShape.expirySeconds:
-      reply.integer(expiryMs === 0 ? NO_EXPIRY : Math.floor((expiryMs + 500) / 1000));
-      return;
-    default:
-      reply.integer(expiryMs === 0 ? NO_EXPIRY : expiryMs);
-  }
+  if (shape === ReplyShape.type) reply.simple("string");
+  else reply.integer(fieldOf(shape, version, nowMs));
+}
+
+/** The answer about an existing key, for the shapes in which that is a number. */
+export function fieldOf(shape: number, { valueBytes, expiryMs }: VersionResult, nowMs: number): number {
+  if (shape === ReplyShape.flag) return 1;
+  if (shape === ReplyShape.length) return valueBytes;
+  if (expiryMs === 0) return NO_EXPIRY;
+  const ms = shape === ReplyShape.ttlSeconds || shape === ReplyShape.ttlMs ? Math.max(0, expiryMs - nowMs) : expiryMs;
+  return shape === ReplyShape.ttlSeconds || shape === ReplyShape.expirySeconds ? Math.floor((ms + 500) / 1000) : ms;
 }
 
 function writeNil(reply: RespWriter, shape: number): void {

@@ -13,6 +13,8 @@ const SLICE_SHARE = 1 / 25;
 const MEMORY_SHARES = 4;
 /** A script leaves about as much garbage as this traffic. */
 const TRAFFIC_BYTES_PER_MS = 32 * 1024;
+/** For shorter work the real traffic causes enough collections. */
+const UNCOUNTED_MS = 0.1;
 
 /** A job that has become slow. */
 export interface SlowJob {
@@ -63,7 +65,7 @@ export class Scheduler {
   stop(): number {
     const durationMs = this.host.clock.monotonicMs() - this.#sinceMs;
     this.#spentMs += durationMs;
-    this.garbage?.note(durationMs * TRAFFIC_BYTES_PER_MS);
+    if (durationMs > UNCOUNTED_MS) this.garbage?.note(durationMs * TRAFFIC_BYTES_PER_MS);
     return durationMs;
   }
 

@@ -14,7 +14,7 @@ import { BufferPool } from "../../wire/buffer-pool.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandClient, Portions, WriteReply } from "../command-client.ts";
-import { ReplyShape, writeResult } from "../reply-shape.ts";
+import { fieldOf, ReplyShape, writeResult } from "../reply-shape.ts";
 import { luaString, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./host.ts";
 import type { KeyView } from "./key-view.ts";
@@ -149,6 +149,7 @@ export class ScriptClient implements CommandClient {
     if (result.kind === "integer") this.reply = Number(result.value);
     else if (result.kind === "version" && shape === ReplyShape.plain) this.reply = luaString(result.value);
     else if (result.kind === "nil" && shape === ReplyShape.plain) this.reply = this.version === 2 ? false : undefined;
+    else if (result.kind === "version" && shape !== ReplyShape.type) this.reply = fieldOf(shape, result, this.timeOf());
     else if (result.kind === "ok" && shape === ReplyShape.plain) this.replyOk();
     else this.answer(0, (reply) => writeResult(reply, shape, result, this.timeOf()));
   }
