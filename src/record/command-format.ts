@@ -285,13 +285,16 @@ export function sealCommand(
   view.setUint32(offset, crc32Range(target, offset + 4, end), true);
 }
 
+const NOTHING = new Uint8Array(0);
+const VIEW_OF_NOTHING = new DataView(NOTHING.buffer);
+
 /**
  * Reads commands; reused over a whole batch. `key` and `value` are offsets into `bytes`, so that no object is allocated for a
  * command.
  */
 export class CommandReader {
-  bytes: Uint8Array = new Uint8Array(0);
-  view: DataView = new DataView(new ArrayBuffer(0));
+  bytes: Uint8Array = NOTHING;
+  view: DataView = VIEW_OF_NOTHING;
   type: CommandType = CommandType.put;
   flags = 0;
   modifiers = 0;

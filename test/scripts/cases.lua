@@ -109,3 +109,4 @@ redis.call('set', 'a', 1, 'ex', 100) redis.call('rename', 'a', 'c') return {redi
 redis.call('set', 'a', 'text') return {redis.pcall('incr', 'a'), {pcall(redis.call, 'incr', 'a')}, redis.pcall(), redis.pcall('get'), redis.pcall('nosuch'), redis.pcall('get', {}), redis.pcall('multi'), redis.pcall('eval', '', 0), redis.pcall('select', 99)}
 redis.call('set', 'a', 'text') return redis.call('incr', 'a')
 redis.call('mset', 'p:1', 1, 'p:2', 1, 'q', 1) redis.call('del', 'p:2') return {redis.call('keys', 'p:*'), redis.call('scan', 0, 'match', 'q'), redis.call('dbsize')}
+return redis.call('bitfield', 'a', 'overflow', 'sat', 'set', 'u8', 0, -5, 'get', 'u8', 0)

@@ -19,11 +19,10 @@ export const PLANTED_COMMIT_BUGS = {
     "[...watched, ...this.#conditions]",
     "[...watched]",
   ),
-  "a script misses a key that was added to its listing": bug(
-    "server/scripts/key-view",
-    "ranges: this.#ranges",
-    "ranges: []",
-  ),
+  "a script misses a key that was added to its listing": {
+    ...bug("server/scripts/key-view", "ranges: this.#ranges", "ranges: []"),
+    seedCount: 500,
+  },
   "a lock is lost with its leader": bug("cluster/commit/lock-table", 'if (held.state !== "applied") this', "this"),
   "a lock is lost at a flush": bug(
     "shard/version-store",

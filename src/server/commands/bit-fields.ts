@@ -19,6 +19,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient } from "../command-client.ts";
 import { type KeyCommand, readCommand, writeCommand } from "../command-table.ts";
 import { NOT_AGREED, NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
+import { I64_MAX } from "../../wire/resp-integer.ts";
 
 export const BIT_FIELD_COMMANDS: readonly KeyCommand[] = [
   writeCommand("bitfield", -2, "Reads and changes integers inside a value", (client, request) =>
@@ -86,7 +87,9 @@ function parse(request: RequestArguments, bitsMax: bigint): readonly BitFieldOpe
     if (offset === null) return NO_OFFSET;
     const operand = isGet ? 0n : request.integer(i + 3);
     if (operand === null) return NOT_AN_INTEGER;
-    operations.push({ operation, ...type, overflow, offset, operand });
+    // Redis reads the operand of an unsigned SET without its sign, so a negative one saturates at the top.
+    const isHuge = operand < 0n && !type.isSigned && operation === FieldOperation.set && overflow === Overflow.saturate;
+    operations.push({ operation, ...type, overflow, offset, operand: isHuge ? I64_MAX : operand });
     i += isGet ? 3 : 4;
   }
   return operations;

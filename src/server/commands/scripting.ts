@@ -7,7 +7,7 @@ import { type CommandEntry, type CommandHandler, sessionCommand } from "../comma
 import { ReplyShape, writeResult } from "../reply-shape.ts";
 import { stringOf } from "../scripts/byte-strings.ts";
 import type { Invocation, Script } from "../scripts/scripting.ts";
-import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER } from "../texts.ts";
+import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../texts.ts";
 import { reply, replyLater, replyWhenDone } from "./kit/replies.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 
@@ -30,11 +30,7 @@ export const SCRIPTING_COMMANDS: readonly CommandEntry[] = [
     subcommand("load", 3, "<script>", "Make a script known to all nodes.", load),
   ]),
   containerCommand("function", "No libraries of functions, and none can be loaded", [
-    subcommand("flush", -2, "[ASYNC|SYNC]", "Accepted: there are none.", (client, request) =>
-      hasFlushOption(request)
-        ? client.replyOk()
-        : client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"),
-    ),
+    subcommand("flush", -2, "[ASYNC|SYNC]", "Accepted: there are none.", flushFunctions),
     subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", listFunctions),
     subcommand("kill", 2, "", "Nothing runs.", (client) => client.replyError(NOT_BUSY)),
     subcommand("load", -3, "[REPLACE] <code>", "Refused.", refuse),
@@ -140,6 +136,12 @@ function kill(client: ConnectedClient): void {
   client.port.scripts.kill(principal.mayEverywhere(Right.cluster) ? null : principal.name, (count) =>
     done(count === 0 ? NOT_BUSY : null),
   );
+}
+
+function flushFunctions(client: ConnectedClient, request: RequestArguments): void {
+  if (request.count > 3) client.replyError(unknownForm(request, "FUNCTION"));
+  else if (hasFlushOption(request)) client.replyOk();
+  else client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
 }
 
 function hasFlushOption(request: RequestArguments): boolean {

@@ -180,7 +180,7 @@ async function shrink(redisPort: number, ourPort: number, found: Difference): Pr
     for (let start = 0; start < best.steps.length - 1; ) {
       const fewer = best.steps.filter((_, i) => i < start || i >= start + size || i === best.steps.length - 1);
       const again = fewer.length < best.steps.length ? await firstDifference(redisPort, ourPort, batched(fewer)) : null;
-      if (again === null) start += size;
+      if (again === null || signature(again) !== signature(found)) start += size;
       else best = again;
     }
   }
