@@ -1,64 +1,69 @@
 /**
- * Processor time of an operation with metrics and without: the median of seven rounds. Within a round the two nodes alternate every
- * few milliseconds, because the difference is smaller than the drift of a shared machine. Their shards run on the main thread, where an
- * operation is cheapest. Without another checkout the second node is this build with its metrics emptied.
+ * Processor time of an operation with metrics and without: the median of seven rounds. Rounds on two processes scatter by more
+ * than the cost, so one node switches its metrics on and off every few milliseconds (support/switched-node.ts). A round is the
+ * median of such pairs. The shard runs on the main thread, whose time is counted.
  *
- *   bun bench/metrics-cost.ts [--depths 1,16] [--round-ms 700] [--other CHECKOUT]
+ *   bun bench/metrics-cost.ts [--depths 1,16] [--round-ms 400]
  */
-import { resolve } from "node:path";
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { connectLoad, LOADS, type Load } from "./support/prepared-loads.ts";
-import { threadTimes } from "./support/processes.ts";
-import { type Nodes, startNodes } from "./support/servers.ts";
+import { connectLoad, LOADS, type LoadConnection } from "./support/prepared-loads.ts";
+import { startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
 import { medians } from "./support/turns.ts";
 
 const ROUNDS = 7;
-const WARM_UP_ROUNDS = 4;
+const WARM_UP_ROUNDS = 3;
+const SLICE_OPERATIONS_MIN = 200;
 const SCRAPES = 100;
 const { values } = parseArgs({
-  options: {
-    depths: { type: "string", default: "1,16" },
-    "round-ms": { type: "string", default: "700" },
-    other: { type: "string" },
-  },
+  options: { depths: { type: "string", default: "1,16" }, "round-ms": { type: "string", default: "400" } },
 });
 
-/** Returns a function that tells the microseconds of all threads since this call. */
-function stopwatch(node: Nodes): () => number {
-  const before = threadTimes(node);
-  return () => [...threadTimes(node)].reduce((sum, [thread, micros]) => sum + micros - (before.get(thread) ?? 0), 0);
+using node = await startNodes({ workers: 0, program: `${import.meta.dir}/support/switched-node.ts` });
+const control = await node.cluster.client([0]);
+
+/** The kernel updates a thread's time when it stops running, so this waits for that. */
+function mainMicros(): number {
+  const read = (name: string): string => readFileSync(`/proc/${node.pids[0]}/task/${node.pids[0]}/${name}`, "latin1");
+  while (read("stat").includes(") R ")) Bun.sleepSync(0);
+  return parseFloat(read("schedstat")) / 1000;
 }
 
-async function measure(nodes: readonly Nodes[], load: Load, depth: number) {
-  const clients = await Promise.all(nodes.map(({ cluster }) => connectLoad(cluster.targets, load, depth)));
-  const rounds = [];
-  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round++) {
-    const watches = nodes.map(stopwatch);
-    const until = performance.now() + Number(values["round-ms"]);
-    let count = 0;
-    for (; performance.now() < until; count += depth * clients[0]!.length) {
-      for (const connections of clients) await Promise.all(connections.map((connection) => connection.round()));
-    }
-    const [without = 0, metered = 0] = watches.map((read) => read() / count);
-    if (round >= 0) rounds.push({ without, metered, percent: 100 * (metered / without - 1) });
+async function slice(connections: readonly LoadConnection[], depth: number, state: string): Promise<number> {
+  await control.command("ECHO", state);
+  const before = mainMicros();
+  let count = 0;
+  for (; count < SLICE_OPERATIONS_MIN; count += depth * connections.length) {
+    await Promise.all(connections.map((connection) => connection.round()));
   }
-  for (const connection of clients.flat()) connection[Symbol.dispose]();
-  return rounds;
+  return (mainMicros() - before) / count;
 }
 
-const program = values.other ? resolve(values.other, "src/main.ts") : `${import.meta.dir}/support/unmetered-node.ts`;
-using other = await startNodes({ workers: 0, program });
-using own = await startNodes({ workers: 0 });
-const print = printTable("request".padEnd(10), "deep", "µs without", "µs with", "% more", "least", "most");
+async function round(connections: readonly LoadConnection[], depth: number) {
+  const pairs = [];
+  for (const until = performance.now() + Number(values["round-ms"]); performance.now() < until; ) {
+    const pair = { on: 0, off: 0 };
+    const states = pairs.length % 2 === 0 ? (["on", "off"] as const) : (["off", "on"] as const);
+    for (const state of states) pair[state] = await slice(connections, depth, state);
+    pairs.push({ ...pair, percent: 100 * (pair.on / pair.off - 1) });
+  }
+  return medians(pairs);
+}
+
+const print = printTable("request".padEnd(10), "deep", "µs without", "% more", "least", "most");
 for (const depth of values.depths.split(",").map(Number)) {
   for (const load of LOADS) {
-    const rounds = await measure([other, own], load, depth);
-    const { without, metered, percent } = medians(rounds);
-    const percents = rounds.map((one) => one.percent);
-    print(load.name, depth, without, metered, percent, Math.min(...percents), Math.max(...percents));
+    const connections = await connectLoad(node.cluster.targets, load, depth);
+    const rounds = [];
+    while (rounds.length < WARM_UP_ROUNDS + ROUNDS) rounds.push(await round(connections, depth));
+    for (const connection of connections) connection[Symbol.dispose]();
+    const { off, percent } = medians(rounds.slice(WARM_UP_ROUNDS));
+    const percents = rounds.slice(WARM_UP_ROUNDS).map((one) => one.percent);
+    print(load.name, depth, off, percent, Math.min(...percents), Math.max(...percents));
   }
 }
-const scraping = stopwatch(own);
-for (let i = 0; i < SCRAPES; i++) await (await fetch(`http://${own.cluster.httpAddressOf(0)}/metrics`)).text();
-console.log(`one scrape: ${Math.round(scraping() / SCRAPES)} µs`);
+const before = mainMicros();
+for (let i = 0; i < SCRAPES; i++) await (await fetch(`http://${node.cluster.httpAddressOf(0)}/metrics`)).text();
+console.log(`one scrape: ${Math.round((mainMicros() - before) / SCRAPES)} µs`);
+control.close();
