@@ -22,8 +22,8 @@ Object.assign(CommandTimer.prototype, {
   answered() {
     if (isOn) answered.call(this);
   },
-  sent(slots) {
-    if (isOn) sent.call(this, slots);
+  sent() {
+    if (isOn) sent.call(this);
   },
 });
 

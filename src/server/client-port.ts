@@ -218,6 +218,7 @@ export class ClientPort implements BinaryPort, RespPort {
     this.#dirty = this.#flushing;
     this.#flushing = batch;
     for (const connection of batch) connection.flush();
+    this.operations.endDue();
     batch.length = 0;
     if (this.scratch.bytes.length > SCRATCH_BYTES_KEPT) this.scratch.release();
   }

@@ -131,6 +131,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       return false;
     }
     if (!this.isStalled) this.#receivedMs = this.lastInputMs;
+    this.#timer.seal();
     return true;
   }
 
@@ -153,6 +154,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   protected giveBack(): void {}
 
   protected release(): void {
+    this.#timer.endAnswered(this.port.clock.monotonicMs());
     this.#output.release();
     this.session.end();
   }

@@ -1,12 +1,12 @@
 /**
  * Times the commands of one RESP connection. Replies leave in order, so a run has ended when the slot of its last command is no
- * longer open. The clock is read once for each write to the socket. Main thread only.
+ * longer open. Main thread only.
  */
 import { ANSWERING, type AnswerTimes } from "../../cluster/answer-times.ts";
 import type { OperationKind } from "../../core/node-figures.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandInfo } from "../command-info.ts";
-import type { Operations, TimedClient } from "./operations.ts";
+import type { Operations, RunTimer, TimedClient } from "./operations.ts";
 import { shortened, type TimedRun } from "./timed-run.ts";
 
 /** Redis's limits for an entry of its slow log, without the command's name. */
@@ -38,26 +38,38 @@ export interface TimedConnection extends TimedClient {
   readonly resumedMs: number;
 }
 
-export class CommandTimer {
+interface OpenSlots {
+  isOpen(tag: number): boolean;
+}
+
+export class CommandTimer implements RunTimer {
   readonly #operations: Operations;
   readonly #client: TimedConnection;
+  readonly #slots: OpenSlots;
   /** The list of open runs. */
   #first: TimedRun | null = null;
   #last: TimedRun | null = null;
-  /** Commands may join this one too, because pipelines often alternate between two commands. */
-  #beforeLast: TimedRun | null = null;
+  /** The runs that commands may still join: two, because pipelines often alternate between two commands. */
+  #newest: TimedRun | null = null;
+  #earlier: TimedRun | null = null;
   #times: AnswerTimes | null = null;
 
-  constructor(operations: Operations, client: TimedConnection) {
+  constructor(operations: Operations, client: TimedConnection, slots: OpenSlots) {
     this.#operations = operations;
     this.#client = client;
+    this.#slots = slots;
+  }
+
+  /** Later commands begin new runs. Call it when bytes arrive. */
+  seal(): void {
+    this.#newest = null;
+    this.#earlier = null;
   }
 
   /** Call it before the handler. Afterwards set `awaited` of the result to the tag of the newest slot. */
   begin(name: string, bucket: string, entry: CommandInfo, request: RequestArguments): TimedRun {
-    const last = this.#last;
-    const joins = last !== null && this.#operations.joins(last, name, bucket, this.#client.lastInputMs);
-    return joins ? last : this.#otherRun(name, bucket, entry, request);
+    const newest = this.#newest;
+    return newest?.takes(name, bucket) ? newest : this.#otherRun(name, bucket, entry, request);
   }
 
   /** A result has arrived. The last one before a write to the socket is the one that the replies waited for. */
@@ -67,38 +79,41 @@ export class CommandTimer {
   }
 
   /** Replies have been handed to the socket. */
-  sent(slots: { isOpen(tag: number): boolean }): void {
-    let run = this.#first;
-    if (run === null || slots.isOpen(run.awaited)) return;
-    const nowMs = this.#operations.clock.monotonicMs();
-    do {
-      const next: TimedRun | null = run.next;
-      run.times = this.#times;
-      this.#operations.end(run, "resp", this.#client, nowMs);
-      run = next;
-    } while (run !== null && !slots.isOpen(run.awaited));
-    this.#first = run;
-    this.#beforeLast = null;
-    this.#times = null;
-    if (run === null) this.#last = null;
+  sent(): void {
+    this.seal();
+    this.#operations.endSoon(this);
+  }
+
+  endAnswered(nowMs: number): void {
+    const first = this.#first;
+    while (this.#first !== null && !this.#slots.isOpen(this.#first.awaited)) this.#end(this.#first, nowMs);
+    if (this.#first !== first) this.#times = null;
   }
 
   /** Ends all runs, because a client that gives up has often waited longest. */
   closed(): void {
-    this.sent({ isOpen: () => false });
+    while (this.#first !== null) this.#end(this.#first, this.#operations.clock.monotonicMs());
+  }
+
+  #end(first: TimedRun, nowMs: number): void {
+    this.seal();
+    this.#first = first.next;
+    if (first.next === null) this.#last = null;
+    first.times = this.#times;
+    this.#operations.end(first, "resp", this.#client, nowMs);
   }
 
   #otherRun(name: string, bucket: string, entry: CommandInfo, request: RequestArguments): TimedRun {
+    const earlier = this.#earlier;
+    if (earlier?.takes(name, bucket)) return earlier;
     const operations = this.#operations;
-    const { lastInputMs, resumedMs } = this.#client;
-    const earlier = this.#beforeLast;
-    if (earlier !== null && operations.joins(earlier, name, bucket, lastInputMs)) return earlier;
-    const run = operations.begin(name, kindOf(entry), bucket, lastInputMs, resumedMs);
+    const run = operations.begin(name, kindOf(entry), bucket, this.#client.lastInputMs, this.#client.resumedMs);
     keepArguments(run, entry, request, operations.logsAll);
     if (this.#last === null) this.#first = run;
     else this.#last.next = run;
-    this.#beforeLast = this.#last;
     this.#last = run;
+    this.#earlier = this.#newest;
+    this.#newest = run;
     return run;
   }
 }

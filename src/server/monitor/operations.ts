@@ -11,6 +11,8 @@ import type { SpanExport } from "./span-export.ts";
 import { NO_KEY, TimedRun } from "./timed-run.ts";
 
 const RUN_OPERATIONS_MAX = 128;
+/** The writes to so many sockets share a reading of the clock. */
+const TIMERS_AT_ONCE = 16;
 const SPARE_RUNS_MAX = 4096;
 const NAME_LENGTH_MAX = 255;
 
@@ -21,6 +23,12 @@ export interface TimedClient {
   readonly login: { readonly principal: { readonly name: string } };
 }
 
+/** The timer of a connection. */
+export interface RunTimer {
+  /** Ends the runs whose replies are complete. */
+  endAnswered(nowMs: number): void;
+}
+
 export class Operations {
   readonly clock: Clock;
   readonly series: OperationSeries;
@@ -29,6 +37,8 @@ export class Operations {
   spans: SpanExport | null = null;
   #spare: TimedRun | null = null;
   #spareCount = 0;
+  readonly #due = new Array<RunTimer | null>(TIMERS_AT_ONCE).fill(null);
+  #dueCount = 0;
 
   constructor(clock: Clock, bucketExists: (bucket: string) => boolean) {
     this.clock = clock;
@@ -38,14 +48,6 @@ export class Operations {
   /** Whether the slow-operation log wants every operation by itself, with all its arguments. */
   get logsAll(): boolean {
     return this.slow.thresholdMs === 0;
-  }
-
-  /** Adds an operation to a run that has not ended, if it belongs there. */
-  joins(run: TimedRun, command: string, bucket: string, arrivedMs: number): boolean {
-    if (run.arrivedMs !== arrivedMs || run.command !== command || run.bucket !== bucket) return false;
-    if (run.count >= RUN_OPERATIONS_MAX || this.logsAll) return false;
-    run.count += 1;
-    return true;
   }
 
   /** Begins a run with one operation. */
@@ -60,10 +62,28 @@ export class Operations {
     run.arrivedMs = arrivedMs;
     run.takenMs = takenMs;
     run.count = 1;
+    run.countMax = this.logsAll ? 1 : RUN_OPERATIONS_MAX;
     run.awaited = 0;
     run.argumentCount = 0;
     run.keyBytes = NO_KEY;
     return run;
+  }
+
+  /** A connection has written replies. Recording several at once is cheaper than recording each between two system calls. */
+  endSoon(timer: RunTimer): void {
+    this.#due[this.#dueCount++] = timer;
+    if (this.#dueCount === TIMERS_AT_ONCE) this.endDue();
+  }
+
+  /** Call it after the last write of a turn. */
+  endDue(): void {
+    if (this.#dueCount === 0) return;
+    const nowMs = this.clock.monotonicMs();
+    for (let i = 0; i < this.#dueCount; i++) {
+      this.#due[i]!.endAnswered(nowMs);
+      this.#due[i] = null;
+    }
+    this.#dueCount = 0;
   }
 
   /** Records the run, which must not be used afterwards. */

@@ -1,13 +1,13 @@
 /**
  * Times the requests of one connection of the binary protocol, each up to its first reply. Replies come in any order, so a run
- * counts those that it still waits for. The clock is read once for each write to the socket. Main thread only.
+ * counts those that it still waits for. Main thread only.
  */
 import { ANSWERING } from "../../cluster/answer-times.ts";
 import type { OperationKind } from "../../core/node-figures.ts";
 import { parseTraceContext, type TraceContext } from "../../core/trace-context.ts";
-import type { BinaryReply, BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts";
+import type { BinaryReply, BinaryRequest, KeyOperation, OperationRequest } from "../../wire/binary-messages.ts";
 import type { TimedConnection } from "./command-timer.ts";
-import { boundedName, type Operations } from "./operations.ts";
+import { boundedName, type Operations, type RunTimer } from "./operations.ts";
 import { RunsById } from "./runs-by-id.ts";
 import type { TimedRun } from "./timed-run.ts";
 
@@ -23,13 +23,13 @@ const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
   commit: "write",
 };
 
-export class RequestTimer {
+export class RequestTimer implements RunTimer {
   readonly #operations: Operations;
   readonly #client: TimedConnection;
   readonly #open = new RunsById();
   /** The runs that requests may still join. */
-  #last: TimedRun | null = null;
-  #beforeLast: TimedRun | null = null;
+  #newest: TimedRun | null = null;
+  #earlier: TimedRun | null = null;
   /** The list of runs whose replies wait for the write to the socket. */
   #answered: TimedRun | null = null;
   #trace: TraceContext | null = null;
@@ -40,36 +40,31 @@ export class RequestTimer {
     this.#client = client;
   }
 
+  /** Later requests begin new runs. Call it when bytes arrive. */
+  seal(): void {
+    this.#newest = null;
+    this.#earlier = null;
+  }
+
   /** Call it before the request is handled. */
   begin(id: number, request: BinaryRequest): void {
-    const trace = this.#tracedId === id ? this.#trace : null;
-    this.#trace = null;
-    if (request.type === "trace") {
-      this.#trace = parseTraceContext(request.traceparent, request.tracestate);
-      this.#tracedId = request.target;
-    }
-    // The others have no reply.
-    if (!("deadlineMs" in request)) return;
-    const run = (trace === null ? this.#joined(request) : null) ?? this.#newRun(request, trace);
+    const run = request.type === "operation" ? this.#runOfOperation(id, request) : this.#runOfOther(id, request);
+    if (run === null) return;
     run.awaited += 1;
     this.#open.add(id, run);
   }
 
   replied(id: number, reply: BinaryReply): void {
     const run = this.#open.take(id);
-    if (run === null || --run.awaited > 0) return;
-    if (reply.type === "error") run.error = reply.code;
-    if (run === this.#last) this.#last = null;
-    if (run === this.#beforeLast) this.#beforeLast = null;
-    run.times = ANSWERING.times;
-    run.next = this.#answered;
-    this.#answered = run;
+    if (run !== null && --run.awaited === 0) this.#complete(run, reply);
   }
 
   /** Replies have been handed to the socket. */
   sent(): void {
-    if (this.#answered === null) return;
-    const nowMs = this.#operations.clock.monotonicMs();
+    if (this.#answered !== null) this.#operations.endSoon(this);
+  }
+
+  endAnswered(nowMs: number): void {
     while (this.#answered !== null) {
       const run: TimedRun = this.#answered;
       this.#answered = run.next;
@@ -77,22 +72,36 @@ export class RequestTimer {
     }
   }
 
-  #joined(request: BinaryRequest): TimedRun | null {
-    if (request.type !== "operation") return null;
-    const { operation, bucket } = request;
-    const { lastInputMs } = this.#client;
-    const last = this.#last;
-    if (last !== null && this.#operations.joins(last, operation.type, bucket, lastInputMs)) return last;
-    const earlier = this.#beforeLast;
-    return earlier !== null && this.#operations.joins(earlier, operation.type, bucket, lastInputMs) ? earlier : null;
+  #complete(run: TimedRun, reply: BinaryReply): void {
+    this.seal();
+    if (reply.type === "error") run.error = reply.code;
+    run.times = ANSWERING.times;
+    run.next = this.#answered;
+    this.#answered = run;
   }
 
-  #newRun(request: BinaryRequest, trace: TraceContext | null): TimedRun {
+  #runOfOperation(id: number, request: OperationRequest): TimedRun {
+    const { operation, bucket } = request;
+    if (this.#newest?.takes(operation.type, bucket)) return this.#newest;
+    return this.#earlier?.takes(operation.type, bucket) ? this.#earlier : this.#newRun(id, request);
+  }
+
+  /** Null for requests without a reply. */
+  #runOfOther(id: number, request: BinaryRequest): TimedRun | null {
+    if (request.type !== "trace") return "deadlineMs" in request ? this.#newRun(id, request) : null;
+    this.seal();
+    this.#trace = parseTraceContext(request.traceparent, request.tracestate);
+    this.#tracedId = request.target;
+    return null;
+  }
+
+  #newRun(id: number, request: BinaryRequest): TimedRun {
     const run = beginRequest(this.#operations, request, this.#client.lastInputMs, this.#client.resumedMs);
-    run.trace = trace;
-    if (trace !== null) return run;
-    this.#beforeLast = this.#last;
-    this.#last = run;
+    if (this.#trace === null) {
+      this.#earlier = this.#newest;
+      this.#newest = run;
+    } else if (this.#tracedId === id) run.trace = this.#trace;
+    this.#trace = null;
     return run;
   }
 }
@@ -104,6 +113,18 @@ export function beginRequest(
   arrivedMs: number,
   takenMs: number,
 ): TimedRun {
+  if (request.type === "operation") {
+    const { operation, bucket } = request;
+    const run = operations.begin(
+      operation.type,
+      isRead(operation) ? "read" : "write",
+      boundedName(bucket),
+      arrivedMs,
+      takenMs,
+    );
+    run.keepKey(operation.key, 0, operation.key.length);
+    return run;
+  }
   const kind = kindOf(request);
   const bucket = "bucket" in request ? boundedName(request.bucket) : "";
   const run = operations.begin(nameOf(request, kind), kind, bucket, arrivedMs, takenMs);
@@ -115,12 +136,10 @@ export function beginRequest(
 
 /** One name has one kind. */
 function nameOf(request: BinaryRequest, kind: OperationKind): string {
-  if (request.type === "operation") return request.operation.type;
   return request.type === "batch" && kind === "read" ? "readBatch" : request.type;
 }
 
 function kindOf(request: BinaryRequest): OperationKind {
-  if (request.type === "operation") return isRead(request.operation) ? "read" : "write";
   if (request.type === "batch") return request.operations.every(isRead) ? "read" : "write";
   return KINDS[request.type] ?? "other";
 }
@@ -130,7 +149,6 @@ function isRead({ type }: KeyOperation): boolean {
 }
 
 function keyOf(request: BinaryRequest): Uint8Array | undefined {
-  if (request.type === "operation") return request.operation.key;
   if (request.type === "batch") return request.operations[0]?.key;
   return request.type === "scan" ? request.prefix : undefined;
 }

@@ -17,6 +17,7 @@ export class TimedRun {
   bucket = "";
   kind: OperationKind = "other";
   count = 0;
+  countMax = 0;
   /** On the monotonic clock: when the bytes were read, and when the first handler ran. */
   arrivedMs = 0;
   takenMs = 0;
@@ -34,6 +35,13 @@ export class TimedRun {
   argumentCount = 0;
   keyBytes = NO_KEY;
   readonly #key = new Uint8Array(KEY_BYTES_KEPT);
+
+  /** Adds an operation of the same connection and arrival, if it belongs here. */
+  takes(command: string, bucket: string): boolean {
+    if (this.command !== command || this.bucket !== bucket || this.count === this.countMax) return false;
+    this.count += 1;
+    return true;
+  }
 
   keepKey(bytes: Uint8Array, start: number, end: number): void {
     const key = this.#key;

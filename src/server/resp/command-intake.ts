@@ -69,7 +69,7 @@ export class CommandIntake {
   constructor(client: IntakeClient, replies: ReplyStream) {
     this.#client = client;
     this.#replies = replies;
-    this.timer = new CommandTimer(client.port.operations, client);
+    this.timer = new CommandTimer(client.port.operations, client, replies);
     this.parser = new RespParser(client.port.respLimits);
   }
 

@@ -85,6 +85,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   protected take(bytes: Uint8Array): boolean {
     if (!this.#isGreeted && !this.#greet(bytes)) return false;
     this.#intake.parser.feed(bytes);
+    this.#intake.timer.seal();
     return true;
   }
 
@@ -97,7 +98,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected repliesLeft(): void {
-    this.#intake.timer.sent(this.replies);
+    this.#intake.timer.sent();
   }
 
   protected inputEnded(): void {}
