@@ -193,7 +193,7 @@ function decodeTimed(type: number, deadlineMs: number, from: PackReader, operati
       return {
         type: "operation",
         deadlineMs,
-        bucket: from.text(NAME_BYTES_MAX),
+        bucket: from.name(NAME_BYTES_MAX),
         mode: placeIn(MODES, from),
         staleMs: from.count(),
         once: decodeOnce(from),

@@ -5,6 +5,7 @@
  */
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES, viewOf } from "../core/bytes.ts";
+import { asciiText, isAsciiAt } from "./ascii-text.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 const NIL = 0xc0;
@@ -172,6 +173,7 @@ export class PackReader {
   /** Created on demand: most messages do not need it. */
   #view: DataView | null = null;
   #offset = 0;
+  #lastName = "";
 
   over(bytes: Uint8Array): this {
     this.#bytes = bytes;
@@ -264,6 +266,15 @@ export class PackReader {
     if (byteCount > bytesMax) throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
     const bytes = this.#raw(byteCount);
     return asciiText(bytes) ?? this.#decoded(bytes);
+  }
+
+  /** As `text`, but a repeated name is the same string object, which is cheap to compare. Not for secrets. */
+  name(bytesMax: number): string {
+    const { length } = this.#lastName;
+    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
+    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1)) this.#offset += 1 + length;
+    else this.#lastName = this.text(bytesMax);
+    return this.#lastName;
   }
 
   /** The number of items of an array, which cannot exceed the remaining bytes. */
@@ -384,16 +395,4 @@ export class PackReader {
       throw cause;
     }
   }
-}
-
-/** Decodes short ASCII text, like most names; null if it needs a decoder. */
-function asciiText(bytes: Uint8Array): string | null {
-  if (bytes.length > 24) return null;
-  let made = "";
-  for (let i = 0; i < bytes.length; i++) {
-    const byte = bytes[i]!;
-    if (byte >= 0x80) return null;
-    made += String.fromCharCode(byte);
-  }
-  return made;
 }
