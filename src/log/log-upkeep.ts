@@ -123,8 +123,6 @@ export class LogUpkeep {
   /** Deletes one spare segment. False if there is none. */
   dropSpare(): boolean {
     if (!this.spares.giveBack()) return false;
-    // Its space counts as free from now on, so a crash must not bring it back.
-    this.#disk.syncDirectory(this.#directory);
     this.#room.look();
     return true;
   }

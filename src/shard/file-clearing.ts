@@ -47,15 +47,19 @@ export class FileClearing {
     if (name !== undefined) removeGarbage(this.#disk, `${cleared.directory}/${name}`);
     else {
       this.#waiting.shift();
-      if (cleared.isWhole) this.#removeDirectory(cleared.directory);
+      this.#complete(cleared);
     }
     return this.#waiting.length > 0;
   }
 
-  /** If the disk is too full even for this, the next start tries again. */
-  #removeDirectory(directory: string): void {
+  /**
+   * The space counts as free from now on, so a crash must not bring the files back.
+   * If the disk is too full even for this, the next start tries again.
+   */
+  #complete({ directory, isWhole }: Cleared): void {
     try {
-      this.#disk.removeTree(directory);
+      if (isWhole) this.#disk.removeTree(directory);
+      this.#disk.syncDirectory(isWhole ? directory.slice(0, directory.lastIndexOf("/")) : directory);
     } catch (failure) {
       if (!(failure instanceof EnvelopeError) || failure.code !== "DISKFULL") throw failure;
     }
