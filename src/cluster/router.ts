@@ -45,7 +45,7 @@ export class Router {
   }
 
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
-    if (ordering.keyOrder?.holds(write.key) === true)
+    if (ordering.keyOrder?.holdsWrites === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);
     const { aheadMs } = this.#node.time;
@@ -114,18 +114,22 @@ export class Router {
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);
     const origin = { ordering, bucket, waiter, tag };
-    const isFree = ordering.keyOrder === null || !keys.some((key) => ordering.keyOrder?.holds(rangeOf(key)));
+    const { keyOrder } = ordering;
+    const followsAll =
+      keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket.seed, keys);
+    const isFree = keyOrder === null || !(followsAll || keys.some((key) => keyOrder.holds(rangeOf(key))));
     if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
     const owned = ownedTransaction(transaction);
     const ownedKeys = transactionKeys(owned);
-    inKeyOrder(ordering, ownedKeys, (done) => {
+    const start = (done: () => void): void => {
       if (!isFree && this.#transactAtOnce(origin, owned, ownedKeys, options)) return done();
       this.keyUse.countTransaction(bucket.name, owned);
       this.commits.run(ordering, transactionJob(bucket.name, owned, options), (result) => {
         waiter.resolve(tag, result);
         done();
       });
-    });
+    };
+    inKeyOrder(ordering, ownedKeys, start, followsAll);
   }
 
   transactBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void {
@@ -263,10 +267,11 @@ export class Router {
   }
 
   #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {
-    inKeyOrder(ordering, [copyOf(write.key)], (done) => {
+    const start = (done: () => void): void => {
       this.write(ordering, bucket, write, waiter, tag);
       done();
-    });
+    };
+    inKeyOrder(ordering, [copyOf(write.key)], start, true);
   }
 
   #readLater(key: Uint8Array, metadataOnly: boolean, origin: KeyOrigin): void {

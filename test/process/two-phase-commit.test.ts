@@ -53,6 +53,25 @@ test("a pipeline keeps its order on each key", async () => {
   );
 });
 
+test("a write does not overtake its connection's transaction that has to be repeated", async () => {
+  const keys = names("o", 8);
+  const reader = b.duplicate();
+  for (let i = 1; i <= 30; i++) {
+    const writes = Promise.all([
+      b.mset(pairs(keys.slice(1), "rival")),
+      a
+        .pipeline()
+        .mset(pairs(keys, `${i}`))
+        .set("{o0}ready", i)
+        .exec(),
+    ]);
+    for (let looks = 0; looks < 10_000 && (await reader.get("{o0}ready")) !== `${i}`; looks++);
+    expect(await reader.get("o0")).toBe(`${i}`);
+    await writes;
+  }
+  reader.disconnect();
+});
+
 test("WATCH notices a key that came and went in transactions, and a key of another bucket", async () => {
   const keys = names("w", 8);
   const exec = () =>

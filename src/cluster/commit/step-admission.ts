@@ -13,6 +13,7 @@ import {
   type Lock,
   type PartWrite,
   sequenceOf,
+  Wanted,
 } from "../../record/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketUsage } from "../bucket-usage.ts";
@@ -56,12 +57,12 @@ export class StepAdmission {
     const lock = decodeLock(value);
     const { locks, term } = this.#group;
     if (isFenced(this.#group, lock)) return FENCED;
-    for (const { bucket, key, mark, addedBytes } of lock.keys) {
+    for (const { bucket, key, mark, addedBytes, wanted } of lock.keys) {
       if (mark !== null && !this.#watched.hasMark(term, bucket, key, mark)) return WATCHED_CHANGED;
+      // What is computed from a value may be as long as any.
+      const copyCount = (wanted & Wanted.value) === 0 ? 0 : 1;
       const full =
-        addedBytes === 0
-          ? null
-          : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount: 0 });
+        addedBytes === 0 ? null : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount });
       if (full !== null) return full;
     }
     locks.current().add(recordKey, value, "proposed", lock);
