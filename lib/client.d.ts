@@ -47,6 +47,8 @@ interface SchemaIssue {
  * Every call returns a promise. It rejects with one of the classes of errors.ts, whose `retry` says whether the call may be
  * repeated. A key is text, which is sent as UTF-8, or bytes. A missing value is `undefined`, never `null`, which is a JSON value.
  * Runs on Bun, Node and Deno.
+ *
+ * Length: it is the whole public interface, whose types refer to each other.
  */
 
 type Key = string | Uint8Array;
@@ -70,6 +72,8 @@ interface CallOptions {
     readonly timeoutMs?: number;
     /** Ends the call early: CANCELLED, with the signal's reason as `cause`. */
     readonly signal?: AbortSignal;
+    /** A W3C `traceparent`: the node records its work for this call in that trace. */
+    readonly traceparent?: string | undefined;
 }
 interface ReadOptions extends CallOptions {
     readonly read?: ReadMode;
@@ -164,7 +168,7 @@ type StepResult = {
     readonly error: Error;
 };
 interface CommitOptions extends CallOptions {
-    /** All or none, and no read sees a part of it. All keys must be in one shard (a common {tag}): else CROSS_SHARD. */
+    /** All or none, and no read sees a part of it. */
     readonly atomic?: boolean;
 }
 /** Writes that are sent together. Without `atomic` each succeeds or fails by itself. */
@@ -222,6 +226,17 @@ interface Bucket<T> {
     increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
     increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
     batch(): Batch<T>;
+    /**
+     * Every committed change of a key or prefix, once and in the order of each key, over failovers and lost connections. The bucket
+     * needs the setting `changes`.
+     */
+    watch(target: WatchTarget, options?: WatchOptions): Watcher<T>;
+    /** The bucket as it was. This and the next two need the setting `history`. No request is sent by this. */
+    at(time: PastTime): PastBucket<T>;
+    /** The kept versions of a key, newest first. */
+    versions(key: Key, options?: VersionsOptions): AsyncIterableIterator<KeyVersion<T>>;
+    /** The keys whose value or expiry differs between two moments, in key order. `to` is now by default. */
+    changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T>>;
     /** Sets the expiry, in milliseconds from now or as a date. False if the key does not exist. */
     expire(key: Key, when: number | Date, options?: CallOptions): Promise<boolean>;
     /** Removes the expiry. False if the key does not exist or has none. */
@@ -230,8 +245,8 @@ interface Bucket<T> {
     ttl(key: Key, options?: ReadOptions): Promise<number | null | undefined>;
     /**
      * Entries in the order of their keys as bytes, over all shards. Pages are fetched as they are consumed; leaving the loop
-     * ends it at the server. No snapshot: a key that exists throughout is returned, concurrent writes may be seen or not.
-     * `timeoutMs` is for each page.
+     * ends it at the server. On a single node it shows one moment. In a cluster a key that exists throughout is returned, and
+     * concurrent writes may be seen or not; `snapshot` gives one moment there. `timeoutMs` is for each page.
      */
     scan(options: ScanOptions & {
         readonly keysOnly: true;
@@ -243,11 +258,121 @@ interface Bucket<T> {
         readonly keysOnly?: false;
     }): AsyncIterableIterator<Entry<T>>;
 }
+type WatchTarget = Key | {
+    readonly prefix: Key;
+};
+/** `timeoutMs` is for the start only. `signal` ends the loop with CancelledError. */
+interface WatchOptions extends CallOptions {
+    /** The token after which the watch begins (default: now). */
+    readonly since?: string | undefined;
+    /** Whether events have the value that the key had before (default: false). */
+    readonly previous?: boolean;
+}
+type WatchEvent<T> = KeyEntry & {
+    readonly previous: T | undefined;
+    readonly version: bigint;
+    /** As `since`, it resumes after this event. */
+    readonly token: string;
+} & ({
+    readonly type: "put";
+    readonly value: T;
+} | {
+    readonly type: "delete" | "expire";
+    readonly value: undefined;
+});
+interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
+    /** Resolves to the first token when the watch has begun: it misses no write that is sent afterwards. */
+    readonly ready: Promise<string>;
+    /** Resumes after the last event that was returned. It also advances while a loop waits. */
+    readonly token: string | undefined;
+    /** Ends the watch and its loop. Leaving the loop or closing the database does the same. */
+    close(): void;
+}
+/** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
+interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment"> {
+    put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
+    /** A page shows the writes that the transaction had made when it was fetched. */
+    scan(options: TransactionScanOptions & {
+        readonly keysOnly: true;
+    }): AsyncIterableIterator<KeyEntry>;
+    scan(options?: TransactionScanOptions & {
+        readonly keysOnly?: false;
+    }): AsyncIterableIterator<Entry<T>>;
+}
+type TransactionScanOptions = Pick<ScanOptions, "prefix" | "start" | "end" | "reverse" | "limit">;
+interface LockOptions {
+    /** May be left out if the function has opened exactly one bucket. */
+    readonly bucket?: string | {
+        readonly name: string;
+    };
+    /** Other transactions may take shared locks on the keys too. */
+    readonly shared?: boolean;
+}
+interface Transaction {
+    /** 1 in the first run of the function, 2 in its first repetition, and so on. */
+    readonly attempt: number;
+    /** By its name, or a bucket of the database with its codec and schema. */
+    bucket<T = unknown>(bucket: string | Bucket<T>, options?: Omit<BucketOptions<T>, "read">): TransactionBucket<T>;
+    /** Waits for locks on the keys, and holds them until the end. Taken before the keys are read, they avoid repetitions. */
+    lock(keys: readonly Key[], options?: LockOptions): Promise<void>;
+}
+/** A moment of a history: a date, milliseconds since 1970, or a version. A time includes all writes of its millisecond. */
+type PastTime = Date | number | Version;
+type CountOptions = CallOptions & Pick<ScanOptions, "prefix" | "start" | "end">;
+/** A bucket at one moment. Keys expire as of then. Every call may be rejected with HISTORY_GONE. */
+interface PastBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getVersioned" | "getMany" | "getManyVersioned" | "has" | "metadata" | "path" | "scan"> {
+    count(options?: CountOptions): Promise<number>;
+}
+/** All buckets at one moment. It keeps replaced values until it is closed, at most for the setting `snapshotAgeMs`. */
+interface Snapshot extends AsyncDisposable {
+    /** It shows exactly the writes whose versions are not greater. */
+    readonly version: Version;
+    readonly time: Date;
+    bucket<T = unknown>(name: string, options?: BucketOptions<T>): PastBucket<T>;
+    /** Never rejects: if no node answers, the snapshot ends with its lease. */
+    close(): Promise<void>;
+}
+interface VersionsOptions extends CallOptions {
+    readonly limit?: number;
+    /** Only older versions than this one. */
+    readonly before?: Version;
+}
+interface KeyVersion<T> {
+    readonly version: Version;
+    /** When it was written. */
+    readonly time: Date;
+    readonly deleted: boolean;
+    /** Undefined for a deletion. */
+    readonly value: T | undefined;
+    readonly expiresAt: Date | null;
+}
+/** A key that differs between two moments. */
+interface Difference<T> {
+    readonly type: "added" | "changed" | "deleted";
+    readonly key: string;
+    readonly keyBytes: Uint8Array;
+    /** The values at the two moments; undefined where the key did not exist. */
+    readonly before: T | undefined;
+    readonly after: T | undefined;
+}
+type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
 interface BucketInfo {
     readonly name: string;
     readonly durability: string;
+    /** How long it keeps history and changes; absent if it keeps none. */
+    readonly historyMs?: number;
+    readonly changesMs?: number;
 }
-interface CreateOptions extends CallOptions {
+/** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */
+type Duration = number | string;
+/** What a bucket keeps besides its present values. `true` is a day; `false` and 0 turn it off. */
+interface AlterOptions extends CallOptions {
+    /** How long replaced and deleted values stay readable. */
+    readonly history?: Duration | boolean;
+    /** How long events are kept for watches. */
+    readonly changes?: Duration | boolean;
+}
+interface CreateOptions extends AlterOptions {
     /** When a write is acknowledged; default: the cluster's setting. */
     readonly durability?: "sync" | "os" | `interval:${number}`;
     /** An existing bucket is left unchanged, without an error. */
@@ -256,6 +381,8 @@ interface CreateOptions extends CallOptions {
 interface Buckets {
     /** BUCKET_EXISTS when there is one of that name. */
     create(name: string, options?: CreateOptions): Promise<void>;
+    /** Changes the given settings. NO_BUCKET when there is none. */
+    alter(name: string, options: AlterOptions): Promise<void>;
     /** NO_BUCKET when there is none. */
     drop(name: string, options?: CallOptions): Promise<void>;
     /** Removes all keys. */
@@ -269,7 +396,14 @@ interface Database extends AsyncDisposable {
     /** No request is sent by this; a bucket that does not exist is noticed by the first call. */
     bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
     readonly buckets: Buckets;
+    /** Takes a snapshot, which sees every write that was answered before. Close it, or declare it with `await using`. */
+    snapshot(options?: CallOptions): Promise<Snapshot>;
     status(options?: CallOptions): Promise<DatabaseStatus>;
+    /**
+     * Runs a function as one strictly serializable transaction, and returns its value. If it throws, nothing is written. After a
+     * conflict or a failover it runs again, so it should have no effects outside of `tx`. `timeoutMs` covers all attempts.
+     */
+    transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
     /** Waits for open calls, up to their timeout. Later calls are rejected. */
     close(): Promise<void>;
 }
@@ -386,6 +520,8 @@ declare const RETRY_OF: {
     readonly QUOTA_EXCEEDED: "safe";
     readonly CROSS_SHARD: "never";
     readonly CONFLICT: "decide";
+    readonly DEADLOCK: "decide";
+    readonly ABORTED: "decide";
     readonly NOT_A_FLOAT: "never";
     readonly NO_KEY: "never";
     readonly DEADLINE_EXCEEDED: "unknown";
@@ -521,6 +657,12 @@ declare class ConflictError extends ConflictError_base {
     readonly step: number | null;
     constructor(message: string, retry?: Retry, cause?: unknown, key?: string | null, step?: number | null);
 }
+declare const DeadlockError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"DEADLOCK">;
+declare class DeadlockError extends DeadlockError_base {
+}
+declare const AbortedError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"ABORTED">;
+declare class AbortedError extends AbortedError_base {
+}
 declare const NotAFloatError_base: new (message: string, retry?: Retry, cause?: unknown) => CodedError<"NOT_A_FLOAT">;
 declare class NotAFloatError extends NotAFloatError_base {
 }
@@ -548,5 +690,5 @@ declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?
 /** Keeps Date, Map, Set, BigInt and bytes, even nested. Undefined fields are omitted, as in JSON. */
 declare function structured<T>(): Codec<T>;
 
-export { BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };
-export type { Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallOptions, Codec, CommitOptions, Condition, ConnectOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Entry, ErrorCode, Expiry, Key, KeyEntry, MemberInfo, Metadata, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, StandardSchema, StepResult, TlsOptions, ToldVersion, Version, VersionCallback, Versioned, VersionedEntry, Written };
+export { AbortedError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallOptions, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };

@@ -1781,6 +1781,7 @@ var require_dist = __commonJS(function(exports) {
 // src/core/bytes.ts
 var ENCODER = new TextEncoder;
 var DECODER = new TextDecoder;
+var RECENT = new Array(256).fill("");
 var TWO_32 = 4294967296;
 var EMPTY_BYTES = new Uint8Array(0);
 function utf8(text) {
@@ -1845,6 +1846,8 @@ var RETRY_OF = {
   QUOTA_EXCEEDED: "safe",
   CROSS_SHARD: "never",
   CONFLICT: "decide",
+  DEADLOCK: "decide",
+  ABORTED: "decide",
   NOT_A_FLOAT: "never",
   NO_KEY: "never",
   DEADLINE_EXCEEDED: "unknown",
@@ -1996,6 +1999,12 @@ class ConflictError extends withCode("CONFLICT") {
   }
 }
 
+class DeadlockError extends withCode("DEADLOCK") {
+}
+
+class AbortedError extends withCode("ABORTED") {
+}
+
 class NotAFloatError extends withCode("NOT_A_FLOAT") {
 }
 
@@ -2049,6 +2058,8 @@ var CLASSES = {
   QUOTA_EXCEEDED: QuotaExceededError,
   CROSS_SHARD: CrossShardError,
   CONFLICT: ConflictError,
+  DEADLOCK: DeadlockError,
+  ABORTED: AbortedError,
   NOT_A_FLOAT: NotAFloatError,
   NO_KEY: NoKeyError,
   DEADLINE_EXCEEDED: DeadlineExceededError,
@@ -2634,11 +2645,13 @@ class Patience {
   over = null;
   signal;
   timeoutMs;
+  traceparent;
   #endsAt;
   #timer;
   #unlisten;
   onEnd = null;
-  constructor(timeoutMs, signal) {
+  constructor(timeoutMs, signal, traceparent) {
+    this.traceparent = traceparent;
     this.signal = signal;
     this.timeoutMs = timeoutMs;
     this.#endsAt = performance.now() + timeoutMs;
@@ -2660,6 +2673,9 @@ class Patience {
         resolve(value);
       });
     });
+  }
+  race(promise) {
+    return Promise.race([promise, this.until(NOTHING)]);
   }
   async sleep(ms) {
     let timer;
@@ -3037,7 +3053,7 @@ class Caller {
   settings;
   routes;
   nodes;
-  #sessions;
+  sessions;
   admission;
   #isClosed = false;
   constructor(settings, open) {
@@ -3045,7 +3061,7 @@ class Caller {
     this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
-    this.#sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
+    this.sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
   }
   static async connect(settings, open) {
     const caller = new Caller(settings, open);
@@ -3060,13 +3076,13 @@ class Caller {
   get isClosed() {
     return this.#isClosed;
   }
-  patience({ timeoutMs, signal }) {
+  patience({ timeoutMs, signal, traceparent }) {
     if (timeoutMs !== undefined)
       refuseEndless("timeoutMs", timeoutMs);
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null);
+    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
   }
   async perform(call, options, types) {
     if (this.#isClosed)
@@ -3093,12 +3109,12 @@ class Caller {
       return;
     this.#isClosed = true;
     await this.admission.drained();
-    await this.#sessions.close();
+    await this.sessions.close();
     this.nodes.close();
   }
   async#performOnce(call, patience) {
     for (;; ) {
-      const granted = await this.#sessions.acquire(patience);
+      const granted = await this.sessions.acquire(patience);
       if (granted === null)
         throw impatienceError(patience, false, null);
       if (granted instanceof Error)
@@ -3108,9 +3124,9 @@ class Caller {
       } catch (cause) {
         if (!(cause instanceof SessionLost))
           throw cause;
-        this.#sessions.gone(granted.session);
+        this.sessions.gone(granted.session);
       } finally {
-        this.#sessions.release(granted);
+        this.sessions.release(granted);
       }
     }
   }
@@ -3126,7 +3142,7 @@ class Caller {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw impatienceError(patience, isLeftOpen, last);
       }
-      const verdict = judge(outcome, isRepeatable);
+      const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
       if (verdict.kind === "done")
         return verdict.reply;
       const { error } = verdict;
@@ -3186,6 +3202,12 @@ class Caller {
     }
   }
 }
+function asWhole(outcome) {
+  if (outcome.kind !== "reply" || outcome.reply.type !== "results")
+    return outcome;
+  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE");
+  return reply === undefined ? outcome : { kind: "reply", reply };
+}
 
 class SessionLost extends Error {
 }
@@ -3195,6 +3217,7 @@ async function exchange(channel, request, patience) {
   let id = 0;
   const outcome = await patience.until((finish) => {
     id = channel.send(request, {
+      traceparent: patience.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent })
     });
@@ -3205,6 +3228,44 @@ function expected(reply, types) {
   if (types.some((type) => type === reply.type))
     return reply;
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
+}
+
+// src/core/duration.ts
+var UNIT_MS = {
+  ms: 1,
+  s: 1000,
+  m: 60000,
+  h: 3600000,
+  d: 86400000,
+  w: 604800000
+};
+function parseDuration(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
+  if (match === null)
+    return null;
+  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
+  return Number.isSafeInteger(ms) ? ms : null;
+}
+
+// src/core/bucket-keeps.ts
+var DAY_MS = 86400000;
+var KEEP_MS_MAX = 36500 * DAY_MS;
+function parseKeep(given) {
+  if (typeof given !== "string" && typeof given !== "number" && typeof given !== "boolean")
+    return null;
+  const word = String(given).toLowerCase();
+  if (word === "on" || word === "true" || word === "yes")
+    return DAY_MS;
+  if (word === "off" || word === "false" || word === "no")
+    return 0;
+  const ms = parseDuration(word);
+  return ms === null || ms > KEEP_MS_MAX ? null : ms;
+}
+function invalidKeep(setting) {
+  return `${setting} is a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off`;
+}
+function keepFields(historyMs, changesMs) {
+  return { ...historyMs == null ? {} : { historyMs }, ...changesMs == null ? {} : { changesMs } };
 }
 
 // src/client/keys.ts
@@ -3354,9 +3415,11 @@ var PARALLEL_MAX = 256;
 async function inParallel(items, run) {
   const iterator = items[Symbol.iterator]();
   const failures = [];
+  let isExhausted = false;
   const lane = async () => {
     while (failures.length === 0) {
       const next = iterator.next();
+      isExhausted = next.done === true;
       if (next.done === true)
         return;
       try {
@@ -3366,19 +3429,23 @@ async function inParallel(items, run) {
       }
     }
   };
-  await Promise.all(Array.from({ length: PARALLEL_MAX }, lane));
+  const lanes = [];
+  while (!isExhausted && lanes.length < PARALLEL_MAX)
+    lanes.push(lane());
+  await Promise.all(lanes);
   if (failures.length > 0)
     throw failures[0];
 }
 
 // src/client/known-options.ts
-var CALL = { timeoutMs: true, signal: true };
+var CALL = { timeoutMs: true, signal: true, traceparent: true };
 var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
 var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
 var READ = { ...CALL, read: true };
 var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
 var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
 var SCAN = { ...CALL, ...RANGE, versions: true };
+var ALTER = { ...CALL, history: true, changes: true };
 var TLS = { ca: true, cert: true, key: true, serverName: true };
 var CONNECT = {
   nodes: true,
@@ -3406,13 +3473,26 @@ var OPTIONS = {
   putMany: { ...CALL, ...EXPIRY },
   delete: { ...CALL, ...CONDITION },
   scan: SCAN,
+  count: { ...CALL, prefix: true, start: true, end: true },
+  changes: {
+    ...CALL,
+    prefix: true,
+    start: true,
+    end: true,
+    reverse: true,
+    limit: true
+  },
+  versions: { ...CALL, limit: true, before: true },
   scanSync: RANGE,
+  watch: { ...CALL, since: true, previous: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
   "batch.delete": CONDITION,
   "batch.check": CONDITION,
+  lock: { bucket: true, shared: true },
   commit: { ...CALL, atomic: true },
   bucket: { codec: true, schema: true, read: true },
-  "buckets.create": { ...CALL, durability: true, ifAbsent: true },
+  "buckets.alter": ALTER,
+  "buckets.create": { ...ALTER, durability: true, ifAbsent: true },
   connect: CONNECT,
   tls: TLS
 };
@@ -3600,6 +3680,87 @@ function* byLeader(calls, keys) {
   yield* groups.values();
 }
 
+// src/client/key-calls.ts
+class KeyCalls {
+  bucket;
+  caller;
+  readMode;
+  constructor(caller, bucket, readMode) {
+    this.caller = caller;
+    this.bucket = checkedText(bucket);
+    this.readMode = readMode ?? caller.settings.read;
+  }
+  read(operation, options, ...types) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const { bucket } = this;
+    const isAnywhere = mode === "stale" || mode === "follower";
+    const call = {
+      kind: "read",
+      byteCount: operation.key.length,
+      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
+      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation })
+    };
+    return this.caller.perform(call, options, types);
+  }
+  write(operation, options, ...types) {
+    return this.send(operation, false, options, types);
+  }
+  send(operation, tellsVersion, options, types) {
+    const { bucket } = this;
+    const call = {
+      kind: "write",
+      byteCount: bytesOf(operation),
+      leader: () => this.leaderOf(operation.key),
+      request: (deadlineMs, once) => ({
+        type: "operation",
+        deadlineMs,
+        bucket,
+        mode: "linearizable",
+        staleMs: 0,
+        once,
+        operation,
+        tellsVersion
+      })
+    };
+    const reply = this.caller.perform(call, options, types);
+    if (!isConditional(operation))
+      return reply;
+    return reply.catch((cause) => {
+      throw locatedConflict(cause, operation.key, null);
+    });
+  }
+  async batch(operations, isAtomic, options) {
+    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
+    const [first] = operations;
+    if (first === undefined)
+      return [];
+    let byteCount = 0;
+    for (const operation of operations)
+      byteCount += bytesOf(operation);
+    const { bucket } = this;
+    const call = {
+      kind: isAtomic || first.type === "put" ? "write" : "read",
+      byteCount,
+      leader: () => this.leaderOf(first.key),
+      request: (deadlineMs, once) => {
+        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations };
+        return isAtomic ? { ...batch, tellsVersion: true } : batch;
+      }
+    };
+    return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  leaderOf(key) {
+    return this.caller.routes.leaderOf(this.bucket, key);
+  }
+}
+function isConditional(operation) {
+  return "condition" in operation && operation.condition.kind !== "always";
+}
+function bytesOf(operation) {
+  const isLong = operation.type === "put" || operation.type === "append";
+  return operation.key.length + (isLong ? operation.value.length : 0);
+}
+
 // src/wire/chunk-queue.ts
 var SMALL_BYTES_MAX = 4096;
 var JOINED_BYTES = 32 * 1024;
@@ -3685,7 +3846,24 @@ var RequestType = {
   openSession: 13,
   closeSession: 14,
   topology: 15,
-  status: 16
+  status: 16,
+  begin: 17,
+  step: 18,
+  range: 19,
+  lock: 20,
+  commit: 21,
+  rollback: 22,
+  settle: 23,
+  watch: 33,
+  configureBucket: 25,
+  takeSnapshot: 26,
+  renewSnapshot: 27,
+  releaseSnapshot: 28,
+  readAt: 29,
+  scanAt: 30,
+  countAt: 31,
+  versions: 32,
+  trace: 39
 };
 var ReplyType = {
   welcome: 129,
@@ -3702,6 +3880,10 @@ var ReplyType = {
   session: 140,
   topology: 141,
   status: 142,
+  entries: 143,
+  snapshot: 148,
+  versions: 149,
+  changes: 153,
   error: 255
 };
 function beginBinaryFrame(writer, type, requestId) {
@@ -3838,11 +4020,15 @@ async function* scanPages(caller, request, options) {
   const walk = new Walk(caller, request, options);
   try {
     for (let page = await walk.next();page !== null; page = await walk.next()) {
-      yield page.entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+      yield page.entries.map(withOwnKey);
     }
   } finally {
     walk.end();
   }
+}
+function withOwnKey(entry) {
+  const { key, expiryMs, value, version } = entry;
+  return version === undefined ? { key: key.slice(), expiryMs, value } : { ...entry, key: key.slice() };
 }
 
 class Walk {
@@ -3897,7 +4083,7 @@ class Walk {
     const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience);
     if (!hasRoom(channel))
       throw tooManyScans();
-    this.#stream = new PageStream(channel, this.#request);
+    this.#stream = new PageStream(channel, this.#request, patience.traceparent);
     return this.#stream;
   }
   #passed({ entries, isLast }) {
@@ -3934,10 +4120,11 @@ class PageStream {
   #deliver = null;
   #isOwed = false;
   #isOver = false;
-  constructor(channel, request) {
+  constructor(channel, request, traceparent) {
     this.channel = channel;
     openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
     this.#id = channel.send(request, {
+      traceparent,
       replied: (reply) => this.#take({ kind: "reply", reply }),
       lost: (reason, wasSent) => this.#take({ kind: "lost", reason, wasSent })
     });
@@ -4003,6 +4190,356 @@ function wireScan(bucket, options) {
   };
 }
 
+// src/client/past/past-calls.ts
+class PastCalls extends KeyCalls {
+  #point;
+  constructor(caller, bucket, point) {
+    super(caller, bucket, undefined);
+    this.#point = point;
+  }
+  async read(operation, options, ...types) {
+    const [reply] = await this.batch([operation], false, options);
+    if (reply === undefined)
+      throw new ProtocolError("the node answers a read with no result");
+    if (reply.type === "error")
+      throw errorFrom(reply);
+    return expected(reply, types);
+  }
+  async batch(operations, _isAtomic, options) {
+    const at = this.#point();
+    const call = {
+      kind: "read",
+      failsAsWhole: true,
+      byteCount: operations.reduce((sum, { key }) => sum + key.length, 0),
+      leader: () => this.leaderOf(operations[0].key),
+      request: (deadlineMs) => ({ type: "readAt", deadlineMs, bucket: this.bucket, at, operations })
+    };
+    return (await this.caller.perform(call, options, ["results"])).results;
+  }
+  pages(options, since) {
+    return scanPages(this.caller, { ...wireScan(this.bucket, options), type: "scanAt", at: this.#point(), since }, options);
+  }
+  async count(options = {}) {
+    checkOptions("count", options);
+    const { bucket, prefix, lower, upper } = wireScan(this.bucket, options);
+    const at = this.#point();
+    const request = (deadlineMs) => ({
+      type: "countAt",
+      deadlineMs,
+      bucket,
+      at,
+      prefix,
+      lower,
+      upper
+    });
+    const call = { kind: "read", byteCount: 0, leader: () => null, request };
+    return Number((await this.caller.perform(call, options, ["integer"])).value);
+  }
+}
+function pointOf(time) {
+  if (typeof time === "bigint")
+    return { kind: "version", value: checkedVersion2(time) };
+  const ms = time instanceof Date ? time.getTime() : time;
+  if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
+    throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
+  }
+  return { kind: "time", value: BigInt(Math.floor(ms)) };
+}
+function checkedVersion2(version) {
+  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
+    return version;
+  throw new InvalidArgumentError("a version is a bigint of 64 bits without a sign");
+}
+function timeOfVersion(version) {
+  return new Date(Number(version >> 16n));
+}
+
+// src/client/past/history.ts
+async function* keyVersions(calls, values, given, options) {
+  checkOptions("versions", options);
+  const key = copiedKey(given);
+  let limit = options.limit ?? Number.MAX_SAFE_INTEGER;
+  if (!Number.isSafeInteger(limit) || limit < 1)
+    throw new InvalidArgumentError("limit is a whole number from 1");
+  let before = checkedVersion2(options.before ?? 0n);
+  const call = {
+    kind: "read",
+    byteCount: key.length,
+    leader: () => calls.leaderOf(key),
+    request: (deadlineMs) => ({ type: "versions", deadlineMs, bucket: calls.bucket, key, before, limit })
+  };
+  while (limit > 0) {
+    const { entries, isLast } = await calls.caller.perform(call, options, ["versions"]);
+    for (const { version = 0n, change, value: stored, expiryMs } of entries) {
+      const deleted = change === "deleted";
+      const value = deleted ? undefined : await values.decode(stored);
+      yield { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) };
+      before = version;
+    }
+    limit = isLast || entries.length === 0 ? 0 : limit - entries.length;
+  }
+}
+async function* differences({ caller, bucket }, values, from, to, options) {
+  checkOptions("changes", options);
+  const [since, until] = [pointOf(from), pointOf(to)];
+  const earlier = new PastCalls(caller, bucket, () => since);
+  for await (const page of new PastCalls(caller, bucket, () => until).pages({ ...options, keysOnly: false }, since)) {
+    for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
+      const entries = page.slice(start, start + KEYS_OF_REQUEST_MAX);
+      const keys = entries.filter(({ change }) => change !== "added").map(({ key }) => key);
+      const oldValues = await readMany(earlier, keys, false, options, ({ value }) => values.decode(value));
+      for (const { key, change, value } of entries) {
+        const before = change === "added" ? undefined : oldValues.shift();
+        const after = change === "deleted" ? undefined : await values.decode(value);
+        yield { type: change ?? "changed", key: keyText(key), keyBytes: key, before, after };
+      }
+    }
+  }
+}
+
+// src/client/past/past-bucket.ts
+function pastBucket(reader, calls, values) {
+  return {
+    name: reader.name,
+    get: (key, options) => reader.get(key, options),
+    getVersioned: (key, options) => reader.getVersioned(key, options),
+    getMany: (keys, options) => reader.getMany(keys, options),
+    getManyVersioned: (keys, options) => reader.getManyVersioned(keys, options),
+    has: (key, options) => reader.has(key, options),
+    metadata: (key, options) => reader.metadata(key, options),
+    path: (key, path, options) => reader.path(key, path, options),
+    scan: (options = {}) => scan(calls, values, options),
+    count: (options) => calls.count(options)
+  };
+}
+async function* scan(calls, values, options) {
+  checkOptions("scan", options);
+  const { keysOnly, versions } = options;
+  if (versions === true && keysOnly === true)
+    throw new InvalidArgumentError("keysOnly or versions, not both");
+  for await (const page of calls.pages(options, null)) {
+    for (const { key, expiryMs, value: stored, version } of page) {
+      const entry = { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs) };
+      if (keysOnly === true)
+        yield entry;
+      else {
+        const value = await values.decode(stored);
+        yield versions === true ? { ...entry, value, version } : { ...entry, value };
+      }
+    }
+  }
+}
+
+// src/client/watch-pages.ts
+var PAGES_AHEAD2 = 32;
+var KEEP_ALIVE_MS = 3600000;
+
+class WatchPages {
+  #caller;
+  #request;
+  #options;
+  #ended = new AbortController;
+  #since;
+  #stream = null;
+  #wake = () => {
+    return;
+  };
+  constructor(caller, request, timeoutMs) {
+    this.#caller = caller;
+    this.#request = request;
+    this.#options = { signal: this.#ended.signal, ...timeoutMs === undefined ? {} : { timeoutMs } };
+    this.#since = request.since;
+  }
+  get isEnded() {
+    return this.#ended.signal.aborted || this.#caller.isClosed;
+  }
+  async begin() {
+    if (this.#caller.isClosed)
+      throw new ShuttingDownError("the database was closed");
+    const page = await this.#connect(null);
+    if (page instanceof Error)
+      throw page;
+    return page;
+  }
+  async next() {
+    let avoided = null;
+    while (!this.isEnded) {
+      const stream = this.#stream;
+      if (stream?.outcomes.length === 0) {
+        await this.#arrival();
+        continue;
+      }
+      const page = stream === null ? await this.#connect(avoided) : this.#take(stream);
+      if (!(page instanceof Error))
+        return page;
+      avoided = stream?.channel ?? null;
+    }
+    return null;
+  }
+  end() {
+    this.#ended.abort();
+    this.#drop();
+    this.#wake();
+  }
+  async#arrival() {
+    const timer = setInterval(() => {
+      return;
+    }, KEEP_ALIVE_MS);
+    await new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+    clearInterval(timer);
+  }
+  async#connect(firstAvoided) {
+    const { nodes } = this.#caller;
+    const patience = this.#caller.patience(this.#options);
+    let avoided = firstAvoided;
+    let last = null;
+    try {
+      for (let attempt = 0;patience.over === null && !this.isEnded; attempt++) {
+        const channel = nodes.channelTo(null, avoided) ?? await nodes.wait(patience, false);
+        if (channel === null || this.isEnded)
+          break;
+        if (channel instanceof Error)
+          throw channel;
+        const page = await this.#open(channel, patience);
+        if (page !== null && !(page instanceof Error))
+          return page;
+        last = page ?? last;
+        avoided = channel;
+        await patience.sleep(nodes.pauseMs(attempt));
+      }
+      this.#drop();
+      return impatienceError(patience, false, last);
+    } finally {
+      patience.release();
+    }
+  }
+  async#open(channel, patience) {
+    const outcomes = [];
+    const add = (outcome) => {
+      outcomes.push(outcome);
+      const wake = this.#wake;
+      this.#wake = () => {
+        return;
+      };
+      wake();
+    };
+    const request = { ...this.#request, since: this.#since, credits: PAGES_AHEAD2 };
+    const id = channel.send(request, {
+      replied: (reply) => add({ kind: "reply", reply }),
+      lost: (reason, wasSent) => add({ kind: "lost", reason, wasSent })
+    });
+    const stream = { channel, id, outcomes, consumedCount: 0 };
+    this.#stream = stream;
+    await patience.until((finish) => {
+      this.#wake = () => finish(true);
+    });
+    return outcomes.length === 0 ? null : this.#take(stream);
+  }
+  #take(stream) {
+    const verdict = judge(stream.outcomes.shift(), true);
+    if (verdict.kind !== "done") {
+      this.#stream = null;
+      if (verdict.kind === "failed")
+        throw verdict.error;
+      return verdict.error;
+    }
+    const { reply } = verdict;
+    if (reply.type !== "changes")
+      throw new ProtocolError(`the node answers a watch with ${reply.type}`);
+    this.#since = reply.token;
+    stream.consumedCount += 1;
+    if (stream.consumedCount % (PAGES_AHEAD2 / 2) === 0)
+      stream.channel.grant(stream.id, PAGES_AHEAD2 / 2);
+    return reply;
+  }
+  #drop() {
+    this.#stream?.channel.drop(this.#stream.id);
+    this.#stream = null;
+  }
+}
+
+// src/client/watcher.ts
+class BucketWatcher {
+  ready;
+  token;
+  #values;
+  #pages;
+  #events = this.#read();
+  #signal;
+  #unlisten;
+  constructor({ caller, bucket }, values, target, options) {
+    checkOptions("watch", options);
+    const { since = null, signal = null, timeoutMs } = options;
+    if (since !== null && typeof since !== "string")
+      throw new InvalidArgumentError("since is the token of a watch");
+    caller.patience(options).release();
+    const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
+    const key = copiedKey(isPrefix ? target.prefix : target);
+    const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
+    this.token = since ?? undefined;
+    this.#values = values;
+    this.#signal = signal;
+    this.#pages = new WatchPages(caller, { type: "watch", deadlineMs: 0, bucket, ...query }, timeoutMs);
+    this.#unlisten = signal === null ? () => {
+      return;
+    } : onAbort(signal, () => this.close());
+    if (signal?.aborted === true)
+      this.close();
+    this.ready = this.#pages.begin().then(({ token }) => {
+      this.token = token;
+      return token;
+    });
+    this.ready.catch(this.#unlisten);
+  }
+  next() {
+    return this.#events.next();
+  }
+  return() {
+    this.close();
+    return this.#events.return();
+  }
+  [Symbol.asyncIterator]() {
+    return this;
+  }
+  close() {
+    this.#unlisten();
+    this.#pages.end();
+  }
+  async* #read() {
+    const pages = this.#pages;
+    try {
+      await this.ready;
+      for (let page = await pages.next();page !== null; page = await pages.next()) {
+        for (const change of page.changes) {
+          if (pages.isEnded)
+            break;
+          this.token = change.token;
+          yield await this.#eventOf(change);
+        }
+        if (page.changes.length === 0)
+          this.token = page.token;
+      }
+    } catch (cause) {
+      if (!pages.isEnded)
+        throw cause;
+    } finally {
+      this.close();
+    }
+    if (this.#signal?.aborted === true)
+      throw new CancelledError("the watch was aborted", "safe", this.#signal.reason);
+  }
+  async#eventOf(change) {
+    const { type, key, value, expiryMs, version, token } = change;
+    const previous = change.previous === null ? undefined : await this.#values.decode(change.previous);
+    const common = { key: keyText(key), keyBytes: key.slice(), expiresAt: dateOf(expiryMs), previous, version, token };
+    if (value !== null)
+      return { type: "put", ...common, value: await this.#values.decode(value) };
+    return { type: type === "expire" ? "expire" : "delete", ...common, value: undefined };
+  }
+}
+
 // src/client/bucket.ts
 class TypedBucket {
   calls;
@@ -4010,6 +4547,9 @@ class TypedBucket {
   constructor(calls, values) {
     this.calls = calls;
     this.values = values;
+  }
+  static valuesOf(bucket) {
+    return bucket.values;
   }
   get name() {
     return this.calls.bucket;
@@ -4086,6 +4626,17 @@ class TypedBucket {
       }
     }
   }
+  at(time) {
+    const point = pointOf(time);
+    const calls = new PastCalls(this.calls.caller, this.name, () => point);
+    return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
+  }
+  versions(key, options = {}) {
+    return keyVersions(this.calls, this.values, key, options);
+  }
+  changes(from, to = Date.now(), options = {}) {
+    return differences(this.calls, this.values, from, to, options);
+  }
   pages(options) {
     return scanPages(this.calls.caller, wireScan(this.name, options), options);
   }
@@ -4136,6 +4687,9 @@ class TypedBucket {
     checkOptions("call", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
   }
+  watch(target, options = {}) {
+    return new BucketWatcher(this.calls, this.values, target, options);
+  }
   batch() {
     return new WriteBatch(this.calls, this.values);
   }
@@ -4160,11 +4714,12 @@ class TypedBucket {
     return { value: await this.values.decode(value), version, expiresAt: dateOf(expiryMs) };
   }
   async* #scanVersioned(options) {
-    const { timeoutMs, signal } = options;
+    const { timeoutMs, signal, traceparent } = options;
     const calling = {
       read: "linearizable",
       ...timeoutMs === undefined ? {} : { timeoutMs },
-      ...signal === undefined ? {} : { signal }
+      ...signal === undefined ? {} : { signal },
+      traceparent
     };
     for await (const page of this.pages({ ...options, keysOnly: true })) {
       for (let start = 0;start < page.length; start += KEYS_OF_REQUEST_MAX) {
@@ -4186,320 +4741,26 @@ function valueEntry({ key, expiryMs }, value) {
   return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
 }
 
-// src/client/key-calls.ts
-class KeyCalls {
-  bucket;
-  caller;
-  readMode;
-  constructor(caller, bucket, readMode) {
-    this.caller = caller;
-    this.bucket = checkedText(bucket);
-    this.readMode = readMode ?? caller.settings.read;
+// src/wire/ascii-text.ts
+function asciiText(bytes) {
+  if (bytes.length > 24)
+    return null;
+  let made = "";
+  for (let i = 0;i < bytes.length; i++) {
+    const byte = bytes[i];
+    if (byte >= 128)
+      return null;
+    made += String.fromCharCode(byte);
   }
-  read(operation, options, ...types) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const { bucket } = this;
-    const isAnywhere = mode === "stale" || mode === "follower";
-    const call = {
-      kind: "read",
-      byteCount: operation.key.length,
-      leader: () => isAnywhere ? null : this.leaderOf(operation.key),
-      request: (deadlineMs) => ({ type: "operation", deadlineMs, bucket, mode, staleMs, once: null, operation })
-    };
-    return this.caller.perform(call, options, types);
-  }
-  write(operation, options, ...types) {
-    return this.send(operation, false, options, types);
-  }
-  send(operation, tellsVersion, options, types) {
-    const { bucket } = this;
-    const call = {
-      kind: "write",
-      byteCount: bytesOf(operation),
-      leader: () => this.leaderOf(operation.key),
-      request: (deadlineMs, once) => ({
-        type: "operation",
-        deadlineMs,
-        bucket,
-        mode: "linearizable",
-        staleMs: 0,
-        once,
-        operation,
-        tellsVersion
-      })
-    };
-    const reply = this.caller.perform(call, options, types);
-    if (!isConditional(operation))
-      return reply;
-    return reply.catch((cause) => {
-      throw locatedConflict(cause, operation.key, null);
-    });
-  }
-  async batch(operations, isAtomic, options) {
-    const { mode, staleMs } = wireMode(options.read ?? this.readMode);
-    const [first] = operations;
-    if (first === undefined)
-      return [];
-    let byteCount = 0;
-    for (const operation of operations)
-      byteCount += bytesOf(operation);
-    const { bucket } = this;
-    const call = {
-      kind: isAtomic || first.type === "put" ? "write" : "read",
-      byteCount,
-      leader: () => this.leaderOf(first.key),
-      request: (deadlineMs, once) => {
-        const batch = { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations };
-        return isAtomic ? { ...batch, tellsVersion: true } : batch;
-      }
-    };
-    return (await this.caller.perform(call, options, ["results"])).results;
-  }
-  leaderOf(key) {
-    return this.caller.routes.leaderOf(this.bucket, key);
-  }
+  return made;
 }
-function isConditional(operation) {
-  return "condition" in operation && operation.condition.kind !== "always";
-}
-function bytesOf(operation) {
-  const isLong = operation.type === "put" || operation.type === "append";
-  return operation.key.length + (isLong ? operation.value.length : 0);
-}
-
-// src/client/values.ts
-var ISSUES_SHOWN_MAX = 3;
-
-class Values {
-  #codec;
-  #schema;
-  constructor(options) {
-    checkOptions("bucket", options);
-    const codec = options.codec ?? json();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    this.#codec = codec;
-    this.#schema = options.schema ?? null;
+function isAsciiAt(text, bytes, start) {
+  for (let i = 0;i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 128 || code !== bytes[start + i])
+      return false;
   }
-  encode(value) {
-    if (this.#schema === null)
-      return this.encodeUnchecked(value);
-    const valid = validated(this.#schema, value, "the value to be written");
-    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
-  }
-  encodeUnchecked(value) {
-    return checkedBytes(this.#codec.encode(value));
-  }
-  decode(stored) {
-    const value = this.#codec.decode(stored);
-    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
-  }
-  decodeSync(stored) {
-    const value = this.decode(stored);
-    if (!(value instanceof Promise))
-      return value;
-    value.catch(() => {
-      return;
-    });
-    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
-  }
-}
-function validated(schema, value, what) {
-  const result = schema["~standard"].validate(value) ?? { value };
-  const outputOf = (verdict) => {
-    if (verdict.issues === undefined)
-      return verdict.value;
-    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
-  };
-  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
-}
-function issueText({ message, path }) {
-  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
-  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
-}
-
-// src/client/channel-database.ts
-class ChannelDatabase {
-  buckets;
-  #caller;
-  constructor(caller) {
-    this.#caller = caller;
-    this.buckets = new ChannelBuckets(caller);
-  }
-  bucket(name, options = {}) {
-    const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
-  }
-  async status(options = {}) {
-    const [status, known] = await Promise.all([
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology")
-    ]);
-    const { members, leaders } = known.topology;
-    return {
-      node: status.node,
-      members: members.map(({ name, clientAddress, isConnected }) => ({
-        name,
-        clientAddress: clientAddress === "" ? null : clientAddress,
-        isConnected
-      })),
-      leaders: leaders.map((place) => members[place]?.name ?? null),
-      figures: new Map(status.figures)
-    };
-  }
-  close() {
-    return this.#caller.close();
-  }
-  [Symbol.asyncDispose]() {
-    return this.close();
-  }
-}
-
-class ChannelBuckets {
-  #caller;
-  constructor(caller) {
-    this.#caller = caller;
-  }
-  async create(name, given = {}) {
-    checkOptions("buckets.create", given);
-    const { durability, ifAbsent, ...options } = given;
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => ({
-      type: "createBucket",
-      deadlineMs,
-      bucket,
-      durability: checkedText(durability ?? "")
-    });
-    try {
-      await ask(this.#caller, "admin", request, options, "done");
-    } catch (cause) {
-      if (ifAbsent !== true || !(cause instanceof BucketExistsError))
-        throw cause;
-    }
-  }
-  async drop(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
-  }
-  async empty(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
-  }
-  async list(options = {}) {
-    const request = (deadlineMs) => ({ type: "listBuckets", deadlineMs });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets.map(({ name, durability }) => ({ name, durability }));
-  }
-  async count(name, options = {}) {
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => ({
-      type: "describeBucket",
-      deadlineMs,
-      bucket,
-      countKeys: true
-    });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets[0]?.keyCount ?? 0;
-  }
-}
-async function ask(caller, kind, request, options, type) {
-  checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
-}
-
-// src/client/open-socket.ts
-import { connect as connectPlain, isIP } from "node:net";
-import { connect as connectTls } from "node:tls";
-
-// src/core/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
+  return true;
 }
 
 // src/wire/message-pack.ts
@@ -4528,6 +4789,9 @@ var TWO_322 = 4294967296;
 var U64_LIMIT = 1n << 64n;
 var I64_LIMIT = 1n << 63n;
 var SKIP_DEPTH_MAX = 16;
+var WIDE_SAFE_MIN = BigInt(Number.MIN_SAFE_INTEGER);
+var WIDE_SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+var SHORT_ASCII = /^[ -~]{0,127}$/;
 var ENCODER2 = new TextEncoder;
 var DECODER3 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 function packNil(into) {
@@ -4551,14 +4815,13 @@ function packWide(into, value) {
     into.u8(0);
     return;
   }
-  if (value >= BigInt(Number.MIN_SAFE_INTEGER) && value <= BigInt(Number.MAX_SAFE_INTEGER)) {
+  if (value <= WIDE_SAFE_MAX && value >= WIDE_SAFE_MIN) {
     packInteger(into, Number(value));
     return;
   }
   into.u8(value < 0n ? INT64 : UINT64);
-  const low = Number(BigInt.asUintN(32, value));
-  bigEndian32(into, Number(BigInt.asUintN(32, value >> 32n)));
-  bigEndian32(into, low);
+  const offset = into.reserve(8);
+  into.view.setBigUint64(offset, value);
 }
 function packFloat(into, value) {
   const view = new DataView(new ArrayBuffer(8));
@@ -4567,12 +4830,16 @@ function packFloat(into, value) {
   into.raw(new Uint8Array(view.buffer));
 }
 function packText(into, value) {
-  const bytes = ENCODER2.encode(value);
-  if (bytes.length < 32)
-    into.u8(FIXSTR | bytes.length);
+  const bytes = SHORT_ASCII.test(value) ? null : ENCODER2.encode(value);
+  const length = bytes === null ? value.length : bytes.length;
+  if (length < 32)
+    into.u8(FIXSTR | length);
   else
-    lengthHead(into, STR8, bytes.length);
-  into.raw(bytes);
+    lengthHead(into, STR8, length);
+  if (bytes === null)
+    into.ascii(value);
+  else
+    into.raw(bytes);
 }
 function packBytes(into, value) {
   const { length } = value;
@@ -4652,6 +4919,7 @@ class PackReader {
   #bytes = EMPTY_BYTES;
   #view = null;
   #offset = 0;
+  #lastName = "";
   over(bytes) {
     this.#bytes = bytes;
     this.#view = null;
@@ -4734,6 +5002,15 @@ class PackReader {
       throw this.invalid(`a text of ${byteCount} bytes; the limit is ${bytesMax}`);
     const bytes = this.#raw(byteCount);
     return asciiText(bytes) ?? this.#decoded(bytes);
+  }
+  name(bytesMax) {
+    const { length } = this.#lastName;
+    const isAsLong = length < Math.min(NIL - FIXSTR, bytesMax) && this.#bytes[this.#offset] === FIXSTR + length;
+    if (isAsLong && isAsciiAt(this.#lastName, this.#bytes, this.#offset + 1))
+      this.#offset += 1 + length;
+    else
+      this.#lastName = this.text(bytesMax);
+    return this.#lastName;
   }
   array(countMax) {
     const head = this.#head();
@@ -4858,18 +5135,6 @@ class PackReader {
       throw cause;
     }
   }
-}
-function asciiText(bytes) {
-  if (bytes.length > 24)
-    return null;
-  let made = "";
-  for (let i = 0;i < bytes.length; i++) {
-    const byte = bytes[i];
-    if (byte >= 128)
-      return null;
-    made += String.fromCharCode(byte);
-  }
-  return made;
 }
 
 // src/wire/binary-operation-format.ts
@@ -5024,25 +5289,787 @@ function encodeCondition(condition, into) {
   }
 }
 
-// src/wire/binary-reply-format.ts
+// src/wire/transaction-request-format.ts
+var TRANSACTIONS_OF_CONNECTION_MAX = 256;
+var STEP_OPERATIONS_MAX = 1024;
+var TRANSACTION_LOCKS_MAX = 1e4;
+var TRANSACTION_MS_MAX = 600000;
+var FIELD_COUNTS = {
+  begin: 3,
+  step: 4,
+  range: 9,
+  lock: 5,
+  commit: 3,
+  rollback: 2,
+  settle: 2
+};
+var TYPES = new Map(Object.keys(FIELD_COUNTS).map((type) => [RequestType[type], type]));
+function encodeTransactionRequest(request, into) {
+  packArray(into, FIELD_COUNTS[request.type]);
+  packInteger(into, request.deadlineMs);
+  if ("transaction" in request)
+    packInteger(into, request.transaction);
+  if ("bucket" in request)
+    packText(into, request.bucket);
+  switch (request.type) {
+    case "begin":
+      return packInteger(into, request.timeoutMs);
+    case "step":
+      packArray(into, request.operations.length);
+      for (const operation of request.operations)
+        encodeOperation(operation, into);
+      return;
+    case "range":
+      packBytes(into, request.prefix);
+      encodeBound(request.lower, into);
+      encodeBound(request.upper, into);
+      packBoolean(into, request.isReverse);
+      packBoolean(into, request.keysOnly);
+      return packInteger(into, request.limit);
+    case "lock":
+      packBoolean(into, request.isShared);
+      packArray(into, request.keys.length);
+      for (const key of request.keys)
+        packBytes(into, key);
+      return;
+    case "commit":
+    case "settle":
+      return encodeOnce(request.once, into);
+    case "rollback":
+      return;
+    default:
+      unreachable(request);
+  }
+}
+
+// src/client/transaction/attempt.ts
+var STEP_BYTES_MAX = 64 * 1024;
+var RATE_PAUSE_MS = 50;
+
+class Attempt {
+  channel;
+  head;
+  failure = null;
+  hasWritten = false;
+  #traceparent;
+  #last = Promise.resolve();
+  #open = null;
+  #isClosed = false;
+  constructor(channel, transaction, traceparent) {
+    this.#traceparent = traceparent;
+    this.channel = channel;
+    this.head = { deadlineMs: 0, transaction };
+  }
+  async operate(bucket, operation) {
+    const compared = "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
+    const byteCount = bytesOf(operation) + compared;
+    let step = this.#open;
+    if (step?.bucket !== bucket || step.operations.length === STEP_OPERATIONS_MAX || step.byteCount + byteCount > STEP_BYTES_MAX) {
+      const operations = [];
+      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
+      this.#open = step;
+    }
+    step.byteCount += byteCount;
+    const place = step.operations.push(operation) - 1;
+    return (await step.replies)[place];
+  }
+  async ask(request, type) {
+    return this.#inOrder(() => this.#reply(request, type));
+  }
+  async close() {
+    this.#isClosed = true;
+    this.#open = null;
+    await this.#last;
+  }
+  async send(request) {
+    for (;; ) {
+      const outcome = await new Promise((resolve) => {
+        this.channel.send(request, {
+          traceparent: this.#traceparent,
+          replied: (reply) => resolve({ kind: "reply", reply }),
+          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
+        });
+      });
+      if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
+        return outcome;
+      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
+      if (this.failure !== null)
+        return outcome;
+    }
+  }
+  #inOrder(run) {
+    if (this.#isClosed)
+      throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
+    this.#open = null;
+    const result = this.#last.then(run);
+    this.#last = result.catch((cause) => {
+      this.failure ??= cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
+    });
+    return result;
+  }
+  async#step(bucket, all) {
+    if (this.#open?.operations === all)
+      this.#open = null;
+    const replies = [];
+    while (replies.length < all.length) {
+      const operations = all.slice(replies.length);
+      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
+      if (results.length === 0)
+        throw new ProtocolError("the node answers a step without results");
+      replies.push(...results);
+    }
+    return replies;
+  }
+  async#reply(request, type) {
+    if (this.failure !== null)
+      throw this.failure;
+    const outcome = await this.send(request);
+    if (outcome.kind === "lost")
+      throw nodeLost(outcome.reason);
+    if (outcome.reply.type === "error")
+      throw errorFrom(outcome.reply);
+    return expected(outcome.reply, [type]);
+  }
+}
+function nodeLost(reason) {
+  return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
+}
+
+// src/client/values.ts
+var ISSUES_SHOWN_MAX = 3;
+
+class Values {
+  #codec;
+  #schema;
+  constructor(options) {
+    checkOptions("bucket", options);
+    const codec = options.codec ?? json();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
+    this.#codec = codec;
+    this.#schema = options.schema ?? null;
+  }
+  encode(value) {
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const valid = validated(this.#schema, value, "the value to be written");
+    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
+  }
+  encodeUnchecked(value) {
+    return checkedBytes(this.#codec.encode(value));
+  }
+  decode(stored) {
+    const value = this.#codec.decode(stored);
+    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
+  }
+  decodeSync(stored) {
+    const value = this.decode(stored);
+    if (!(value instanceof Promise))
+      return value;
+    value.catch(() => {
+      return;
+    });
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
+  }
+}
+function validated(schema, value, what) {
+  const result = schema["~standard"].validate(value) ?? { value };
+  const outputOf = (verdict) => {
+    if (verdict.issues === undefined)
+      return verdict.value;
+    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
+  };
+  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
+}
+function issueText({ message, path }) {
+  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
+  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
+}
+
+// src/client/transaction/attempt-view.ts
+class AttemptView {
+  attempt;
+  #caller;
+  #run;
+  #buckets = new Set;
+  constructor(caller, run, attempt) {
+    this.#caller = caller;
+    this.#run = run;
+    this.attempt = attempt;
+  }
+  bucket(bucket, options = {}) {
+    const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
+    const name = nameOf(bucket);
+    this.#buckets.add(name);
+    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+  }
+  async lock(keys, options = {}) {
+    checkOptions("lock", options);
+    const [only] = this.#buckets.size === 1 ? this.#buckets : [];
+    const named = options.bucket ?? only;
+    if (named === undefined)
+      throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
+    const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
+    const all = checkedList(keys, "keys").map(copiedKey);
+    for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
+      await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
+    }
+  }
+}
+function nameOf(bucket) {
+  return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
+}
+
+class AttemptBucket extends TypedBucket {
+  async* pages(options) {
+    const { attempt } = this.calls;
+    for (let scan = wireScan(this.name, options);scan !== null; ) {
+      const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
+      scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
+      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+    }
+  }
+}
+
+class AttemptCalls extends KeyCalls {
+  attempt;
+  constructor(caller, bucket, attempt) {
+    super(caller, bucket, "linearizable");
+    this.attempt = attempt;
+  }
+  async read(operation, _options, ...types) {
+    const reply = await this.attempt.operate(this.bucket, operation);
+    if (reply.type === "error")
+      throw locatedConflict(errorFrom(reply), operation.key, null);
+    return expected(reply, types);
+  }
+  send(operation, _tellsVersion, options, types) {
+    this.attempt.hasWritten = true;
+    return this.read(operation, options, ...types);
+  }
+  async batch(operations, isAtomic) {
+    if (isAtomic)
+      throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
+    return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
+  }
+  leaderOf() {
+    return null;
+  }
+}
+
+// src/client/transaction/commit.ts
+async function commit(caller, attempt, patience) {
+  if (!caller.settings.exactlyOnce)
+    return send(attempt, null, patience);
+  const grant = await caller.sessions.acquire(patience);
+  if (grant === null)
+    return impatienceError(patience, false, null);
+  if (grant instanceof Error)
+    return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
+  try {
+    const error = await send(attempt, grant, patience);
+    if (error?.retry !== "unknown" || patience.over !== null)
+      return error;
+    if (error.code !== "SESSION_GONE")
+      return await settle(caller, grant, error, patience);
+    caller.sessions.gone(grant.session);
+    return new UnavailableError("the session had ended; nothing was done");
+  } finally {
+    caller.sessions.release(grant);
+  }
+}
+async function send(attempt, grant, patience) {
+  if (patience.over !== null)
+    return impatienceError(patience, false, null);
+  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
+  if (outcome === null)
+    return impatienceError(patience, true, null);
+  if (outcome.kind === "lost")
+    return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
+  const reply = expected(outcome.reply, ["done", "error"]);
+  return reply.type === "error" ? errorFrom(reply) : null;
+}
+async function settle(caller, { once, session }, doubt, patience) {
+  const call = {
+    kind: "read",
+    byteCount: 0,
+    leader: () => null,
+    request: (deadlineMs) => ({ type: "settle", deadlineMs, once })
+  };
+  const { remainingMs: timeoutMs, signal } = patience;
+  try {
+    const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
+    if (value)
+      return null;
+    if (performance.now() > session.endsAt)
+      return doubt;
+    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
+    return new UnknownOutcomeError(message, "unknown", cause);
+  }
+}
+
+// src/client/transaction/transactions.ts
+var CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
+var OUTAGE = new Set([
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "FENCED",
+  "NO_QUORUM",
+  "ABORTED"
+]);
+
+class Transactions {
+  #caller;
+  #admission;
+  #lastNumber = 0;
+  #openCount = 0;
+  #closed = null;
+  constructor(caller) {
+    this.#caller = caller;
+    this.#admission = new Admission({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
+  }
+  async run(work, options) {
+    checkOptions("call", options);
+    if (typeof work !== "function")
+      throw new InvalidArgumentError("a transaction is a function");
+    if (this.#closed !== null)
+      throw new ShuttingDownError("the database was closed");
+    const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
+    if (timeoutMs > TRANSACTION_MS_MAX)
+      throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
+    const patience = this.#caller.patience({ ...options, timeoutMs });
+    let isAdmitted = false;
+    this.#openCount += 1;
+    try {
+      isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, patience);
+      return await this.#repeat(work, patience);
+    } finally {
+      this.#openCount -= 1;
+      patience.release();
+      if (isAdmitted)
+        this.#admission.leave(0);
+    }
+  }
+  close() {
+    this.#closed ??= this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
+    return this.#closed;
+  }
+  async#repeat(work, patience) {
+    const number = ++this.#lastNumber;
+    let channel = null;
+    let last = null;
+    let outages = 0;
+    let runs = 0;
+    while (patience.over === null) {
+      if (channel === null || last === null || !CONTENTION.has(last.code))
+        channel = await this.#caller.channel(null, channel, patience);
+      const attempt = new Attempt(channel, number, patience.traceparent);
+      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
+      if ("value" in ending && attempt.hasWritten)
+        return ending.value;
+      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
+      if (!isContended)
+        await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
+      if ("value" in ending)
+        return ending.value;
+      if ("thrown" in ending)
+        throw ending.thrown;
+      const { failure } = ending;
+      if (failure.retry === "unknown")
+        throw failure;
+      if (patience.over !== null)
+        break;
+      if (!isContended && !OUTAGE.has(failure.code))
+        throw failure;
+      if (failure.code !== "ABORTED" || last === null)
+        last = failure;
+      if (!isContended)
+        await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+    }
+    throw tooLate(patience, last);
+  }
+  async#attempt(attempt, work, patience) {
+    const ending = await patience.race(call(attempt, work, patience.remainingMs));
+    if (ending === null)
+      attempt.failure = tooLate(patience, null);
+    else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
+      attempt.failure = await commit(this.#caller, attempt, patience);
+    }
+    return attempt.failure === null ? ending : { failure: attempt.failure };
+  }
+}
+async function call(attempt, work, timeoutMs) {
+  try {
+    await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
+    return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
+  } catch (thrown) {
+    return { thrown };
+  } finally {
+    await attempt.close();
+  }
+}
+function tooLate({ over, signal, timeoutMs }, last) {
+  if (over === "abort")
+    return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
+  const why = last === null ? "" : ` (an attempt failed with ${last.code})`;
+  const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
+  return new DeadlineExceededError(message, "safe", last ?? undefined);
+}
+
+// src/client/past/held-snapshot.ts
+var LEASE_MS = 60000;
+var RENEW_MS = 1e4;
+var RELEASE_MS = 1000;
+
+class HeldSnapshot {
+  version;
+  time;
+  #caller;
+  #taken;
+  #open;
+  #timer;
+  #closed = null;
+  constructor(caller, taken, open) {
+    this.version = taken.version;
+    this.time = timeOfVersion(taken.version);
+    this.#caller = caller;
+    this.#taken = taken;
+    this.#open = open.add(this);
+    this.#timer = setInterval(() => this.#renew(), RENEW_MS);
+    this.#timer.unref?.();
+  }
+  static async take(caller, options, open) {
+    checkOptions("call", options);
+    const request = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
+    const call = { kind: "read", byteCount: 0, leader: () => null, request };
+    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+  }
+  bucket(name, options = {}) {
+    const values = new Values(options);
+    const calls = new PastCalls(this.#caller, name, () => this.#point());
+    return pastBucket(new TypedBucket(calls, values), calls, values);
+  }
+  close() {
+    clearInterval(this.#timer);
+    this.#open.delete(this);
+    const { version, id } = this.#taken;
+    this.#closed ??= this.#send((deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }), RELEASE_MS).then(() => {
+      return;
+    });
+    return this.#closed;
+  }
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+  #point() {
+    if (this.#closed !== null)
+      throw new HistoryGoneError("the snapshot was closed or has expired");
+    return { kind: "snapshot", value: this.version };
+  }
+  async#renew() {
+    const { version, id } = this.#taken;
+    const error = await this.#send((deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }), RENEW_MS);
+    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
+      await this.close();
+  }
+  async#send(request, timeoutMs) {
+    try {
+      await this.#caller.perform({ kind: "read", byteCount: 0, leader: () => this.#taken.node, request }, { timeoutMs }, ["done"]);
+      return null;
+    } catch (cause) {
+      if (cause instanceof EnvelopeError)
+        return cause;
+      throw cause;
+    }
+  }
+}
+
+// src/client/channel-database.ts
+class ChannelDatabase {
+  buckets;
+  #caller;
+  #transactions;
+  #snapshots = new Set;
+  constructor(caller) {
+    this.#caller = caller;
+    this.#transactions = new Transactions(caller);
+    this.buckets = new ChannelBuckets(caller);
+  }
+  bucket(name, options = {}) {
+    const values = new Values(options);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
+  }
+  snapshot(options = {}) {
+    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
+  }
+  async status(options = {}) {
+    const [status, known] = await Promise.all([
+      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
+      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology")
+    ]);
+    const { members, leaders } = known.topology;
+    return {
+      node: status.node,
+      members: members.map(({ name, clientAddress, isConnected }) => ({
+        name,
+        clientAddress: clientAddress === "" ? null : clientAddress,
+        isConnected
+      })),
+      leaders: leaders.map((place) => members[place]?.name ?? null),
+      figures: new Map(status.figures)
+    };
+  }
+  transaction(work, options = {}) {
+    return this.#transactions.run(work, options);
+  }
+  async close() {
+    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
+  }
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+}
+
+class ChannelBuckets {
+  #caller;
+  constructor(caller) {
+    this.#caller = caller;
+  }
+  async create(name, given = {}) {
+    checkOptions("buckets.create", given);
+    const { durability, ifAbsent, history, changes, ...options } = given;
+    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
+    const isPlain = !keeps.historyMs && !keeps.changesMs;
+    const bucket = checkedText(name);
+    const request = (deadlineMs) => ({
+      ...isPlain ? { type: "createBucket" } : { type: "configureBucket", ...keeps },
+      deadlineMs,
+      bucket,
+      durability: checkedText(durability ?? "")
+    });
+    try {
+      await ask(this.#caller, "admin", request, options, "done");
+    } catch (cause) {
+      if (ifAbsent !== true || !(cause instanceof BucketExistsError))
+        throw cause;
+    }
+  }
+  async alter(name, given) {
+    checkOptions("buckets.alter", given);
+    const { history, changes, ...options } = given;
+    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
+    const request = { type: "configureBucket", bucket: checkedText(name), durability: null, ...keeps };
+    await ask(this.#caller, "admin", (deadlineMs) => ({ ...request, deadlineMs }), options, "done");
+  }
+  async drop(name, options = {}) {
+    const bucket = checkedText(name);
+    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
+  }
+  async empty(name, options = {}) {
+    const bucket = checkedText(name);
+    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
+  }
+  async list(options = {}) {
+    const request = (deadlineMs) => ({ type: "listBuckets", deadlineMs });
+    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    return buckets.map(({ name, durability, historyMs, changesMs }) => ({
+      name,
+      durability,
+      ...keepFields(historyMs || null, changesMs || null)
+    }));
+  }
+  async count(name, options = {}) {
+    const bucket = checkedText(name);
+    const request = (deadlineMs) => ({
+      type: "describeBucket",
+      deadlineMs,
+      bucket,
+      countKeys: true
+    });
+    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    return buckets[0]?.keyCount ?? 0;
+  }
+}
+function keptMs(setting, given) {
+  if (given === undefined)
+    return null;
+  const ms = parseKeep(given);
+  if (ms === null)
+    throw new InvalidArgumentError(invalidKeep(setting));
+  return ms;
+}
+async function ask(caller, kind, request, options, type) {
+  checkOptions("call", options);
+  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
+}
+
+// src/client/open-socket.ts
+import { connect as connectPlain, isIP } from "node:net";
+import { connect as connectTls } from "node:tls";
+
+// src/core/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
+    larger.set(this.bytes.subarray(0, this.length));
+    this.#replace(larger);
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}
+
+// src/wire/binary-messages.ts
+function isLastReply(reply) {
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
+}
+
+// src/wire/binary-watch-format.ts
 var U32_MAX = 4294967295;
+var TOKEN_BYTES_MAX = 1024 * 1024;
+var TYPES2 = ["put", "delete", "expire"];
+function encodeWatch(watch, into) {
+  packArray(into, 7);
+  packInteger(into, watch.deadlineMs);
+  packText(into, watch.bucket);
+  packBytes(into, watch.key);
+  packBoolean(into, watch.isPrefix);
+  if (watch.since === null)
+    packNil(into);
+  else
+    packText(into, watch.since);
+  packBoolean(into, watch.withPrevious);
+  packInteger(into, watch.credits);
+}
+function decodeChanges(from) {
+  const token = from.text(TOKEN_BYTES_MAX);
+  const changes = [];
+  for (let left = from.array(U32_MAX);left > 0; left--) {
+    const extra = openFields(from, 7);
+    changes.push({
+      type: placeIn(TYPES2, from),
+      key: from.bytes(),
+      value: from.nil() ? null : from.bytes(),
+      previous: from.nil() ? null : from.bytes(),
+      expiryMs: from.count(),
+      version: from.unsigned(),
+      token: from.text(TOKEN_BYTES_MAX)
+    });
+    closeFields(from, extra);
+  }
+  return { type: "changes", token, changes };
+}
+
+// src/wire/binary-reply-format.ts
+var U32_MAX2 = 4294967295;
 var SHARDS_MAX = 65535;
 var TEXT_BYTES_MAX = 1024 * 1024;
-var ITEMS_MAX = U32_MAX;
+var ITEMS_MAX = U32_MAX2;
+var CHANGES = [null, "added", "changed", "deleted"];
 var DURABILITIES = ["sync", "interval", "os"];
 var RETRIES = ["safe", "unknown", "never"];
 var CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
 function decodeReply(type, from) {
-  const known = FIELD_COUNTS.get(type);
+  const known = FIELD_COUNTS2.get(type);
   if (known === undefined)
     return null;
   const reply = decodeBody(type, known, from);
   from.finish();
   return reply;
 }
-var FIELD_COUNTS = new Map([
+var FIELD_COUNTS2 = new Map([
   [ReplyType.welcome, 6],
   [ReplyType.pong, 0],
+  [ReplyType.changes, 2],
   [ReplyType.done, 1],
   [ReplyType.absent, 0],
   [ReplyType.value, 3],
@@ -5051,6 +6078,9 @@ var FIELD_COUNTS = new Map([
   [ReplyType.flag, 1],
   [ReplyType.results, 1],
   [ReplyType.page, 2],
+  [ReplyType.entries, 2],
+  [ReplyType.versions, 2],
+  [ReplyType.snapshot, 3],
   [ReplyType.buckets, 1],
   [ReplyType.session, 1],
   [ReplyType.topology, 5],
@@ -5071,6 +6101,8 @@ function decodeFields(type, from) {
   switch (type) {
     case ReplyType.welcome:
       return decodeWelcome(from);
+    case ReplyType.changes:
+      return decodeChanges(from);
     case ReplyType.pong:
       return { type: "pong" };
     case ReplyType.results:
@@ -5079,6 +6111,12 @@ function decodeFields(type, from) {
       const isLast = from.boolean();
       return { type: "page", isLast, entries: decodeList(from, decodeEntry) };
     }
+    case ReplyType.entries:
+      return { type: "entries", isCut: from.boolean(), entries: decodeList(from, decodeEntry) };
+    case ReplyType.versions:
+      return { type: "versions", isLast: from.boolean(), entries: decodeList(from, decodeEntry) };
+    case ReplyType.snapshot:
+      return { type: "snapshot", version: from.unsigned(), id: from.count(), node: from.text(TEXT_BYTES_MAX) };
     case ReplyType.buckets:
       return { type: "buckets", buckets: decodeList(from, decodeBucket) };
     case ReplyType.session:
@@ -5124,7 +6162,7 @@ function decodeError(from) {
 function decodeResult(from) {
   const extra = openFields(from, 2);
   const type = from.integer();
-  const inner = openFields(from, FIELD_COUNTS.get(type) ?? 0);
+  const inner = openFields(from, FIELD_COUNTS2.get(type) ?? 0);
   const reply = closeReply(decodeOperationReply(type, from), inner, from);
   closeFields(from, extra);
   return reply;
@@ -5138,25 +6176,27 @@ function decodeList(from, decode) {
 function decodeEntry(from) {
   const extra = openFields(from, 3);
   const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
-  closeFields(from, extra);
-  return entry;
+  const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
+  closeFields(from, past === null ? extra : extra - 2);
+  return past === null ? entry : { ...entry, ...past };
 }
 function decodeBucket(from) {
   const extra = openFields(from, 5);
   const name = from.text(TEXT_BYTES_MAX);
-  const id = from.count(U32_MAX);
-  const seed = from.count(U32_MAX);
+  const id = from.count(U32_MAX2);
+  const seed = from.count(U32_MAX2);
   const durability = from.text(TEXT_BYTES_MAX);
   const keyCount = from.integer();
-  closeFields(from, extra);
-  return { name, id, seed, durability, keyCount };
+  const keeps = extra >= 2 ? { historyMs: from.count(), changesMs: from.count() } : null;
+  closeFields(from, keeps === null ? extra : extra - 2);
+  return { name, id, seed, durability, keyCount, ...keeps };
 }
 function decodeTopology(from) {
   const version = from.count();
   const shardCount = from.count(SHARDS_MAX);
   if (shardCount === 0)
     throw from.invalid("a cluster of no shards");
-  const pointsPerShard = from.count(U32_MAX);
+  const pointsPerShard = from.count(U32_MAX2);
   const members = decodeList(from, decodeMember);
   const leaders = decodeList(from, (one) => one.integer());
   return { version, shardCount, pointsPerShard, members, leaders };
@@ -5202,8 +6242,72 @@ function decodeFigure(from) {
   return figure;
 }
 
+// src/wire/binary-past-format.ts
+var POINTS = ["snapshot", "time", "version"];
+var FIELD_COUNTS3 = {
+  takeSnapshot: 2,
+  renewSnapshot: 4,
+  releaseSnapshot: 3,
+  readAt: 4,
+  countAt: 6,
+  scanAt: 12,
+  versions: 5
+};
+var NAMES = new Map(Object.keys(FIELD_COUNTS3).map((name) => [RequestType[name], name]));
+function encodePastRequest(request, into) {
+  packArray(into, FIELD_COUNTS3[request.type]);
+  packInteger(into, request.deadlineMs);
+  switch (request.type) {
+    case "takeSnapshot":
+      return packInteger(into, request.leaseMs);
+    case "renewSnapshot":
+    case "releaseSnapshot":
+      packWide(into, request.version);
+      packInteger(into, request.id);
+      if (request.type === "renewSnapshot")
+        packInteger(into, request.leaseMs);
+      return;
+    case "readAt":
+      packText(into, request.bucket);
+      encodePoint(request.at, into);
+      packArray(into, request.operations.length);
+      for (const operation of request.operations)
+        encodeOperation(operation, into);
+      return;
+    case "countAt":
+      return encodeRange(request, into);
+    case "scanAt":
+      encodeRange(request, into);
+      packBoolean(into, request.isReverse);
+      packBoolean(into, request.keysOnly);
+      for (const number of [request.limit, request.pageEntries, request.credits])
+        packInteger(into, number);
+      return request.since === null ? packNil(into) : encodePoint(request.since, into);
+    case "versions":
+      packText(into, request.bucket);
+      packBytes(into, request.key);
+      packWide(into, request.before);
+      return packInteger(into, request.limit);
+    default:
+      unreachable(request);
+  }
+}
+function encodeRange({ bucket, at, prefix, lower, upper }, into) {
+  packText(into, bucket);
+  encodePoint(at, into);
+  packBytes(into, prefix);
+  encodeBound(lower, into);
+  encodeBound(upper, into);
+}
+function encodePoint({ kind, value }, into) {
+  packArray(into, 2);
+  packInteger(into, POINTS.indexOf(kind) + 1);
+  packWide(into, value);
+}
+
 // src/wire/binary-request-format.ts
-var TOKEN_BYTES_MAX = 16 * 1024;
+var TOKEN_BYTES_MAX2 = 16 * 1024;
+var TRACE_BYTES_MAX = 16 * 1024;
 var MODES2 = ["linearizable", "lease", "follower", "stale"];
 function encodeRequest(request, into) {
   switch (request.type) {
@@ -5227,11 +6331,27 @@ function encodeRequest(request, into) {
     case "scan":
       encodeScan(request, into);
       return;
+    case "begin":
+    case "step":
+    case "range":
+    case "lock":
+    case "commit":
+    case "rollback":
+    case "settle":
+      return encodeTransactionRequest(request, into);
+    case "watch":
+      return encodeWatch(request, into);
     case "credit":
       packIntegers(into, request.target, request.credits);
       return;
     case "cancel":
       packIntegers(into, request.target);
+      return;
+    case "trace":
+      packArray(into, 3);
+      packInteger(into, request.target);
+      packText(into, request.traceparent);
+      packText(into, request.tracestate);
       return;
     case "openSession":
       packIntegers(into, request.deadlineMs, request.ttlMs);
@@ -5239,6 +6359,8 @@ function encodeRequest(request, into) {
     case "closeSession":
       packIntegers(into, request.deadlineMs, request.session);
       return;
+    case "configureBucket":
+      return encodeConfigure(request, into);
     case "createBucket":
     case "dropBucket":
     case "emptyBucket":
@@ -5252,18 +6374,21 @@ function encodeRequest(request, into) {
       packIntegers(into, request.deadlineMs);
       return;
     default:
-      unreachable(request);
+      encodePastRequest(request, into);
   }
 }
-var FIELD_COUNTS2 = new Map([
+var FIELD_COUNTS4 = new Map([
   [RequestType.hello, 7],
   [RequestType.ping, 1],
   [RequestType.operation, 6],
   [RequestType.batch, 7],
   [RequestType.scan, 10],
   [RequestType.credit, 2],
+  [RequestType.watch, 7],
   [RequestType.cancel, 1],
+  [RequestType.trace, 3],
   [RequestType.createBucket, 3],
+  [RequestType.configureBucket, 5],
   [RequestType.dropBucket, 2],
   [RequestType.emptyBucket, 2],
   [RequestType.listBuckets, 1],
@@ -5336,6 +6461,18 @@ function encodeBucketRequest(request, into) {
   if (request.type === "describeBucket")
     packBoolean(into, request.countKeys);
 }
+function encodeConfigure(request, into) {
+  packArray(into, 5);
+  packInteger(into, request.deadlineMs);
+  for (const field of [request.bucket, request.durability, request.historyMs, request.changesMs]) {
+    if (field === null)
+      packNil(into);
+    else if (typeof field === "string")
+      packText(into, field);
+    else
+      packInteger(into, field);
+  }
+}
 function packIntegers(into, ...values) {
   packArray(into, values.length);
   for (const value of values)
@@ -5378,6 +6515,9 @@ function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
 
+// src/core/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
+
 // src/client/checksum.ts
 var import_crc_32 = __toESM(require_crc32(), 1);
 import * as zlib2 from "node:zlib";
@@ -5403,6 +6543,7 @@ class SocketChannel {
   #watch = null;
   #welcome = null;
   #sent = new Map;
+  #watches = new Set;
   #held = new Map;
   #lastId = 0;
   #heardAt = performance.now();
@@ -5435,7 +6576,7 @@ class SocketChannel {
     const id = this.#freeId();
     if (this.#isClosed)
       queueMicrotask(() => sink.lost("the connection is closed", false));
-    else if (this.#sent.size >= this.limits.requestsInflightMax)
+    else if (this.#isFull)
       this.#held.set(id, { request, sink });
     else
       this.#sendNow(id, request, sink);
@@ -5450,6 +6591,7 @@ class SocketChannel {
       return false;
     if (!this.#sent.delete(id))
       return true;
+    this.#watches.delete(id);
     this.#encode(this.#freeId(), { type: "cancel", target: id });
     this.#sendHeld();
     return true;
@@ -5457,6 +6599,9 @@ class SocketChannel {
   close(reason) {
     this.#flush();
     this.#end(reason);
+  }
+  get #isFull() {
+    return this.#sent.size - this.#watches.size >= this.limits.requestsInflightMax;
   }
   get #greeted() {
     if (this.#welcome === null)
@@ -5466,6 +6611,10 @@ class SocketChannel {
   #sendNow(id, request, sink) {
     if (this.#sent.size === 0)
       this.#heardAt = performance.now();
+    const { traceparent } = sink;
+    if (typeof traceparent === "string" && traceparent.length <= TRACE_TEXT_LENGTH_MAX) {
+      this.#encode(this.#freeId(), { type: "trace", target: id, traceparent, tracestate: "" });
+    }
     const frameBytes = this.#encode(id, request);
     const { frameBytesMax } = this.limits;
     if (frameBytes > frameBytesMax) {
@@ -5475,10 +6624,12 @@ class SocketChannel {
       return;
     }
     this.#sent.set(id, sink);
+    if (request.type === "watch")
+      this.#watches.add(id);
   }
   #sendHeld() {
     for (const [id, { request, sink }] of this.#held) {
-      if (this.#sent.size >= this.limits.requestsInflightMax)
+      if (this.#isFull)
         return;
       this.#held.delete(id);
       this.#sendNow(id, request, sink);
@@ -5576,8 +6727,9 @@ class SocketChannel {
     const sink = this.#sent.get(id);
     if (sink === undefined)
       return;
-    if (reply.type !== "page" || reply.isLast) {
+    if (isLastReply(reply)) {
       this.#sent.delete(id);
+      this.#watches.delete(id);
       this.#sendHeld();
     }
     sink.replied(reply);
@@ -5782,6 +6934,7 @@ function messageOf2(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
 export {
+  AbortedError,
   BadCredentialsError,
   BucketExistsError,
   CancelledError,
@@ -5790,6 +6943,7 @@ export {
   CorruptionError,
   CrossShardError,
   DeadlineExceededError,
+  DeadlockError,
   DirectoryInUseError,
   DiskFullError,
   EnvelopeError,

@@ -1,5 +1,5 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallOptions, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeleteOptions, DirectoryInUseError, DiskFullError, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Version, VersionCallback, Versioned, VersionedEntry, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallOptions, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
 
 /** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
 
@@ -113,8 +113,14 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
 interface ServeOptions {
     /** `host:port` for clients of both protocols; port 0: a free one. */
     readonly client: string;
-    /** `host:port` for health and status (default: none). */
+    /** `host:port` for REST, gRPC and monitoring (default: none). */
     readonly http?: string;
+    /** Further host names under which `http` serves data, separated by commas (default: none). */
+    readonly httpHosts?: string;
+    /** Origins of web pages that may call `http`, separated by commas (default: none). */
+    readonly httpCorsOrigins?: string;
+    /** Lifetime of a login by cookie (default: 43200000). */
+    readonly httpSessionMs?: number;
     /** A user with all rights, created if there is no user yet (default: none). */
     readonly initialUser?: string;
     /** The file whose first line is the password of `initialUser`. */
@@ -135,6 +141,12 @@ interface ServeOptions {
     readonly tlsClient?: "off" | "on" | "required";
     /** TLS 1.3 for HTTP; "required": with a certificate of `tlsAuthority` (default: "off"). */
     readonly tlsHttp?: "off" | "on" | "required";
+    /** Operations of clients that take this long enter the slow-operation log; 0: all, -1: none (default: 10,000). */
+    readonly slowLogMicros?: number;
+    /** Slow operations that are kept (default: 128). */
+    readonly slowLogEntries?: number;
+    /** URL of an OpenTelemetry collector for the spans of traced requests (default: none). */
+    readonly otlpEndpoint?: string;
     /** Client connections (default: 10,000). */
     readonly connectionsMax?: number;
     /** Unanswered requests of one connection (default: 1,024). */
@@ -143,6 +155,12 @@ interface ServeOptions {
     readonly requestsPerSecond?: number;
     /** Limit of the mean wait of commands above the rate; more are refused (default: 1,000). */
     readonly rateDelayMs?: number;
+    /** Running time after which a script is stopped. */
+    readonly scriptTimeMs?: number;
+    /** How long a slow script may delay other clients. */
+    readonly scriptStallMs?: number;
+    /** Memory above which a script is stopped. */
+    readonly scriptMemoryBytes?: number;
     /** Requests and unread replies of all connections in total (default: 512 MiB). */
     readonly clientMemoryBytes?: number;
     /** Arguments of one command. */
@@ -161,6 +179,10 @@ interface ServeOptions {
     readonly auditFilesKept?: number;
     /** USE of an unknown bucket creates it (default: true). */
     readonly bucketsCreateByUse?: boolean;
+    /** The classes of keyspace notifications, as in Redis (default: none). */
+    readonly notifyKeyspaceEvents?: string;
+    /** Keys that CLIENT TRACKING remembers (default: 1,000,000). */
+    readonly trackedKeysMax?: number;
     /** Enables DEBUG (default: false). */
     readonly debugCommands?: boolean;
 }

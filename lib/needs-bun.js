@@ -2,6 +2,7 @@ if (typeof Bun === "undefined") {
   throw new Error("envelopedb runs on Bun: https://bun.sh. On Node and Deno import envelopedb/client.");
 }
 export const {
+  AbortedError,
   BadCredentialsError,
   BucketExistsError,
   CancelledError,
@@ -10,6 +11,7 @@ export const {
   CorruptionError,
   CrossShardError,
   DeadlineExceededError,
+  DeadlockError,
   DirectoryInUseError,
   DiskFullError,
   EnvelopeError,
