@@ -9,14 +9,23 @@ export interface Prefixed {
   readonly prefix: Uint8Array;
 }
 
+/** Items with one hash form a list, which is walked with fewer cache misses than a Set. */
+interface Link<Item> {
+  readonly item: Item;
+  readonly prefix: Uint8Array;
+  previous: Link<Item> | null;
+  next: Link<Item> | null;
+}
+
 interface Level<Item> {
   readonly length: number;
-  readonly byHash: Map<number, Set<Item>>;
+  readonly byHash: Map<number, Link<Item>>;
 }
 
 export class PrefixIndex<Item extends Prefixed> {
-  /** Shortest first. The array is replaced, never changed, so that a visitor may remove items. */
+  /** Shortest first. */
   #levels: readonly Level<Item>[] = [];
+  readonly #links = new Map<Item, Link<Item>>();
 
   add(item: Item): void {
     const { length } = item.prefix;
@@ -26,21 +35,28 @@ export class PrefixIndex<Item extends Prefixed> {
       this.#levels = [...this.#levels, level].sort((a, b) => a.length - b.length);
     }
     const hash = hashOn(FNV_OFFSET, item.prefix, 0, length);
-    level.byHash.set(hash, (level.byHash.get(hash) ?? new Set<Item>()).add(item));
+    const next = level.byHash.get(hash) ?? null;
+    const link = { item, prefix: item.prefix, previous: null, next };
+    if (next !== null) next.previous = link;
+    level.byHash.set(hash, link);
+    this.#links.set(item, link);
   }
 
   delete(item: Item): void {
-    const { length } = item.prefix;
-    const level = this.#levels.find((one) => one.length === length);
-    const hash = hashOn(FNV_OFFSET, item.prefix, 0, length);
-    const items = level?.byHash.get(hash);
-    if (level === undefined || items === undefined) return;
-    items.delete(item);
-    if (items.size === 0) level.byHash.delete(hash);
+    const link = this.#links.get(item);
+    if (link === undefined) return;
+    const { prefix, previous, next } = link;
+    const level = this.#levels.find(({ length }) => length === prefix.length)!;
+    const hash = hashOn(FNV_OFFSET, prefix, 0, prefix.length);
+    this.#links.delete(item);
+    if (next !== null) next.previous = previous;
+    if (previous !== null) previous.next = next;
+    else if (next !== null) level.byHash.set(hash, next);
+    else level.byHash.delete(hash);
     if (level.byHash.size === 0) this.#levels = this.#levels.filter((one) => one !== level);
   }
 
-  /** The key is at [start, end) of `bytes`. */
+  /** The key is at [start, end) of `bytes`. The visitor must not change the index. */
   visitMatches(bytes: Uint8Array, start: number, end: number, visit: (item: Item) => void): void {
     let hash = FNV_OFFSET;
     let hashed = start;
@@ -48,9 +64,9 @@ export class PrefixIndex<Item extends Prefixed> {
       if (start + length > end) return;
       hash = hashOn(hash, bytes, hashed, start + length);
       hashed = start + length;
-      const items = byHash.get(hash);
-      if (items === undefined) continue;
-      for (const item of items) if (hasPrefix(bytes, item.prefix, start)) visit(item);
+      for (let link = byHash.get(hash) ?? null; link !== null; link = link.next) {
+        if (hasPrefix(bytes, link.prefix, start)) visit(link.item);
+      }
     }
   }
 }

@@ -10,6 +10,7 @@
 import { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { list, record, u32, type ValueOf } from "../core/message-fields.ts";
+import { FEED_FILTER } from "./feed-filter-format.ts";
 import { type Change, decodeChange } from "./feed-format.ts";
 
 export const NoticeKind = { key: 1, change: 2, emptied: 3 } as const;
@@ -30,11 +31,11 @@ export const SETS_EXPIRY = 2;
 export const Want = { writes: 1, expiry: 2, newKeys: 4 } as const;
 
 /** The notices that a listener needs: bits of `Want`, and the buckets whose changes it follows. */
-export const INTEREST = record({ wants: u32, feeds: list(u32, 4) });
+export const INTEREST = record({ wants: u32, feeds: list(FEED_FILTER, 12) });
 export type Interest = ValueOf<typeof INTEREST>;
 
 export function joinedInterest(interests: readonly Interest[]): Interest {
-  const feeds = [...new Set(interests.flatMap((one) => one.feeds))];
+  const feeds = interests.flatMap((one) => one.feeds);
   return { wants: interests.reduce((all, { wants }) => all | wants, 0), feeds };
 }
 
@@ -56,7 +57,8 @@ export function endKeyNotice(event: KeyEvent, flags: number, into: ByteWriter): 
 export function endChangeNotice(epoch: number, sequence: number, change: Uint8Array, into: ByteWriter): void {
   into.u32(epoch);
   into.u64(sequence);
-  into.blob(change);
+  if (change.length === 0) into.u32(0);
+  else into.blob(change);
 }
 
 /** Walks a batch without allocating. The fields describe the current notice. Throws PROTOCOL. */

@@ -6,6 +6,8 @@ import { Random } from "../../src/core/random.ts";
 import { encodeWhole } from "../../src/core/whole-message.ts";
 import { SET_BUCKET } from "../../src/record/bucket-settings-format.ts";
 import { CommandType } from "../../src/record/command-format.ts";
+import { feedFilter } from "../../src/record/feed-filter-format.ts";
+import { NoticeReader } from "../../src/record/notice-format.ts";
 import { encodeTransaction } from "../../src/record/transaction-format.ts";
 import { ExpirySchedule } from "../../src/shard/changes/expiry-schedule.ts";
 import { SimDisk, SimulatedCrash } from "../../src/sim/sim-disk.ts";
@@ -146,6 +148,17 @@ test("a replica that cannot tell what a command changes refuses watches until it
     expect(changesOf(damaged)).toEqual(changesOf(whole));
     expect(changesOf(whole)).toHaveLength(4);
   }
+});
+
+test("notices carry values only for keys that a listener may watch", () => {
+  const { shard } = withFeed();
+  const feeds = [feedFilter(BUCKET, [utf8("ab"), utf8("cde")]), feedFilter(BUCKET, [utf8("xyz")])];
+  shard.ask({ type: "listen", interest: { wants: 0, feeds }, nowMs: START_MS });
+  apply(shard, ...["ab1", "a", "cde", "other", "xyz"].map((key) => put(key, "1")));
+  const whole = [];
+  const notice = new NoticeReader().over(shard.ofType("notices")[0].batch);
+  while (notice.next()) whole.push(notice.change() !== null);
+  expect(whole).toEqual([true, false, true, false, true]);
 });
 
 const seed = newSeed();

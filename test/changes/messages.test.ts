@@ -95,9 +95,12 @@ test("a key that was read is invalidated once: by a write, its expiry, a full ta
   await client.ask("MGET a b");
   for (const command of ["SET unread 1", "SET a 1", "SET a 2", "SET b 1"]) await writer.ask(command);
   expect(await client.take(2)).toEqual(["> invalidate a", "> invalidate b"]);
-  do await writer.ask("SET brief 1 PX 100");
-  while ((await client.ask("GET brief")) === "nil");
-  expect(await client.next()).toBe("> invalidate brief");
+  // On a busy machine the key may expire before it is read.
+  let attempt = 0;
+  do await writer.ask(`SET brief${++attempt} 1 PX 100`);
+  while ((await client.ask(`GET brief${attempt}`)) === "nil");
+  expect(await client.next()).toBe(`> invalidate brief${attempt}`);
+  await client.ask("CLIENT TRACKING OFF", "CLIENT TRACKING ON");
   await client.ask("GET a", "GET b");
   await writer.ask("CONFIG SET tracking-table-max-keys 1");
   expect(await client.next()).toBe("> invalidate a");

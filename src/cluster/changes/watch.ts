@@ -26,14 +26,15 @@ const STAMP = new DataView(new ArrayBuffer(8));
 
 export class Watch implements RunningWatch {
   readonly prefix: Uint8Array;
-  readonly query: WatchQuery;
+  readonly isExact: boolean;
+  readonly withPrevious: boolean;
   isStopped = false;
   readonly #sink: WatchSink;
   readonly #time: Pick<ClusterTime, "aheadMs">;
   readonly #onStop: () => void;
   #cursors: readonly Cursor[] = [];
   #tokenPrefix = "";
-  /** Empty before the first page. */
+  /** Of the last page without changes; empty before the first one. */
   #lastToken = "";
   #nextShard = 0;
   /** Its changes in the batch of notices that is being read. */
@@ -41,7 +42,8 @@ export class Watch implements RunningWatch {
 
   constructor(query: WatchQuery, sink: WatchSink, time: Pick<ClusterTime, "aheadMs">, onStop: () => void) {
     this.prefix = query.key;
-    this.query = query;
+    this.isExact = !query.isPrefix;
+    this.withPrevious = query.withPrevious;
     this.#sink = sink;
     this.#time = time;
     this.#onStop = onStop;
@@ -122,8 +124,8 @@ export class Watch implements RunningWatch {
 
   #catchUp(cursor: Cursor): void {
     if (cursor.position >= cursor.wanted || cursor.read !== null || !this.#mayDeliver()) return;
-    const { key: prefix, isPrefix, withPrevious } = this.query;
-    const query = { after: cursor.position, prefix, isExact: !isPrefix, withPrevious };
+    const { prefix, isExact, withPrevious } = this;
+    const query = { after: cursor.position, prefix, isExact, withPrevious };
     cursor.read = { query, done: (page) => this.#pageRead(cursor, page) };
     cursor.tail.read(cursor.read);
   }
@@ -143,13 +145,12 @@ export class Watch implements RunningWatch {
     const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
     cursor.position = through;
     this.#nextShard = shard + 1;
-    this.#lastToken = page[page.length - 1]!.token;
-    this.#sink.page(page, this.#lastToken);
+    this.#sink.page(page, page[page.length - 1]!.token);
   }
 
   #shown({ change }: NumberedChange, token: string): WatchedChange {
     const { type, key, value } = change;
-    const previous = this.query.withPrevious ? change.previous : null;
+    const previous = this.withPrevious ? change.previous : null;
     const expiryMs = expiryBy(change.expiryMs, -this.#time.aheadMs);
     STAMP.setUint32(0, change.stampHigh);
     STAMP.setUint32(4, change.stampLow);

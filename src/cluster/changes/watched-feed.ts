@@ -4,6 +4,7 @@
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";
+import { type FeedFilter, feedFilter } from "../../record/feed-filter-format.ts";
 import type { NoticeReader } from "../../record/notice-format.ts";
 import { type FeedTail, HEAD_QUERY } from "./feed-tail.ts";
 import type { Watch } from "./watch.ts";
@@ -20,6 +21,7 @@ export class WatchedFeed {
   readonly #noteMatch = (watch: Watch): void => void this.#matches.push(watch);
   /** The last sequence since `deliver`; 0: none. */
   #offeredThrough = 0;
+  #filter: FeedFilter | null = null;
 
   constructor(bucket: number, tokenPrefix: string, tails: readonly FeedTail[]) {
     this.bucket = bucket;
@@ -29,12 +31,22 @@ export class WatchedFeed {
 
   add(watch: Watch): void {
     this.watches.add(watch);
+    this.#filter = null;
     this.#index.add(watch);
   }
 
   delete(watch: Watch): void {
     this.watches.delete(watch);
+    this.#filter = null;
     this.#index.delete(watch);
+  }
+
+  filter(): FeedFilter {
+    this.#filter ??= feedFilter(
+      this.bucket,
+      Array.from(this.watches, ({ prefix }) => prefix),
+    );
+    return this.#filter;
   }
 
   /** Takes the notice of a change. Call `deliver` before the batch ends. */
@@ -90,7 +102,7 @@ export class WatchedFeed {
     if (change === null) this.deliver(shard);
     const numbered = change && { sequence, change };
     for (let watch = matches.pop(); watch !== undefined; watch = matches.pop()) {
-      if (!watch.query.isPrefix && watch.prefix.length !== keyEnd - keyStart) continue;
+      if (watch.isExact && watch.prefix.length !== keyEnd - keyStart) continue;
       if (numbered === null) watch.missed(shard, sequence);
       else if (watch.offer(shard, numbered)) this.#offeredTo.push(watch);
     }

@@ -32,6 +32,8 @@ export class Watches implements NoticeListener {
   #byteCount = 0;
   #checkAtMs = 0;
   #checkCount = 0;
+  /** Watches have begun or ended since the leaders got the filters. */
+  #areFiltersOld = false;
 
   constructor(node: NodeParts, dispatcher: Dispatcher, streams: NoticeStreams) {
     this.#node = node;
@@ -53,7 +55,8 @@ export class Watches implements NoticeListener {
       if (positions instanceof EnvelopeError) return watch.fail(positions.code, positions.message);
       feed = this.#feedOf(prefix, heads);
       feed.add(watch);
-      watch.begin(prefix, feed.tails, positions, heads);
+      this.#areFiltersOld = true;
+      watch.begin(feed.tokenPrefix, feed.tails, positions, heads);
     };
     this.#byteCount += byteCount;
     if (this.#byteCount > BYTES_MAX) time.soon(() => watch.fail("OVERLOADED", "this node has too many watches"));
@@ -93,6 +96,7 @@ export class Watches implements NoticeListener {
     if (nowMs < this.#checkAtMs) return;
     this.#checkAtMs = nowMs + CHECK_MS;
     this.#checkCount += 1;
+    if (this.#areFiltersOld) this.#listen();
     for (const feed of this.#feeds.values()) {
       feed.check(this.#uncovered.has(feed));
       if (this.#checkCount % CHECKS_PER_PROGRESS === 0) for (const watch of feed.watches) watch.reportProgress();
@@ -139,6 +143,7 @@ export class Watches implements NoticeListener {
 
   #leave(feed: WatchedFeed, watch: Watch): void {
     feed.delete(watch);
+    this.#areFiltersOld = true;
     if (feed.watches.size > 0) return;
     this.#feeds.delete(feed.bucket);
     this.#uncovered.delete(feed);
@@ -146,6 +151,8 @@ export class Watches implements NoticeListener {
   }
 
   #listen(): void {
-    this.#streams.listen(this, this.#feeds.size === 0 ? null : { wants: 0, feeds: [...this.#feeds.keys()] });
+    const feeds = Array.from(this.#feeds.values(), (feed) => feed.filter());
+    this.#areFiltersOld = false;
+    this.#streams.listen(this, this.#feeds.size === 0 ? null : { wants: 0, feeds });
   }
 }

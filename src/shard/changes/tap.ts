@@ -7,6 +7,7 @@ import { ByteWriter } from "../../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
+import { type FeedFilter, passes } from "../../record/feed-filter-format.ts";
 import {
   beginNotice,
   endChangeNotice,
@@ -24,9 +25,9 @@ import type { CommandContext } from "../command-context.ts";
 import type { PreviousVersion, WriteObserver } from "../write-observer.ts";
 import { ExpirySchedule } from "./expiry-schedule.ts";
 
-const BATCH_BYTES = 256 * 1024;
+const BATCH_BYTES = 32 * 1024;
 /** Beyond so many waiting batches a notice only names its change, which watches then read from the feed. */
-const FULL_BATCHES_MAX = 16;
+const FULL_BATCHES_MAX = 128;
 
 export class Tap implements WriteObserver {
   needsPrevious = false;
@@ -34,7 +35,8 @@ export class Tap implements WriteObserver {
   readonly #context: CommandContext;
   readonly #batch = new ByteWriter();
   #fullBatches: Uint8Array[] = [];
-  #feeds: ReadonlySet<number> = new Set();
+  /** By bucket, one for each listening node. */
+  #filters = new Map<number, FeedFilter[]>();
   #isOpen = false;
 
   constructor(context: CommandContext) {
@@ -48,7 +50,7 @@ export class Tap implements WriteObserver {
   listen(interest: Interest, nowMs: number): void {
     const { store, fences } = this.#context;
     this.#isOpen = !isEmptyInterest(interest);
-    this.#feeds = new Set(interest.feeds);
+    this.#filters = Map.groupBy(interest.feeds, ({ bucket }) => bucket);
     this.needsPrevious = (interest.wants & Want.newKeys) !== 0;
     store.observeAll(interest.wants === 0 ? null : this);
     if ((interest.wants & Want.expiry) === 0) this.schedule = null;
@@ -75,8 +77,11 @@ export class Tap implements WriteObserver {
 
   /** A change was added to a feed. */
   recorded(bucket: number, key: Uint8Array, epoch: number, sequence: number, change: Uint8Array): void {
-    if (!this.#feeds.has(bucket)) return;
-    const told = this.#fullBatches.length < FULL_BATCHES_MAX ? change : EMPTY_BYTES;
+    const filters = this.#filters.get(bucket);
+    if (filters === undefined) return;
+    let isWanted = false;
+    for (const filter of filters) isWanted ||= passes(filter, key);
+    const told = isWanted && this.#fullBatches.length < FULL_BATCHES_MAX ? change : EMPTY_BYTES;
     endChangeNotice(epoch, sequence, told, this.#begin(NoticeKind.change, bucket, key));
   }
 
@@ -100,7 +105,7 @@ export class Tap implements WriteObserver {
 
   #closeBatch(): void {
     this.#fullBatches.push(this.#batch.copy());
-    this.#batch.reset(BATCH_BYTES);
+    this.#batch.reset(2 * BATCH_BYTES);
   }
 }
 
