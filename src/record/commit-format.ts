@@ -165,7 +165,7 @@ export function isLock(record: Uint8Array): boolean {
   return record[0] === KIND.lock;
 }
 
-/** Throws PROTOCOL if the command is an invalid step. Applying one would stop every replica. */
+/** Throws PROTOCOL if the command is an invalid step. */
 export function checkCommitStep(type: CommandType, key: Uint8Array, value: Uint8Array): void {
   if (!isCommitStep(type)) return;
   if (!isCommitKey(key)) throw READER.invalid("an invalid key");

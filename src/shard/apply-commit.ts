@@ -9,47 +9,73 @@
  * Each function returns null if there is no room, and then has written nothing. Shard thread.
  */
 import { viewOf } from "../core/bytes.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { slabCopy } from "../core/slab-bytes.ts";
 import type { Stamp } from "../core/stamp.ts";
-import { FLAG_SESSION } from "../record/command-format.ts";
+import { CommandType, FLAG_SESSION } from "../record/command-format.ts";
 import {
   decodeDecision,
   decodeFinish,
   decodeLock,
   encodeDecision,
   EPOCH_KEY,
+  isCommitKey,
   isLock,
   type Lock,
   lockAnswerResult,
   type PartWrite,
   sequenceOf,
 } from "../record/commit-format.ts";
-import { integerResult, NIL, OK, type Result } from "../record/result.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../record/result.ts";
 import { keepOutcome, knownOutcome, OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "./command-context.ts";
 import { readLocked } from "./locked-reads.ts";
 
 const EPOCH_BYTES = 4;
+const OUT_OF_PLACE = errorResult("INVALID_ARGUMENT", "a step of a commit belongs to a record of the system bucket");
+
+const STEPS = {
+  [CommandType.lockPart]: applyLockPart,
+  [CommandType.stagePart]: applyStagePart,
+  [CommandType.decideCommit]: applyDecideCommit,
+  [CommandType.finishPart]: applyFinishPart,
+  [CommandType.resolveCommit]: applyResolveCommit,
+  [CommandType.forgetCommit]: applyForgetCommit,
+};
+
+/** Each step decodes its value before it writes, so an invalid one changes nothing. */
+export function applyCommitStep(context: CommandContext, type: keyof typeof STEPS): Result | null {
+  const { command } = context;
+  if (command.bucket !== SYSTEM_BUCKET || !isCommitKey(command.key())) return OUT_OF_PLACE;
+  try {
+    return STEPS[type](context);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError) || cause.code !== "PROTOCOL") throw cause;
+    return errorResult("INVALID_ARGUMENT", cause.message);
+  }
+}
 
 /** If the command's session has executed the transaction already, the result is the first outcome, as `written`, or its error. */
-export function applyLockPart(context: CommandContext): Result | null {
+function applyLockPart(context: CommandContext): Result | null {
   const { command } = context;
+  const lock = decodeLock(command.value());
   if (!setRecord(context, command.value())) return null;
   if (!context.wantsResults) return OK;
   const known = (command.flags & FLAG_SESSION) === 0 ? null : knownOutcome(context);
   if (known !== null) return known;
-  const lock = decodeLock(command.value());
   const stamp = { high: command.stampHigh, low: command.stampLow };
   return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found: readLocked(context, lock) });
 }
 
-export function applyStagePart(context: CommandContext): Result | null {
+function applyStagePart(context: CommandContext): Result | null {
+  decodeLock(context.command.value());
   if (lockOf(context) === null) return NIL;
   return setRecord(context, context.command.value()) ? OK : null;
 }
 
 /** The commit point. The stamp of this command becomes that of all versions of the transaction. */
-export function applyDecideCommit(context: CommandContext): Result | null {
+function applyDecideCommit(context: CommandContext): Result | null {
   const { command } = context;
   const lock = lockOf(context);
   if (lock === null) return NIL;
@@ -62,7 +88,7 @@ export function applyDecideCommit(context: CommandContext): Result | null {
   return committedAt(stamp);
 }
 
-export function applyFinishPart(context: CommandContext): Result | null {
+function applyFinishPart(context: CommandContext): Result | null {
   const lock = lockOf(context);
   if (lock === null) return OK;
   const { stamp, writes } = decodeFinish(context.command.value());
@@ -74,7 +100,7 @@ export function applyFinishPart(context: CommandContext): Result | null {
  * Tells the decision, or makes one impossible. Without a record the home's lock may still be on its way. Then the epoch rises, and
  * a coordinator does not decide an attempt during which that has happened.
  */
-export function applyResolveCommit(context: CommandContext): Result | null {
+function applyResolveCommit(context: CommandContext): Result | null {
   const record = recordOf(context);
   if (record !== null && !isLock(record)) return committedAt(decodeDecision(record).stamp);
   if (record !== null) return setRecord(context, null) ? integerResult(0) : null;
@@ -85,7 +111,7 @@ export function applyResolveCommit(context: CommandContext): Result | null {
   return NIL;
 }
 
-export function applyForgetCommit(context: CommandContext): Result | null {
+function applyForgetCommit(context: CommandContext): Result | null {
   return recordOf(context) === null || setRecord(context, null) ? OK : null;
 }
 

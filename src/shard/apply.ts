@@ -47,14 +47,7 @@ import {
   applySetReplication,
 } from "./apply-members.ts";
 import { applyCloseSession, applyOpenSession, hasRoomForOnce, keepOutcome, knownOutcome } from "./apply-session.ts";
-import {
-  applyDecideCommit,
-  applyFinishPart,
-  applyForgetCommit,
-  applyLockPart,
-  applyResolveCommit,
-  applyStagePart,
-} from "./apply-commit.ts";
+import { applyCommitStep } from "./apply-commit.ts";
 import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "./changes/shard-changes.ts";
@@ -283,17 +276,12 @@ function applyCommand(context: CommandContext): Result | null {
     case CommandType.closeSession:
       return applyCloseSession(context);
     case CommandType.lockPart:
-      return applyLockPart(context);
     case CommandType.stagePart:
-      return applyStagePart(context);
     case CommandType.decideCommit:
-      return applyDecideCommit(context);
     case CommandType.finishPart:
-      return applyFinishPart(context);
     case CommandType.resolveCommit:
-      return applyResolveCommit(context);
     case CommandType.forgetCommit:
-      return applyForgetCommit(context);
+      return applyCommitStep(context, context.command.type);
     case CommandType.noteExpiry:
       // It changes only the feed (changes/feed-writer.ts).
       return OK;
