@@ -16,12 +16,12 @@ const contestants = [];
 for (const name of ["not watched", "watched", ...(other === undefined ? [] : ["other checkout"])]) {
   const program = name === "other checkout" ? resolve(other, "src/main.ts") : undefined;
   const node = stack.use(await startNodes({ workers: 0, program }));
-  await redisBenchmark(node, { command: "set", requests: 200_000, depth: 16 });
+  await redisBenchmark(node, { command: "set", requests: 100_000, depth: 16 });
   contestants.push({ name, node });
 }
 const samples = await takeTurns(contestants, 9, async ({ name, node }) => {
   if (name === "watched") await node.command(["BUCKET", "HOTKEYS", "0"]);
-  return (await redisBenchmark(node, { command: "get", requests: 600_000, depth: 16 })).micros;
+  return (await redisBenchmark(node, { command: "get", requests: 300_000, depth: 16 })).micros;
 });
 // Two rounds warm the nodes up.
 const micros = samples.map((rounds) => median(rounds.slice(2)));

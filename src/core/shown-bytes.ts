@@ -6,6 +6,8 @@ import { isJson } from "./exact-json.ts";
 import { visibleJson, visibleText } from "./visible-text.ts";
 
 const SHOWN_BYTES_MAX = 64 * 1024;
+/** Deeply nested JSON grows many times by its indentation, and is shown as plain text. */
+const INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
 const INDENT_LEVELS_MAX = 20;
 const DUMP_LINE_BYTES = 16;
 const STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -71,7 +73,8 @@ export function showValue(value: Uint8Array): ShownValue {
   const text = textIn(value);
   const isCut = (text ?? value).length > SHOWN_BYTES_MAX;
   if (text === null) return { format: "binary", text: hexDump(value.subarray(0, SHOWN_BYTES_MAX)), isCut };
-  if (!isCut && isJson(text)) return { format: "JSON", text: visibleJson(indentJson(text)), isCut };
+  const json = !isCut && isJson(text) ? indentJson(text) : null;
+  if (json !== null && json.length <= INDENTED_LENGTH_MAX) return { format: "JSON", text: visibleJson(json), isCut };
   return { format: "text", text: text.slice(0, SHOWN_BYTES_MAX).split("\n").map(visibleText).join("\n"), isCut };
 }
 

@@ -38,5 +38,6 @@ test("JSON is indented as by JSON.stringify, but keeps its digits", () => {
     (value) => indentJson(JSON.stringify(value)) === JSON.stringify(value, null, 2),
   );
   fc.assert(property, { seed: newSeed() });
+  expect(showValue(Buffer.from("[".repeat(5000) + "]".repeat(5000))).text.length).toBe(10_000);
   expect(indentJson("[1.50,[\r]]")).toBe("[\n  1.50,\n  []\n]");
 });

@@ -33,16 +33,16 @@ interface Value {
 type Place = { isLoaded?: boolean } & (Level | Value | { readonly kind: "buckets"; readonly list: List<string> });
 
 const HELP = {
-  buckets: "↑↓ move  ⏎ open  q quit",
-  level: "↑↓ ⏎ open  ← up  / prefix  s sort  r reverse  c count all  u update  q quit",
-  value: "↑↓ scroll  ← back  u update  q quit",
+  buckets: "q quit  ↑↓ move  ⏎ open",
+  level: "q quit  ↑↓ ⏎ open  ← up  / prefix  s sort  r reverse  c count all  u update",
+  value: "q quit  ↑↓ scroll  ← back  u update",
 };
 
 /** A long common prefix is left out of the names, or it would hide their differences. */
 export function groupList(prefixBytes = 0): List<KeyGroup> {
   const names = new WeakMap<KeyGroup, string>();
   const nameOf = ({ name, kind }: KeyGroup): string =>
-    (prefixBytes > SHOWN_PREFIX_BYTES_MAX ? `…${showKey(name.subarray(prefixBytes))}` : showKey(name)) +
+    (prefixBytes > SHOWN_PREFIX_BYTES_MAX ? `…${showKey(name.subarray(prefixBytes))}` : showKey(name) || '""') +
     (kind === "prefix" ? "*" : "");
   const atLeast = ({ isComplete }: KeyGroup): string => (isComplete ? "" : "≥ ");
   const bar = (group: KeyGroup): string => {

@@ -45,7 +45,7 @@ export function keyUseText({ distinctKeys, operations, windowMs, missingNodes }:
 
 export class TopScreen implements Screen {
   readonly isTyping = false;
-  readonly help = "1-4 or tab view  ↑↓ move  ⏎ open  ← back  s sort  r reverse  p pause  q quit";
+  readonly help = "q quit  1-4 or tab view  ↑↓ move  ⏎ open  ← back  s sort  r reverse  p pause";
   readonly #lists = {
     nodes: nodeList(),
     shards: shardList(),
