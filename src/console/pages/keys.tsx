@@ -107,7 +107,7 @@ function KeyList({ bucket, prefix, chosen, revision, nowMs }: ListProps): VNode 
   const page = useLoaded(String(passed.length), () => listKeys(bucket, prefix, passed.at(-1)), { revision });
   const { keys = [], hasMore = false } = page.data ?? {};
   return (
-    <Card title="Keys" aside={`page ${passed.length + 1} · ${showCount(keys.length, "key")}`}>
+    <Card title="Keys" aside={page.data && `page ${passed.length + 1} · ${showCount(keys.length, "key")}`}>
       <div class="key-list">
         {whenLoaded(page, () =>
           keys.length === 0 ? (
