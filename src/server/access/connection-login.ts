@@ -45,6 +45,10 @@ export class ConnectionLogin {
     this.#strangerSinceMs = this.isStranger ? clock.monotonicMs() : 0;
   }
 
+  get hasUsers(): boolean {
+    return this.#access.content.users.size > 0;
+  }
+
   get isStranger(): boolean {
     return !this.principal.isLoggedIn;
   }

@@ -1,8 +1,12 @@
 /**
  * Batches: one reply for each operation, in order. All values together must fit into one frame. An operation whose value would
- * not fit gets an error in its place. Main thread only.
+ * not fit gets an error in its place.
+ *
+ * The size of a value is known only when it has been read. So independent operations are submitted in portions, each in a turn of
+ * its own, and reads end once the values are too large. Main thread only.
  */
 import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
 import { type ReadEstimate, valueBytesOf } from "../read-estimate.ts";
@@ -10,11 +14,16 @@ import { failure, operationReply, type ReplyForm } from "./replies.ts";
 
 /** Largest size of a reply in its frame besides its value, except errors. */
 const REPLY_BYTES = 64;
+/** Operations with a value in one portion. The requests of our client have no more, so they are submitted at once. */
+const PORTION_VALUES_MAX = 64;
+/** A portion may read so many times the size of the reply. This limits the JSON that is parsed for fields. */
+const PORTION_READ_FACTOR = 2;
 const READ_TOO_LARGE = failure("TOO_LARGE", "the values of the batch are too large for one reply; ask for fewer");
 const OLD_TOO_LARGE = failure("TOO_LARGE", "it was done, but the old value is too large for the reply of the batch");
 
 /** Counts the bytes of the replies of one batch. */
 class ReplyBudget {
+  isExceeded = false;
   #left: number;
 
   constructor(byteCount: number) {
@@ -23,7 +32,10 @@ class ReplyBudget {
 
   fitted(form: ReplyForm, reply: OperationReply): OperationReply {
     const valueBytes = reply.type === "value" ? reply.value.length : 0;
-    if (valueBytes > 0 && valueBytes + REPLY_BYTES > this.#left) return form.isWrite ? OLD_TOO_LARGE : READ_TOO_LARGE;
+    if (valueBytes > 0 && valueBytes + REPLY_BYTES > this.#left) {
+      this.isExceeded = true;
+      return form.isWrite ? OLD_TOO_LARGE : READ_TOO_LARGE;
+    }
     this.#left -= valueBytes + REPLY_BYTES;
     return reply;
   }
@@ -39,52 +51,89 @@ export function atomicReplies(
   return forms.map((form, i) => budget.fitted(form, operationReply(form, results[i] ?? NIL)));
 }
 
-/** Collects the results of independent operations; the tag of each is its position. */
-export class BatchReplies implements Waiter {
-  /** The replies are not needed any more: results are counted and dropped. */
+export interface BatchWork {
+  readonly forms: readonly ReplyForm[];
+  /** The error of an operation that must not be submitted, or null. */
+  problemAt(place: number): OperationReply | null;
+  /** The position is the tag of the result. */
+  submit(place: number, waiter: Waiter): void;
+  done(replies: readonly OperationReply[]): void;
+}
+
+/** Submits independent operations and collects their results. */
+export class BatchRun implements Waiter {
+  /** The replies are not needed any more: no further portion begins, and results are counted and dropped. */
   isDropped = false;
-  readonly #forms: readonly ReplyForm[];
+  readonly #work: BatchWork;
+  readonly #clock: Clock;
   readonly #replies: OperationReply[];
   readonly #budget: ReplyBudget;
   readonly #reads: ReadEstimate;
-  readonly #done: (replies: readonly OperationReply[]) => void;
-  #waitingCount: number;
+  readonly #readBytesMax: number;
+  #readBytes = 0;
+  #next = 0;
+  #waitingCount = 0;
 
-  constructor(
-    forms: readonly ReplyForm[],
-    reads: ReadEstimate,
-    replyBytesMax: number,
-    done: (replies: readonly OperationReply[]) => void,
-  ) {
-    this.#forms = forms;
-    this.#replies = new Array(forms.length);
+  constructor(work: BatchWork, clock: Clock, reads: ReadEstimate, replyBytesMax: number) {
+    this.#work = work;
+    this.#clock = clock;
+    this.#replies = new Array(work.forms.length);
     this.#reads = reads;
     this.#budget = new ReplyBudget(replyBytesMax);
-    this.#done = done;
-    this.#waitingCount = forms.length;
+    this.#readBytesMax = PORTION_READ_FACTOR * replyBytesMax;
   }
 
-  /** Call it before an operation is submitted. */
-  submitting(place: number): void {
-    if (this.#forms[place]!.bringsValue) this.#reads.opened();
+  get hasUnsubmitted(): boolean {
+    return !this.isDropped && this.#next < this.#replies.length;
+  }
+
+  submitPortion(): void {
+    const work = this.#work;
+    const skipsReads = this.#budget.isExceeded;
+    this.#readBytes = 0;
+    // Results may come during the loop, which must not end the portion.
+    this.#waitingCount = 1;
+    for (let valueCount = 0; this.hasUnsubmitted && valueCount < PORTION_VALUES_MAX; ) {
+      const place = this.#next++;
+      const { bringsValue, isWrite } = work.forms[place]!;
+      const problem = work.problemAt(place) ?? (skipsReads && bringsValue && !isWrite ? READ_TOO_LARGE : null);
+      if (problem !== null) {
+        this.#replies[place] = problem;
+        continue;
+      }
+      if (bringsValue) {
+        valueCount += 1;
+        this.#reads.opened();
+      }
+      this.#waitingCount += 1;
+      work.submit(place, this);
+    }
+    this.#countDown();
   }
 
   resolve(place: number, result: Result): void {
-    const form = this.#forms[place]!;
-    if (form.bringsValue) this.#reads.answered(valueBytesOf(result));
-    if (!this.isDropped) this.#replies[place] = detached(this.#budget.fitted(form, operationReply(form, result)));
-    this.#settled();
+    const form = this.#work.forms[place]!;
+    if (form.bringsValue) {
+      const byteCount = valueBytesOf(result);
+      this.#reads.answered(byteCount);
+      this.#readBytes += byteCount;
+    }
+    if (!this.isDropped) this.#replies[place] = this.#replyOf(form, result);
+    this.#countDown();
   }
 
-  /** Answers an operation that is not submitted. */
-  refuse(place: number, reply: OperationReply): void {
-    this.#replies[place] = reply;
-    this.#settled();
+  #replyOf(form: ReplyForm, result: Result): OperationReply {
+    if (form.shape !== "field" || this.#readBytes <= this.#readBytesMax)
+      return detached(this.#budget.fitted(form, operationReply(form, result)));
+    this.#budget.isExceeded = true;
+    return READ_TOO_LARGE;
   }
 
-  #settled(): void {
+  #countDown(): void {
     this.#waitingCount -= 1;
-    if (this.#waitingCount === 0) this.#done(this.#replies);
+    if (this.#waitingCount > 0) return;
+    if (this.hasUnsubmitted) this.#clock.soon(() => this.submitPortion());
+    else this.#work.done(this.#replies);
   }
 }
 

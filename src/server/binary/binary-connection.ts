@@ -118,7 +118,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   protected get isHeldUp(): boolean {
-    return this.session.isBeingGreeted;
+    return this.session.isBeingGreeted || this.session.keys.isInsideBatch;
   }
 
   protected get isInsideRequest(): boolean {

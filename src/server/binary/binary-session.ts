@@ -4,7 +4,8 @@
  *
  *   handle(id, request) → rights → coordinator ──resolve(tag)──▶ sink.reply(id, reply)
  *
- * Bytes in a request are used before `handle` returns, or copied. Bytes in a reply are valid while `reply` runs.
+ * Bytes in a request are used before `handle` returns, or copied; those of a batch while `keys.isInsideBatch`.
+ * Bytes in a reply are valid while `reply` runs.
  *
  * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
@@ -72,8 +73,8 @@ export class BinarySession {
     this.transactions = new TransactionRequests(services.coordinator, services.limits, this.#pending, sink, guard);
     this.watches = new ClientWatches(services.coordinator, this.#pending, sink, guard);
     this.#past = new PastRequests(services.coordinator, services.limits, this.#pending, sink);
-    this.keys = new KeyRequests(services.coordinator, services.limits, this.#pending, sink, guard);
-    this.scans = new ClientScans(services.coordinator, this.#pending, sink);
+    this.keys = new KeyRequests(services, this.#pending, sink, guard);
+    this.scans = new ClientScans(services.coordinator, this.#pending, sink, guard);
   }
 
   /** Whether the client is identified or need not be. */

@@ -6,6 +6,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-messages.ts";
 import { viewAt, whenOf } from "../past-points.ts";
+import type { Guard } from "./guard.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
@@ -20,14 +21,16 @@ export class ClientScans {
   readonly #coordinator: Coordinator;
   readonly #pending: PendingRequests;
   readonly #sink: ReplySink;
+  readonly #guard: Guard;
   readonly #streams = new Map<number, ScanStream>();
   /** Includes scans that have ended while a shard still owes an answer. */
   #count = 0;
 
-  constructor(coordinator: Coordinator, pending: PendingRequests, sink: ReplySink) {
+  constructor(coordinator: Coordinator, pending: PendingRequests, sink: ReplySink, guard: Guard) {
     this.#coordinator = coordinator;
     this.#pending = pending;
     this.#sink = sink;
+    this.#guard = guard;
   }
 
   /** Bytes of memory that they hold. */
@@ -44,9 +47,13 @@ export class ClientScans {
     const pending = this.#pending.beginOther(id, deadlineMs, false);
     const bucket = this.#coordinator.bucket(request.bucket);
     const source = this.#sourceOf(request);
-    const stream = new ScanStream(source, bucket, detachedRange(request), {
+    const scan = detachedRange(request);
+    const stream = new ScanStream(source, bucket, scan, {
       mayLeave: () => !this.#sink.isFull,
       page: (entries, isLast) => {
+        // The user may have lost the right since the scan began.
+        const objection = this.#guard.objection(scan);
+        if (objection !== null) return this.#end(id, objection);
         if (!isLast || this.#pending.answer(pending)) this.#sink.reply(id, { type: "page", entries, isLast });
       },
       failed: ({ code, message }) => {
@@ -97,9 +104,9 @@ export class ClientScans {
     return since === null ? viewAt(moments, at) : moments.differences(whenOf(since), whenOf(at));
   }
 
-  #end(id: number): void {
+  #end(id: number, reply = ENDING): void {
     const pending = this.#pending.find(id);
-    if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, ENDING);
+    if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, reply);
   }
 }
 

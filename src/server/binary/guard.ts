@@ -64,13 +64,12 @@ export class LoginGuard implements Guard {
     return this.#login.sessionOwner;
   }
 
-  /** On an open node every client is the user `default`, as in Redis without passwords. */
+  /** On an open node a client is the user `default`, as in Redis without passwords, unless it logs in as another one. */
   admit(credentials: Credentials | null, done: (problem: ErrorReply | null) => void): void {
     const login = this.#login;
-    if (login.principal === ANYBODY) {
-      const isAnybody = credentials === null || (credentials.kind === "password" && credentials.user === ANYBODY.name);
-      done(isAnybody ? null : WRONG);
-    } else if (credentials === null) {
+    const isAnybody = credentials === null || (credentials.kind === "password" && credentials.user === ANYBODY.name);
+    if (login.principal === ANYBODY && (isAnybody || !login.hasUsers)) done(isAnybody ? null : WRONG);
+    else if (credentials === null) {
       login.refused("hello", "", "");
       done(LOGIN_NEEDED);
     } else {

@@ -7,6 +7,7 @@ import { Write, type WriteOptions } from "../../cluster/write.ts";
 import { ownedSession } from "../../core/session-owner.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
+import type { Clock } from "../../env/clock.ts";
 import type {
   BatchRequest,
   BinaryLimits,
@@ -19,7 +20,7 @@ import type {
 import { viewAt } from "../past-points.ts";
 import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
 import { FIRST_BUCKET } from "../session.ts";
-import { atomicReplies, BatchReplies } from "./batch.ts";
+import { atomicReplies, BatchRun, type BatchWork } from "./batch.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
 import {
@@ -53,9 +54,16 @@ const WRITE = new Write();
 /** The part of a request that concerns writes. */
 type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion"> & Pick<BatchRequest, "buckets">;
 
+interface KeyServices {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly limits: BinaryLimits;
+}
+
 export class KeyRequests implements Waiter {
   readonly ordering: Ordering;
   readonly #coordinator: Coordinator;
+  readonly #clock: Clock;
   readonly #limits: BinaryLimits;
   readonly #sink: ReplySink;
   readonly #guard: Guard;
@@ -69,9 +77,11 @@ export class KeyRequests implements Waiter {
   #ownedSession = 0;
   #mode: BinaryReadMode = "linearizable";
   #staleMs = 0;
+  #batch: BatchRun | null = null;
 
-  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink, guard: Guard) {
+  constructor({ coordinator, clock, limits }: KeyServices, pending: PendingRequests, sink: ReplySink, guard: Guard) {
     this.#coordinator = coordinator;
+    this.#clock = clock;
     this.#limits = limits;
     this.#pending = pending;
     this.#sink = sink;
@@ -82,6 +92,11 @@ export class KeyRequests implements Waiter {
 
   get bucketName(): string {
     return this.#bucket.name;
+  }
+
+  /** A batch has portions left. The next request must wait, to keep the order and the bytes of the batch. */
+  get isInsideBatch(): boolean {
+    return this.#batch?.hasUnsubmitted === true;
   }
 
   /** Expected size of the answers to open reads. */
@@ -199,9 +214,13 @@ export class KeyRequests implements Waiter {
       for (const { bringsValue } of pending.forms) if (bringsValue) this.#reads.opened();
       return this.#transact(operations, request, this, pending.tag);
     }
-    const replies = this.#repliesOf(pending);
+    const bucket = this.#bucket;
     this.#chooseMode(mode, staleMs);
-    for (let place = 0; place < operations.length; place++) this.#batchPart(request, replies, place);
+    this.#runBatch(pending, operations, (place, waiter) => {
+      const operation = operations[place]!;
+      if (isReadOperation(operation)) this.#read(bucket, operation, waiter, place);
+      else this.#write(operation, request, waiter, place);
+    });
   }
 
   /** A batch of reads at a moment. */
@@ -210,35 +229,28 @@ export class KeyRequests implements Waiter {
     const problem = bucketNameProblem(name) ?? (operations.every(isReadOperation) ? null : PAST_IS_FINAL);
     if (problem !== null || operations.length === 0)
       return this.#sink.reply(id, problem ?? { type: "results", results: [] });
-    const replies = this.#repliesOf(this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf)));
+    const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
     const view = viewAt(this.#coordinator.moments, request.at);
-    for (const [place, operation] of operations.entries()) {
-      const wrong = problemWith(operation, this.#limits, false);
-      if (wrong !== null) replies.refuse(place, wrong);
-      else {
-        replies.submitting(place);
-        view.get({ name }, new Uint8Array(operation.key), operation.type === "metadata", replies, place);
-      }
-    }
+    this.#runBatch(pending, operations, (place, waiter) => {
+      const { key, type } = operations[place]!;
+      view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place);
+    });
   }
 
-  #repliesOf(pending: PendingRequest): BatchReplies {
-    const replies = new BatchReplies(pending.forms, this.#reads, this.#replyBytesMax, (results) =>
-      this.#pending.finish(pending, this.#sink, { type: "results", results }),
-    );
-    pending.stop = () => {
-      replies.isDropped = true;
+  #runBatch(pending: PendingRequest, operations: readonly KeyOperation[], submit: BatchWork["submit"]): void {
+    const work: BatchWork = {
+      forms: pending.forms,
+      problemAt: (place) => problemWith(operations[place]!, this.#limits, false),
+      submit,
+      done: (results) => this.#pending.finish(pending, this.#sink, { type: "results", results }),
     };
-    return replies;
-  }
-
-  #batchPart(request: BatchRequest, replies: BatchReplies, place: number): void {
-    const operation = request.operations[place]!;
-    const wrong = problemWith(operation, this.#limits, false);
-    if (wrong !== null) return replies.refuse(place, wrong);
-    replies.submitting(place);
-    if (isReadOperation(operation)) this.#read(this.#bucket, operation, replies, place);
-    else this.#write(operation, request, replies, place);
+    const run = new BatchRun(work, this.#clock, this.#reads, this.#replyBytesMax);
+    this.#batch = run;
+    pending.stop = () => {
+      run.isDropped = true;
+      if (this.#batch === run) this.#batch = null;
+    };
+    run.submitPortion();
   }
 
   get #replyBytesMax(): number {

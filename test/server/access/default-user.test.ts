@@ -1,6 +1,7 @@
 /** ACL SETUSER on an open node leaves `default` open to its own machine, as Redis does, until somebody closes it. */
 import { afterEach, expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes.ts";
+import { BinaryClient, HELLO } from "../binary-client.ts";
 import { fakeAccess } from "../fake-access.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { textsIn } from "./port-client.ts";
@@ -35,6 +36,17 @@ test("the creator of a user is not locked out, and the user has their own rights
   expect(await say("AUTH worker other-secret")).toStartWith("-WRONGPASS");
   expect(textsIn(await say("ACL LIST"))).toEqual(["user default on ~* +@all", "user worker on ~* -@all +@read"]);
   expect(await say("ACL DELUSER worker", "ACL USERS")).toBe(":1\r\n*1\r\n$7\r\ndefault\r\n");
+});
+
+test("a client of the binary protocol logs in beside the open default, and has its own rights", async () => {
+  await openPort()(WORKER);
+  const client = await BinaryClient.open(started[0]!.port, null);
+  const hello = (password: string) =>
+    client.call({ ...HELLO, credentials: { kind: "password", user: "worker", password } });
+  expect(await hello("other-secret")).toMatchObject({ code: "BAD_CREDENTIALS" });
+  expect(await hello("worker-secret")).toMatchObject({ type: "welcome" });
+  expect(await client.do({ type: "persist", key: utf8("k") })).toMatchObject({ code: "FORBIDDEN" });
+  client.close();
 });
 
 test.each([
