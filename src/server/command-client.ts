@@ -80,8 +80,8 @@ export interface CommandClient {
   writeFor(write: Write, waiter: Waiter, tag: number): void;
   /** Carries out several operations as one; the result in this shape is the reply. */
   transact(transaction: Transaction, shape: ReplyShape): void;
-  /** The bucket that SELECT of this name chooses, if the client may run the request there. Null: the error has been replied. */
-  otherBucket?(name: string, request: RequestArguments): string | null;
+  /** The bucket that SELECT of this number chooses. Absent where a command cannot reach another bucket. */
+  numberedBucket?(number: string): string;
   /** How a command on many keys takes turns with other clients. */
   portions(): Portions;
 }

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Transaction } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
+import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
@@ -15,6 +16,13 @@ afterAll(() => db.close());
 
 const all = (send: TextClient, lines: string): Promise<unknown[]> => Promise.all(lines.split("; ").map(send));
 const error = (word: string): unknown => expect.stringMatching(new RegExp(`^-${word} `));
+
+test("a tracking client does not keep what it has read inside a transaction", async () => {
+  using peer = new RespPeer(Number(address.split(":")[1]));
+  await peer.ask("HELLO 3", "CLIENT TRACKING ON", "BEGIN", "SET cached uncommitted");
+  peer.send("GET cached", "ROLLBACK");
+  expect(await peer.take(2)).toEqual(["uncommitted", "> invalidate cached"]);
+});
 
 test("commands on keys are answered at once and take effect at COMMIT", async () => {
   using a = textClient(address);

@@ -15,7 +15,7 @@ export interface TransactionTerms {
   readonly timeoutMs: number;
   /** The user whose share of the moments it takes; empty without a login. */
   readonly owner: string;
-  /** Whether the user may lock this key. A repeated attempt locks no others. */
+  /** Whether the user may lock and write this key now. A repeated attempt locks no others, and a commit writes none. */
   mayLock(bucket: string, key: Uint8Array): boolean;
   /** Called when its time is over, even if it has failed before, unless it was committed or rolled back. */
   expired?(): void;

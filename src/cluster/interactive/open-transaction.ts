@@ -184,6 +184,8 @@ export class OpenTransaction implements InteractiveTransaction {
   *#commit(once: Once | undefined): Steps<Result> {
     const { coordinator } = this.#host;
     const writes = this.#openDraft().writes();
+    if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key)))
+      throw new EnvelopeError("FORBIDDEN", "this user has lost the right to write a key of the transaction");
     this.#isCommitting = true;
     if (writes.length > 0) {
       const operations = writes.map(({ bucket, key, value, expiryMs }): TransactionOperation => {

@@ -5,12 +5,14 @@
  *
  * Length: its table has a row for each command.
  */
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { globPrefix } from "../../core/glob.ts";
 import { Right } from "../../record/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../argument-range.ts";
 import { type CommandInfo, scriptKeys } from "../command-info.ts";
+import { NUMBERED_BUCKETS } from "../commands/kit/bucket-steps.ts";
 import { maySubscribe } from "./channel-rights.ts";
 import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
 import type { Principal } from "./principal.ts";
@@ -23,8 +25,8 @@ type Need =
   | { readonly kind: "script" }
   /** On every key among the arguments. */
   | { readonly kind: "keys"; readonly rights: number }
-  /** As `keys`, and on the first of them in the bucket that an option DB names. */
-  | { readonly kind: "copy" }
+  /** On the source in the selected bucket, and on the target in the bucket that has the given number. */
+  | { readonly kind: "copy" | "move" }
   /** On the names of channels as keys of the selected bucket: write to publish, read to subscribe. */
   | { readonly kind: "publish" | "subscribe" | "psubscribe" }
   /** On the selected bucket as a whole. */
@@ -177,7 +179,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   persist: onKeys("persist"),
   rename: onKeys("rename"),
   renamenx: onKeys("rename"),
-  move: onKeys("rename"),
+  move: { kind: "move" },
   copy: { kind: "copy" },
 
   scan: { kind: "pattern", at: 0 },
@@ -239,12 +241,20 @@ const WITH_SUBCOMMANDS: ReadonlySet<string> = new Set(
   [...Object.keys(NEEDS), ...ACTS].filter((name) => name.includes(" ")).map((name) => name.slice(0, name.indexOf(" "))),
 );
 
+type BucketNumbers = Pick<Coordinator, "bucket">;
+
 export type Verdict = "allowed" | "command" | "key" | "channel";
 
 const KEY = new ArgumentRange();
 
-/** Whether the command may run; "key": a key is not permitted, not the command. */
-export function judge(principal: Principal, bucket: string, entry: CommandInfo, request: RequestArguments): Verdict {
+/** Whether the command may run; "key": a key is not permitted, not the command. Without `numbers` each database is itself. */
+export function judge(
+  principal: Principal,
+  bucket: string,
+  entry: CommandInfo,
+  request: RequestArguments,
+  numbers: BucketNumbers | null = null,
+): Verdict {
   const need = needOf(entry, request);
   switch (need.kind) {
     case "nothing":
@@ -259,7 +269,13 @@ export function judge(principal: Principal, bucket: string, entry: CommandInfo, 
     case "keys":
       return mayKeys(principal, need.rights, bucket, entry, request) ? "allowed" : "key";
     case "copy":
-      return mayCopy(principal, bucket, request) ? "allowed" : "key";
+      return mayCopy(principal, bucket, request, numbers) ? "allowed" : "key";
+    case "move":
+      return [bucket, databaseAt(request, 2, numbers)].every((one) =>
+        mayKeys(principal, keyRights("rename"), one, entry, request),
+      )
+        ? "allowed"
+        : "key";
     case "publish":
       return principal.may(Right.write, bucket, KEY.point(request, 1)) ? "allowed" : "channel";
     case "subscribe":
@@ -384,9 +400,21 @@ function lastKeyOf({ keys: [, end] }: CommandInfo, { count }: RequestArguments):
   return end < 0 ? count + end : Math.min(end, count - 1);
 }
 
-function mayCopy(principal: Principal, bucket: string, request: RequestArguments): boolean {
+/** The bucket that has the number in this argument. */
+function databaseAt(request: RequestArguments, index: number, numbers: BucketNumbers | null): string {
+  const number = String(request.integer(index));
+  return NUMBERED_BUCKETS.includes(number) ? (numbers?.bucket(number).selects ?? number) : number;
+}
+
+function mayCopy(
+  principal: Principal,
+  bucket: string,
+  request: RequestArguments,
+  numbers: BucketNumbers | null,
+): boolean {
   let target = bucket;
-  for (let i = 3; i + 1 < request.count; i++) if (request.word(i) === "db") target = request.text(i + 1);
+  for (let i = 3; i + 1 < request.count; i++)
+    if (request.word(i) === "db") target = databaseAt(request, i + 1, numbers);
   return (
     principal.may(keyRights("get"), bucket, KEY.point(request, 1)) &&
     principal.may(keyRights("put"), target, KEY.point(request, 2))

@@ -113,7 +113,7 @@ function dryRun(client: ConnectedClient, request: RequestArguments): void {
   const problem = subcommandProblem(entry, INNER);
   if (problem !== null) return client.replyError(problem);
   const bucket = client.session.bucket.name;
-  const verdict = judge(principal, bucket, entry, INNER);
+  const verdict = judge(principal, bucket, entry, INNER, client.coordinator);
   if (verdict === "allowed") return client.replyOk();
   const key = verdict === "key" ? deniedKey(principal, bucket, entry, INNER) : null;
   const what = verdict === "command" ? `run the '${fullName(entry, INNER)}' command` : "access the whole bucket";

@@ -130,7 +130,7 @@ function argumentsFrom(request: RequestArguments, first: number): Uint8Array[] {
   return Array.from({ length: request.count - first }, (_, i) => request.copy(first + i));
 }
 
-function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
+export function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
   const [what, bytesMax] = kind === "pattern" ? ["pattern", PATTERN_BYTES_MAX] : ["channel", CHANNEL_BYTES_MAX];
   const long = names.find(({ length }) => length > bytesMax);
   return long === undefined ? null : `ERR ${what} of ${long.length} bytes is too large, the limit is ${bytesMax}`;

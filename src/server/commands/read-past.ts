@@ -23,6 +23,17 @@ const FIRST_INNER = 4;
 const INNER = new RequestArguments();
 const NO_READ = "ERR READ AT takes a command that reads keys, such as GET, or SCAN or DBSIZE";
 
+/** Null if this command READ is about the present. */
+export function pastKindOf(request: RequestArguments): PastPoint["kind"] | null {
+  const kind = request.count > 2 ? request.word(2) : "";
+  return kind === "time" || kind === "version" || kind === "snapshot" ? kind : null;
+}
+
+/** Of a command READ. Each argument of its inner command counts as a key. */
+export function pastKeyCount(request: RequestArguments): number {
+  return pastKindOf(request) === null ? 0 : Math.max(1, request.count - FIRST_INNER - 1);
+}
+
 export function readPast(
   client: ConnectedClient,
   request: RequestArguments,

@@ -13,15 +13,15 @@ import type { CommandEntry, CommandHandler, KeyCommand } from "../command-table.
 import type { ReadChoice } from "../session.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../texts.ts";
-import { readPast } from "./read-past.ts";
+import { pastKindOf, readPast } from "./read-past.ts";
 
 const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";
 
 /** `onKeys`: the commands that can run against any source of keys. */
 export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEntry[] {
   const at: CommandHandler = (client, request) => {
-    const kind = request.count > 2 ? request.word(2) : "";
-    if (kind === "time" || kind === "version" || kind === "snapshot") readPast(client, request, kind, onKeys);
+    const kind = pastKindOf(request);
+    if (kind !== null) readPast(client, request, kind, onKeys);
     else read(client, request);
   };
   return [

@@ -58,12 +58,12 @@ function move(client: CommandClient, request: RequestArguments): void {
   transfer(client, { type: CommandType.rename, modifiers: MODIFIER_NX, key, value: key, toBucket });
 }
 
-/** The bucket with this number, in which the client may run the command too. Null: the error has been replied. */
+/** The bucket with this number. Null: the error has been replied. */
 function databaseAt(client: CommandClient, request: RequestArguments, index: number): string | null {
   const number = request.integer(index);
   if (number === null) client.replyError(NOT_AN_INTEGER);
   else if (number < 0n || number >= DATABASES) client.replyError("ERR DB index is out of range");
-  else if (client.otherBucket !== undefined) return client.otherBucket(String(number), request);
+  else if (client.numberedBucket !== undefined) return client.numberedBucket(String(number));
   else if (String(number) === client.bucketName) return client.bucketName;
   else client.replyError("ERR a script cannot copy or move a key to another database");
   return null;

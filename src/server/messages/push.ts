@@ -9,6 +9,8 @@ export interface Receiver {
   readonly isGone: boolean;
   readonly session: Session;
   readonly login: { readonly principal: Principal };
+  /** `open`: the interactive transaction since BEGIN. */
+  readonly transactions: { readonly open: object | null };
   readonly isSubscribed: boolean;
   /** Sends a message after the replies to all earlier commands, even with CLIENT REPLY OFF. */
   push(message: Push): void;

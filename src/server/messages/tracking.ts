@@ -82,6 +82,11 @@ export class Tracking implements KeyEventSink {
     const keys = isRead || isWrite ? keysOf(entry, request, isScript) : [];
     if (keys.length === 0) return execute();
     const bucket = tracker.client.session.bucket.name;
+    if (isRead && tracker.client.transactions.open !== null) {
+      // The value may be older than the registration, or an own write that is never committed.
+      execute();
+      return keys.length > COMMAND_KEYS_MAX ? this.#invalidateAll(tracker) : tracker.invalidate(keys);
+    }
     const isReported = this.#events.isCovered && keys.length <= COMMAND_KEYS_MAX;
     if (isRead) tracker.readBuckets.add(bucket);
     if (isRead && isReported && tracker.options.mode !== "bcast") for (const key of keys) this.keys.add(tracker, key);

@@ -7,7 +7,7 @@ import type { InteractiveTransaction } from "../../cluster/interactive/interacti
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { errorResult, type Result } from "../../record/result.ts";
 import {
   type Condition,
   encodeTransaction,
@@ -137,7 +137,10 @@ export class ClientTransactions implements TransactionState {
     this.#run = run;
     const first = session.bucket;
     this.gathering = run;
-    for (const request of requests) this.#gather(run, request);
+    // Commands such as COMMAND DOCS reply at once, and with much more than they ask.
+    const { outputBytesMax } = client.limits;
+    const isTooLarge = (): boolean => run.replies.unsentBytes > outputBytesMax;
+    for (const request of requests) if (!isTooLarge()) this.#gather(run, request);
     this.gathering = null;
     const last = session.bucket;
     if (last !== first) {
@@ -146,7 +149,12 @@ export class ClientTransactions implements TransactionState {
       run.effects.push(() => client.isGone || client.useBucket(last));
     }
     const { steps } = run;
-    if (steps.length + conditions.length === 0) run.decided();
+    if (isTooLarge())
+      run.resolve(
+        0,
+        errorResult("TOO_LARGE", `the replies take more than ${outputBytesMax} bytes; nothing was written`),
+      );
+    else if (steps.length + conditions.length === 0) run.decided();
     else if (steps.every((step) => step.kind !== "script")) {
       coordinator.transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
     } else {

@@ -11,7 +11,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
 import { actDetails } from "../access/act-details.ts";
 import { describeAct, fullName, isAct, judge } from "../access/command-rights.ts";
-import { ANYBODY, type Principal } from "../access/principal.ts";
+import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
@@ -58,8 +58,6 @@ export class CommandIntake {
   readonly #replies: ReplyStream;
   /** The command that waits for its turn: an exclusive one, or an act that is being recorded. */
   #waiting: CommandEntry | null = null;
-  /** With whose rights it came. */
-  #judgedAs: Principal = ANYBODY;
   #exclusive = false;
   #isAfterScript = false;
   #recording = false;
@@ -125,12 +123,6 @@ export class CommandIntake {
     else this.#handle(entry, request);
   }
 
-  /** Whether the running command is allowed in another bucket too. If not, it has been answered. */
-  isPermittedIn(bucket: string, request: RequestArguments): boolean {
-    const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
-    return this.#client.login.principal === ANYBODY || this.#isPermitted(entry, request, bucket);
-  }
-
   #execute(request: RequestArguments): void {
     this.commandCount += 1;
     const { bytes, count } = request;
@@ -156,7 +148,8 @@ export class CommandIntake {
     }
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry))) this.#wait(entry);
+    else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry)))
+      this.#waiting = entry;
     else this.#run(entry, request);
   }
 
@@ -183,7 +176,7 @@ export class CommandIntake {
   }
 
   #recordFirst(entry: CommandEntry, request: RequestArguments): void {
-    this.#wait(entry);
+    this.#waiting = entry;
     this.#recording = true;
     const name = describeAct(entry, request) ?? entry.name;
     const recorded = (act: RecordedAct | null): void => {
@@ -234,9 +227,10 @@ export class CommandIntake {
   }
 
   /** False: it has been answered that it is not allowed. */
-  #isPermitted(entry: CommandEntry, request: RequestArguments, bucket = this.#client.transactions.bucketName): boolean {
+  #isPermitted(entry: CommandEntry, request: RequestArguments): boolean {
+    const bucket = this.#client.transactions.bucketName;
     const { principal } = this.#client.login;
-    const verdict = judge(principal, bucket, entry, request);
+    const verdict = judge(principal, bucket, entry, request, this.#client.coordinator);
     if (verdict === "allowed") return true;
     const name = fullName(entry, request);
     const isTooMuch = this.#client.login.refused(describeAct(entry, request) ?? name, bucket, verdict);
@@ -274,16 +268,11 @@ export class CommandIntake {
     if (name !== "client" && !this.#client.transactions.isQueueing) tracker.isCachingChosen = false;
   }
 
-  #wait(entry: CommandEntry): void {
-    this.#waiting = entry;
-    this.#judgedAs = this.#client.login.principal;
-  }
-
   /** What was allowed when the command came may not be so any more. */
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
     const isRecorded = this.#act !== null;
     this.#beginAct();
-    if (this.#client.login.principal === this.#judgedAs || this.#isPermitted(entry, request)) this.#run(entry, request);
+    if (this.#client.login.principal === ANYBODY || this.#isPermitted(entry, request)) this.#run(entry, request);
     else this.#afterSilence();
     // Later commands must see the effect of an act.
     this.#exclusive ||= isRecorded;

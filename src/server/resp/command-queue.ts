@@ -6,6 +6,7 @@ import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { QueuedCommands } from "../command-client.ts";
 import type { CommandInfo } from "../command-info.ts";
+import { pastKeyCount } from "../commands/read-past.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
 const COMMAND_BYTES = 256;
@@ -14,6 +15,10 @@ export const QUEUED_COMMANDS_MAX = 32_768;
 /** A name, and a key and a value for each operation. */
 const ARGUMENTS_MAX = 3 * TRANSACTION_KEYS_MAX;
 const MANY_KEYS_QUEUED = `ERR too many arguments for a transaction, the limit is ${ARGUMENTS_MAX}`;
+
+/** Reads of the past are no part of the transaction, so its limit on values does not cover them. */
+const PAST_KEYS_MAX = 64;
+const MANY_PAST_KEYS = `ERR a transaction reads at most ${PAST_KEYS_MAX} keys of the past`;
 
 export class CommandQueue implements QueuedCommands {
   readonly requests: RequestArguments[] = [];
@@ -26,6 +31,7 @@ export class CommandQueue implements QueuedCommands {
   /** Bytes of memory that all of it takes. */
   heldBytes = 0;
   #argumentCount = 0;
+  #pastKeyCount = 0;
   readonly #bytesMax: number;
 
   constructor(bytesMax: number) {
@@ -46,6 +52,8 @@ export class CommandQueue implements QueuedCommands {
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
     if (entry.exclusive && !selectsBucket(entry))
       return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than single keys`;
+    if (entry.name === "read") this.#pastKeyCount += pastKeyCount(request);
+    if (this.#pastKeyCount > PAST_KEYS_MAX) return MANY_PAST_KEYS;
     this.#argumentCount += request.count;
     if (this.#argumentCount > ARGUMENTS_MAX) return MANY_KEYS_QUEUED;
     if (this.requests.length >= QUEUED_COMMANDS_MAX)

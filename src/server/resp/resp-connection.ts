@@ -352,9 +352,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     else this.coordinator.transact(session.ordering, session.bucket, transaction, this, tag);
   }
 
-  otherBucket(name: string, request: RequestArguments): string | null {
-    const bucket = this.coordinator.bucket(name).selects ?? name;
-    return this.#intake.isPermittedIn(bucket, request) ? bucket : null;
+  numberedBucket(number: string): string {
+    return this.coordinator.bucket(number).selects ?? number;
   }
 
   useBucket(bucket: BucketRef): void {

@@ -7,6 +7,7 @@ import { Table } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { NUMBERED_BUCKETS, numberedBucket } from "../commands/kit/bucket-steps.ts";
+import { lengthProblem } from "../commands/pubsub.ts";
 import { scanOptions } from "../commands/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity } from "../texts.ts";
 import { bytesOf, stringOf } from "./byte-strings.ts";
@@ -57,6 +58,8 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
 function publish(program: ScriptProgram, request: RequestArguments, isSharded: boolean): Value {
   const { host, bucketName: bucket } = program.client;
   const message = { bucket, channel: request.copy(1), payload: request.copy(2), isSharded };
+  const problem = lengthProblem("channel", [message.channel]);
+  if (problem !== null) return errorTable(problem);
   program.afterCommit(message.channel.length + message.payload.length, () => host.channels.publish(message));
   return host.channels.receiverCount(message);
 }
