@@ -126,7 +126,7 @@ function writePart(
   const recordKey = context.command.key();
   const writes = (sent.length > 0 ? sent : lock.staged).filter(({ position }) => {
     const locked = lock.keys[position];
-    // A moment before the fence must see the whole transaction.
+    // A moment before the fence must see the whole transaction. Replicas may differ here, but only such a pin reads the bucket.
     return (
       locked !== undefined && (!context.fences.has(locked.bucket) || context.store.pins.holdsFenced(locked.bucket))
     );

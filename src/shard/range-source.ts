@@ -20,6 +20,7 @@ import { BUCKET_BYTES, tableKeyBucket } from "../storage/block-format.ts";
 import { dropRule } from "../storage/job.ts";
 import type { KeyRange } from "../storage/key-ranges.ts";
 import { Survivors, tombstoneExpiry } from "../storage/survivors.ts";
+import { LateWrites } from "./late-writes.ts";
 import { keepingRule } from "./past/keeping-rule.ts";
 import type { Quarantine } from "./quarantine.ts";
 import type { Snapshot } from "./snapshots.ts";
@@ -42,6 +43,7 @@ interface Place {
 interface Source {
   readonly ranges: readonly KeyRange[];
   readonly snapshot: Snapshot;
+  readonly late: LateWrites;
   readonly index: LogIndex;
   /** The last piece, its start, and that of the next one; null if there is no next one. */
   ordinal: number;
@@ -70,9 +72,11 @@ export class RangeSources {
     this.#lastId += 1;
     const usedMs = this.#clock.monotonicMs();
     const next = startOf(ranges, 0);
+    const late = new LateWrites(store.lastStamp);
     this.#sources.set(this.#lastId, {
       ranges,
-      snapshot: store.snapshot(),
+      snapshot: store.snapshots.take(store.lastStamp, late),
+      late,
       index,
       ordinal: -1,
       from: null,
@@ -136,17 +140,18 @@ export class RangeSources {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }
-      if (survivors === null) this.#takeKey(cursor, source.snapshot);
-      else this.#takeVersions(cursor, source.snapshot, survivors);
+      if (survivors === null) this.#takeKey(cursor, source.late);
+      else this.#takeVersions(cursor, source.late, survivors);
     }
     source.next = null;
     return writer.end(true);
   }
 
   /** Takes the surviving versions of the current key up to the snapshot, and moves on to the next key. */
-  #takeVersions(cursor: VersionCursor, { stamp }: Snapshot, survivors: Survivors): void {
+  #takeVersions(cursor: VersionCursor, late: LateWrites, survivors: Survivors): void {
     const { bucket } = cursor;
     const key = cursor.key.slice();
+    const stamp = late.stampFor(bucket, key);
     for (; cursor.valid && compareUserKeys(cursor.bucket, cursor.key, bucket, key) === 0; cursor.next()) {
       const { stampHigh, stampLow, origin } = cursor;
       const fate = compareStamps(stampHigh, stampLow, stamp.high, stamp.low) > 0 ? "drop" : survivors.fateOf(cursor);
@@ -159,9 +164,10 @@ export class RangeSources {
   }
 
   /** Takes the newest version of the current key as of the snapshot, if it is a value, and moves on to the next key. */
-  #takeKey(cursor: VersionCursor, { stamp }: Snapshot): void {
+  #takeKey(cursor: VersionCursor, late: LateWrites): void {
     const { bucket } = cursor;
     const key = cursor.key.slice();
+    const stamp = late.stampFor(bucket, key);
     let isFound = false;
     for (; cursor.valid && compareUserKeys(cursor.bucket, cursor.key, bucket, key) === 0; cursor.next()) {
       if (isFound || compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0) continue;

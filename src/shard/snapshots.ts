@@ -14,6 +14,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { compareStamps, type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Retention } from "../storage/retention.ts";
+import type { LateWrites } from "./late-writes.ts";
 
 export interface SnapshotLimits {
   readonly snapshotsMax: number;
@@ -38,6 +39,7 @@ interface Taken {
   readonly stamp: Stamp;
   readonly nowMs: number;
   readonly takenMs: number;
+  readonly late: LateWrites | null;
 }
 
 export class Snapshots {
@@ -78,8 +80,8 @@ export class Snapshots {
     return this.#from !== null;
   }
 
-  /** A snapshot at the last applied stamp. Throws OVERLOADED if there are too many. */
-  take(stamp: Stamp): Snapshot {
+  /** A snapshot at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many. */
+  take(stamp: Stamp, late: LateWrites | null = null): Snapshot {
     this.#endOld();
     if (this.#live.length >= this.#limits.snapshotsMax) {
       throw new EnvelopeError(
@@ -88,7 +90,7 @@ export class Snapshots {
       );
     }
     const nowMs = Math.max(this.#clock.wallMs(), stampMilliseconds(stamp.high, stamp.low));
-    const taken: Taken = { stamp, nowMs, takenMs: this.#clock.monotonicMs() };
+    const taken: Taken = { stamp, nowMs, takenMs: this.#clock.monotonicMs(), late };
     this.#live.push(taken);
     this.#changed();
     return { stamp, nowMs, release: () => this.#release(taken) };
@@ -103,6 +105,11 @@ export class Snapshots {
     this.#from =
       stamp === null ? null : compareStamps(stamp.high, stamp.low, floor.high, floor.low) > 0 ? stamp : floor;
     this.#changed();
+  }
+
+  /** A two-phase commit writes this key. */
+  noteCommitted(stamp: Stamp, bucket: number, key: Uint8Array): void {
+    for (const { late } of this.#live) late?.note(stamp, bucket, key);
   }
 
   /** The data have been replaced, so no earlier moment is readable any more. */
@@ -135,7 +142,8 @@ export class Snapshots {
   /** The versions that a job beginning now has to keep. */
   retention(): Retention {
     this.#endOld();
-    return { snapshots: this.#live.map(({ stamp }) => stamp), from: this.#from };
+    const stamps = this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
+    return { snapshots: stamps.sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)), from: this.#from };
   }
 
   /** Keys that expired at or before this moment are invisible to all readers of the past. */

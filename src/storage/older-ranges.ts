@@ -4,7 +4,7 @@
  * another thread can use.
  *
  * The state at the start is sufficient. Later tables are either rewritten from present ones, or flushed from a memtable whose
- * stamps are newer than those of all tables. Any thread.
+ * versions are newer than those of the same keys in all tables. Any thread.
  */
 import { compareBytes } from "../core/bytes.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";

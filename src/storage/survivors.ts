@@ -13,8 +13,10 @@
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
  */
+import { isUserBucket, SYSTEM_BUCKET } from "../core/ids.ts";
 import { isAbove, stampMs } from "../core/stamp-order.ts";
 import type { Stamp } from "../core/stamp.ts";
+import { isCommitKey } from "../record/commit-format.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import type { DropRule } from "./job.ts";
 import { CUT_MARK_EXPIRY, isCutMark, isInSnapshot, isReadBefore } from "./retention.ts";
@@ -93,7 +95,7 @@ export class Survivors {
     const newer = { high: this.#stampHigh, low: this.#stampLow };
     const { snapshots, from } = this.#rule.retention;
     const isRead = isInSnapshot(snapshots, { high: version.stampHigh, low: version.stampLow }, newer);
-    const isArchived = from !== null && isAbove(newer, from);
+    const isArchived = from !== null && isAbove(newer, from) && hasPast(version);
     if (!isRead && (this.#isCut || !(isArchived || this.#isInHistory(newer)))) return "drop";
     // The archive reads between two snapshots, so each such span needs its own mark.
     if (isArchived) this.#isCut = false;
@@ -107,6 +109,11 @@ export class Survivors {
   #isInHistory(stamp: Stamp): boolean {
     return this.#historyStart !== null && isAbove(stamp, this.#historyStart);
   }
+}
+
+/** Sessions, feeds and the records of commits are rewritten all the time, and the archive reads none of them. */
+function hasPast({ bucket, key }: VersionCursor): boolean {
+  return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket);
 }
 
 /** The expiry of the tombstone that takes the place of a version. */

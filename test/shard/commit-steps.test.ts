@@ -1,8 +1,10 @@
 /** The steps of a two-phase commit in one shard, in the orders that lost and late messages cause. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../src/core/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { ZERO_STAMP } from "../../src/core/stamp.ts";
+import { encodeWhole } from "../../src/core/whole-message.ts";
+import { SET_BUCKET } from "../../src/record/bucket-settings-format.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import {
   checkCommitStep,
@@ -15,11 +17,17 @@ import {
   Manner,
   Wanted,
 } from "../../src/record/commit-format.ts";
+import { PIN_MOMENT } from "../../src/record/pin-format.ts";
 import { integerResult, NIL, OK } from "../../src/record/result.ts";
+import { repair, Replicas } from "./replicas.ts";
 import { LARGE_VALUES, separated } from "./separation-kit.ts";
 import { BUCKET, put, ShardHarness } from "./shard-harness.ts";
 
 const STREAM = 7;
+const HOUR_MS = 3_600_000;
+const system = (type, format, fields) => ({ type, bucket: 0, key: EMPTY_BYTES, value: encodeWhole(format, fields) });
+const keep = (historyMs) =>
+  system(CommandType.setBucket, SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs, changesMs: HOUR_MS });
 const step = (type, value) => ({ type, bucket: 0, key: commitKey(STREAM, 0), value });
 const writesOf = (value) => [{ position: 0, value: utf8(value), expiryMs: 0 }];
 const keys = [{ bucket: BUCKET, key: utf8("k"), isExclusive: true, wanted: Wanted.value, addedBytes: 0, mark: null }];
@@ -105,4 +113,45 @@ test("a step that is cut short is refused before it reaches a log", () => {
     for (let end = 0; end < value.length; end++)
       expect(() => checkCommitStep(type, key, value.subarray(0, end))).toThrow(EnvelopeError);
   }
+});
+
+test.each([0, HOUR_MS])("a finish during a repair is applied once, with a history of %d ms", (historyMs) => {
+  using replicas = new Replicas(2);
+  const [whole, broken] = replicas.all;
+  replicas.write(keep(historyMs));
+  broken.maintain("flush");
+  replicas.write(put("k", "old"), ...Array.from({ length: 20 }, (_, i) => put(`l${i}`, "v".repeat(100))));
+  broken.maintain("flush");
+  broken.damage(/\.sst$/, 1, 0.25);
+  replicas.reopen(broken);
+  broken.maintain("compact");
+  replicas.write(lock(1));
+  const decided = replicas.stamps.next();
+  replicas.write({ ...put("later", "v"), bucket: BUCKET + 1 });
+  let steps = 0;
+  const outcome = repair(whole, broken, 0, () => {
+    // The source has just been opened.
+    if (++steps !== 2) return;
+    replicas.write(finish(1, decided, "new"));
+    whole.maintain("compact");
+  });
+  expect(outcome).toBe("repaired");
+  broken.settle();
+  const key = utf8("k");
+  for (const read of [
+    { type: "feed", bucket: BUCKET, prefix: key, isExact: true, withPrevious: true, after: 0 },
+    { type: "past", bucket: BUCKET, query: { kind: "versions", key, before: null, entriesMax: 9, bytesMax: 999 } },
+  ]) {
+    expect(broken.read(read)).toEqual(whole.read(read));
+  }
+});
+
+test("the pin of an archive keeps no replaced locks, decisions or heads of feeds", () => {
+  using shard = new ShardHarness();
+  const holders = [{ holder: 3, leaseMs: HOUR_MS, keepsLater: true }];
+  shard.run(keep(0), system(CommandType.pinMoment, PIN_MOMENT, { stamp: shard.stamps.next(), holders }));
+  for (let i = 1; i <= 50; i++) shard.run(lock(i), decide(i, `${i}`));
+  shard.maintain("compact");
+  // Versions and changes; the settings, the pin, the last decision and the head.
+  expect(shard.stats().tableEntries).toBe(2 * 50 + 4);
 });
