@@ -26,8 +26,8 @@ import { logEverywhere, renewCommand } from "./pin-commands.ts";
 const PAUSE_MS = 50;
 const PAUSE_TRIPS = 4;
 const RETRY_MS = 20;
-/** Holders of one moment, which keeps its command small. */
-const HOLDERS_MAX = 512;
+/** Holders of one moment. The smallest memtable must have room for so many durable pins (shard/past/apply-pins.ts). */
+const HOLDERS_MAX = 256;
 const WAITING_MAX = 65_536;
 
 const TOO_MANY = errorResult(
