@@ -1,0 +1,30 @@
+/**
+ * A data directory of commit 2613755 opens whole. It has two shards, and its process was killed. The same commands ran twice, with
+ * the tags {table} and {log}, and a MERGE between them: SET with and without expiry, INCRBY and APPEND in MULTI, RENAME and DEL.
+ * The bucket `emptied` got a key before and after a FLUSHDB.
+ */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { temporaryDirectory } from "../cli/run-main.ts";
+import { cli, contents, serve } from "../transfer/served-database.ts";
+
+const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
+  ["count=7", "expiring=e@7258118400000", `long=${"v".repeat(5000)}`, "renamed=ab"].map((line) => tag + line),
+);
+
+test("a directory from before commits over shards keeps its keys, and takes the new records", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-2613755.tar.gz")).bytes()).extract(path);
+  {
+    await using server = await serve({ path });
+    expect(await contents(server.database, "0")).toEqual(WRITTEN);
+    expect(await contents(server.database, "emptied")).toEqual(["after=1"]);
+    expect(await server.ask("BUCKET", "ALTER", "0", "HISTORY", "1h", "CHANGES", "1h")).toBe("OK");
+    expect(await server.ask("MSETNX", ..."a1b2c3d4")).toBe("1");
+    expect(await server.ask("MERGE")).toBe("OK");
+  }
+  expect(await cli("verify", path)).toMatchObject({ code: 0 });
+  await using reopened = await serve({ path });
+  expect(await contents(reopened.database, "0")).toEqual(["a=1", "b=2", "c=3", "d=4", ...WRITTEN]);
+}, 30_000);
