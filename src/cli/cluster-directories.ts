@@ -8,6 +8,9 @@ import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from
 import { settingsOf } from "./node.ts";
 import { textTable } from "./text-table.ts";
 
+const PARTIAL_TRANSACTIONS =
+  "If this node was behind the others, it may have only a part of the last transactions over several shards.\n";
+
 export interface RecoverOptions {
   /** Name of the directory's node. */
   readonly name: string;
@@ -27,6 +30,7 @@ export async function recoverCluster({ name, directory, configFile, isDryRun }: 
   const work = isDryRun ? lookAtDirectory : recoverDirectory;
   const shards = await work(settings, name, environment).finally(letGo);
   process.stdout.write(`${textTable([["shard", "last entry", "newest write", ""], ...shards.map(cellsOf)])}\n\n`);
+  if (shards.length > 1) process.stdout.write(PARTIAL_TRANSACTIONS);
   if (isDryRun) {
     process.stdout.write("nothing was changed\n");
     return shards.some(({ objection }) => objection !== null) ? 1 : 0;
