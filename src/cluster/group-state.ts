@@ -172,6 +172,10 @@ export abstract class GroupState {
     return { high, low };
   }
 
+  get changeCount(): number {
+    return this.core?.proposer.changeCount ?? 0;
+  }
+
   /** Later commands get larger stamps than this one. */
   observeStamp({ high, low }: Stamp): void {
     this.core?.proposer.clock.observe(high, low);

@@ -26,6 +26,8 @@ const NOT_PROPOSED = errorResult(
 );
 
 export class Proposer {
+  /** Proposed commands, without those about pins. */
+  changeCount = 0;
   /** Above every stamp of the log before the first write is taken. */
   readonly clock = new HybridClock();
   readonly #raft: Raft;
@@ -84,6 +86,7 @@ export class Proposer {
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
     const ordinal = this.#batch.add(write, durability, this.#turnWallMs());
     this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
+    if (write.type !== CommandType.pinMoment && write.type !== CommandType.renewPins) this.changeCount += 1;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
     const entry = this.#entry;
     // Only the result of a plain put is known before it is applied.

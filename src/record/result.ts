@@ -78,6 +78,8 @@ export interface EntriesResult {
   readonly entries: readonly ScanEntry[];
   /** Whether the scan stopped early and continues after the last entry. */
   readonly isCut: boolean;
+  /** The bytes stay valid after the call that delivers the result. Never encoded. */
+  readonly isOwned?: boolean;
 }
 
 export interface ScanEntry {

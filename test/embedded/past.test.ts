@@ -38,6 +38,19 @@ test.each([
   }
 });
 
+test("a write between the first pages of a scan and its moment is seen whole or not at all", async () => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const bucket = db.bucket<number>("0");
+  await bucket.putMany(KEYS.map((key) => [key, 0]));
+  for (let round = 1; round <= 4; round++) {
+    const scanned = Array.fromAsync(bucket.scan({ timeoutMs: 30_000 }), ({ value }) => value);
+    for (let turn = 1; turn < round; turn++) await new Promise(setImmediate);
+    await bucket.batch().put(KEYS[0]!, round).put(KEYS.at(-1)!, round).commit();
+    const values = await scanned;
+    expect(values[0]).toBe(values.at(-1)!);
+  }
+});
+
 test("concurrent snapshots share a moment, and moments are limited", async () => {
   await using db = await open({ path: ":memory:", shards: 2, snapshotsMax: 2 });
   const shared = await Promise.all(Array.from({ length: 100 }, () => db.snapshot()));

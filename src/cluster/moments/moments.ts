@@ -63,6 +63,8 @@ export interface Moments {
   readonly isLocal: boolean;
   /** Whether scans of all shards that begin in this instant see one moment, without taking it. */
   readonly readsTogether: boolean;
+  /** On the only node, no key is written while this stays the same. */
+  readonly changeCount: number;
   /** The state of all shards at one instant between the call and the answer. */
   take(options: TakeOptions, done: (moment: Moment | Failure) => void): void;
   /** Begins the lease anew; ok or HISTORY_GONE. */

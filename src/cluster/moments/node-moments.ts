@@ -67,6 +67,10 @@ export class NodeMoments implements Moments {
     return this.#node.members.list().length === 1;
   }
 
+  get changeCount(): number {
+    return this.#node.lanes.reduce((sum, { group }) => sum + group.changeCount, 0);
+  }
+
   get readsTogether(): boolean {
     const { lanes } = this.#node;
     if (lanes.length === 1) return true;

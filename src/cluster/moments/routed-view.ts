@@ -44,7 +44,8 @@ export class RoutedView implements PastView {
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
     if (since !== null && isAbove(since, stamp)) return done(BACKWARDS);
     const taken = onPage(done, ({ entries, next }) => {
-      if (entries.length > 0 || next === null) return done({ kind: "entries", entries, isCut: next !== null });
+      if (entries.length > 0 || next === null)
+        return done({ kind: "entries", entries, isCut: next !== null, isOwned: true });
       const bound = { key: next.slice(), isInclusive: false };
       this.scan(bucket, shard, scan.isReverse ? { ...scan, upper: bound } : { ...scan, lower: bound }, waiter, tag);
     });
@@ -69,10 +70,10 @@ export class RoutedView implements PastView {
   }
 }
 
-/** Takes a shard's answer: a page or an error. */
+/** Takes a shard's answer: a page or an error. The page is copied once, which costs less than a copy of each entry. */
 export function onPage(failed: Done, taken: (page: PastPage) => void): Done {
   return (result) => {
-    const page = result.kind === "bytes" ? decodeWhole(PAST_PAGE, result.bytes) : null;
+    const page = result.kind === "bytes" ? decodeWhole(PAST_PAGE, new Uint8Array(result.bytes)) : null;
     if (page !== null) taken(page);
     else failed(result.kind === "error" ? result : NO_PAGE);
   };

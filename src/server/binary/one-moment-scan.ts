@@ -1,11 +1,14 @@
 /**
  * The pages of an ordinary scan on a single node, all of one moment. Most scans end with the first page of each shard, and these
- * are read in one instant. A longer scan takes a moment and begins again, before anything has been sent. If it gets no moment or
- * outlives it, it continues in the present, because a scan that has not asked for a snapshot must not fail for one. Main thread only.
+ * are read in one instant. A longer scan takes a moment before anything has been sent, and reads these pages again only if they
+ * may have changed meanwhile. If it gets no moment or outlives it, it continues in the present, because a scan that has not asked
+ * for a snapshot must not fail for one. Main thread only.
  */
 import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
+import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
+import { detached } from "./scan-stream.ts";
 
 /** All scans together count as one user, so that they leave room for snapshots. No user's name has a space. */
 const OWNER = "all scans";
@@ -35,7 +38,7 @@ export class OneMomentScan {
     this.#first = null;
     const all: Waiter = { resolve: (of, result) => first[of]!.waiter.resolve(first[of]!.tag, result) };
     if (this.#coordinator.moments.readsTogether) this.#beginInPresent(bucket, scan, all);
-    else this.#beginAtMoment(bucket, scan, all);
+    else this.#takeMoment(() => this.#readAll(bucket, scan, all));
   }
 
   /** Call it when no question is open any more. */
@@ -45,25 +48,46 @@ export class OneMomentScan {
   }
 
   #beginInPresent(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
-    const results = new Map<number, Result>();
+    const coordinator = this.#coordinator;
+    const { changeCount } = coordinator.moments;
+    const pages = new Map<number, Result>();
     let isWhole = true;
+    const deliver = (): void => {
+      for (const [shard, page] of pages) waiter.resolve(shard, page);
+    };
     const resolve = (shard: number, result: Result): void => {
       isWhole &&= result.kind !== "entries" || !result.isCut || result.entries.length >= this.#limit;
-      const mustKeep = isWhole && results.size + 1 < this.shardCount;
-      results.set(shard, mustKeep ? copied(result) : result);
-      if (results.size < this.shardCount) return;
-      if (!isWhole) return this.#beginAtMoment(bucket, scan, waiter);
-      for (const [of, page] of results) waiter.resolve(of, page);
+      pages.set(shard, owned(result));
+      if (pages.size < this.shardCount) return;
+      if (isWhole) return deliver();
+      this.#takeMoment(() => {
+        const isSame =
+          coordinator.moments.changeCount === changeCount &&
+          ![...pages.values()].some((page) => this.#hasExpired(bucket, page));
+        if (isSame) deliver();
+        else this.#readAll(bucket, scan, waiter);
+      });
     };
-    for (let shard = 0; shard < this.shardCount; shard++)
-      this.#coordinator.scan(bucket, shard, scan, { resolve }, shard);
+    for (let shard = 0; shard < this.shardCount; shard++) coordinator.scan(bucket, shard, scan, { resolve }, shard);
   }
 
-  #beginAtMoment(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
+  #hasExpired(bucket: BucketRef, page: Result): boolean {
+    if (page.kind !== "entries") return false;
+    const first = page.entries.find(({ expiryMs }) => expiryMs !== 0);
+    if (first === undefined) return false;
+    const nowMs = this.#coordinator.timeOf(bucket, rangeOf(first.key));
+    return page.entries.some(({ expiryMs }) => expiryMs !== 0 && expiryMs <= nowMs);
+  }
+
+  #takeMoment(then: () => void): void {
     this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER }, (taken) => {
       if (!("kind" in taken)) this.#moment = taken;
-      for (let shard = 0; shard < this.shardCount; shard++) this.#read(bucket, shard, scan, waiter, shard);
+      then();
     });
+  }
+
+  #readAll(bucket: BucketRef, scan: ShardScan, waiter: Waiter): void {
+    for (let shard = 0; shard < this.shardCount; shard++) this.#read(bucket, shard, scan, waiter, shard);
   }
 
   #read(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
@@ -77,12 +101,7 @@ export class OneMomentScan {
   }
 }
 
-function copied(result: Result): Result {
+function owned(result: Result): Result {
   if (result.kind !== "entries") return result;
-  const entries = result.entries.map(({ key, expiryMs, value }) => ({
-    key: key.slice(),
-    expiryMs,
-    value: value.slice(),
-  }));
-  return { ...result, entries };
+  return { kind: "entries", entries: result.entries.map(detached), isCut: result.isCut, isOwned: true };
 }

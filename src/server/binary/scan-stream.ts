@@ -121,8 +121,9 @@ export class ScanStream implements Waiter {
       this.stop();
       return;
     }
-    const { entries, isCut } = result.kind === "entries" ? result : NOTHING;
-    source.entries = entries.map(this.#scan.type === "scanAt" ? replyEntry : detached);
+    const { entries, isCut, isOwned = false } = result.kind === "entries" ? result : NOTHING;
+    if (this.#scan.type === "scanAt") source.entries = entries.map(replyEntry);
+    else source.entries = entries.map(isOwned ? withoutVersion : detached);
     source.place = 0;
     source.byteCount = source.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     source.isCut = isCut;
@@ -215,8 +216,12 @@ export class ScanStream implements Waiter {
 
 const NOTHING: EntriesResult = { kind: "entries", entries: [], isCut: false };
 
+function withoutVersion({ key, expiryMs, value }: ScanEntry): ScanReplyEntry {
+  return { key, expiryMs, value };
+}
+
 /** Copies the entry, because the result is valid only during the call. */
-function detached({ key, expiryMs, value }: ScanReplyEntry): ScanReplyEntry {
+export function detached({ key, expiryMs, value }: ScanReplyEntry): ScanReplyEntry {
   return { key: key.slice(), expiryMs, value: value.slice() };
 }
 
