@@ -71,6 +71,7 @@ export class ClientPort implements BinaryPort, RespPort {
   readonly startedMs: number;
   /** Redis's tuning settings that clients have set (redis-tuning.ts). */
   readonly tuning = new Map<string, string>();
+  maxMemoryBytes = 0;
   /** The last listening address. */
   address = "";
   /** Number of RANDOMKEY commands. */

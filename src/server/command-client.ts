@@ -118,6 +118,8 @@ export interface TransactionState {
   readonly isGathering: boolean;
   /** Makes a script a step of the transaction that is being gathered. */
   gatherScript(invocation: Invocation, done: (result: Result) => void): void;
+  /** Adds work for the time after the commit. Each piece begins when the one before has called `next`. */
+  gatherSequel(sequel: (next: () => void) => void): void;
   beginQueue(): void;
   /** Takes what was queued; null: MULTI was not sent. */
   endQueue(): QueuedCommands | null;
@@ -213,6 +215,8 @@ export interface CommandPort {
   readonly commandCount: number;
   /** Settings of Redis that change nothing here, as clients have set them. */
   readonly tuning: Map<string, string>;
+  /** Redis's `maxmemory`. Any value but 0 is exceeded (max-memory.ts). */
+  maxMemoryBytes: number;
   readonly operations: Operations;
   /** RANDOMKEYs so far. */
   samplesAsked: number;

@@ -32,6 +32,7 @@ import { SENTINEL_COMMANDS } from "./commands/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/snapshots.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
+import { SWAP_COMMANDS } from "./commands/swap.ts";
 import { TRANSACTION_COMMANDS } from "./commands/transactions.ts";
 import { TOKEN_COMMANDS } from "./commands/tokens.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
@@ -57,6 +58,7 @@ const ALL: readonly CommandEntry[] = [
   ...INTERACTIVE_COMMANDS,
   ...SCAN_COMMANDS,
   ...BUCKET_COMMANDS,
+  ...SWAP_COMMANDS,
   ...CONNECTION_COMMANDS,
   ...LOGIN_COMMANDS,
   ...readCommands(COMMANDS_ON_KEYS),

@@ -188,6 +188,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   randomkey: onBucket("scan"),
   flushdb: onBucket("emptyBucket"),
   flushall: { kind: "everywhere", rights: bucketRights("emptyBucket") },
+  swapdb: { kind: "everywhere", rights: bucketRights("emptyBucket") | keyRights("rename") },
   /** Checked for the bucket that has the number. */
   select: LOGIN,
   use: { kind: "seen", at: 1 },
@@ -216,6 +217,7 @@ const ACTS: ReadonlySet<string> = new Set([
     "bucket number",
     "flushdb",
     "flushall",
+    "swapdb",
     "flush",
     "merge",
     "debug",

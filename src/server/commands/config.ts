@@ -12,76 +12,99 @@ import { NO_OPTIONS, passwordOf } from "../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./kit/live-settings.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { echo, SYNTAX } from "../texts.ts";
-import { mapOf, reply, replyWhenDone } from "./kit/replies.ts";
+import { changing, reading } from "./kit/after-commit.ts";
+import { type Done, mapOf, type ReplyValue } from "./kit/replies.ts";
 
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
   containerCommand("config", "Settings of this node, under their own names and under Redis's", [
-    subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", configGet),
-    subcommand("set", -4, "<name> <value> [<name> <value> ...]", "Change settings, and keep the change.", configSet),
-    subcommand("unset", -3, "<name> [<name> ...]", "Return settings to the values of the start.", configUnset),
-    subcommand("resetstat", 2, "", "Reset the counters of INFO.", (client) => {
-      client.port.resetCounters();
-      client.replyOk();
-    }),
-    subcommand("rewrite", 2, "", "Refused: the node never writes its settings file.", (client) =>
-      client.replyError("ERR The server is running without a config file"),
+    subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", reading(configGet)),
+    subcommand(
+      "set",
+      -4,
+      "<name> <value> [<name> <value> ...]",
+      "Change settings, and keep the change.",
+      changing(configSet),
     ),
+    subcommand(
+      "unset",
+      -3,
+      "<name> [<name> ...]",
+      "Return settings to the values of the start.",
+      changing(configUnset),
+    ),
+    subcommand("resetstat", 2, "", "Reset the counters of INFO.", changing(resetStat)),
+    subcommand("rewrite", 2, "", "Refused: the node never writes its settings file.", changing(rewrite)),
   ]),
 ];
 
 const PASSWORD_STAYS = "ERR the password of the user 'default' can be changed, but not removed";
 
-function configGet(client: ConnectedClient, request: RequestArguments): void {
+function resetStat(client: ConnectedClient, _request: RequestArguments, done: Done): void {
+  client.port.resetCounters();
+  done(null);
+}
+
+function rewrite(_client: ConnectedClient, _request: RequestArguments, done: Done): void {
+  done("ERR The server is running without a config file");
+}
+
+function configGet(client: ConnectedClient, request: RequestArguments): ReplyValue {
   const patterns: Uint8Array[] = [];
   for (let i = 2; i < request.count; i++) patterns.push(utf8(request.word(i)));
   const chosen = settingTexts(client.port).filter(([name]) =>
     patterns.some((pattern) => globMatches(pattern, utf8(name.toLowerCase()))),
   );
-  reply(client, mapOf(chosen));
+  return mapOf(chosen);
 }
 
 /** All of the changes, or none. */
-function configSet(client: ConnectedClient, request: RequestArguments): void {
-  if (request.count % 2 !== 0) return client.replyError(SYNTAX);
-  if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3));
+function configSet(client: ConnectedClient, request: RequestArguments, done: Done): void {
+  if (request.count % 2 !== 0) return done(SYNTAX);
+  if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3), done);
   const problem = namesProblem(client, request);
-  if (problem !== null) return client.replyError(problem);
+  if (problem !== null) return done(problem);
   const changes: Change[] = [];
   for (let i = 2; i < request.count; i += 2) {
     const change = changeOf(client.port, request.word(i), request.text(i + 1));
-    if (typeof change === "string") return client.replyError(failed(request, i, change));
+    if (typeof change === "string") return done(failed(request, i, change));
     if (change !== null) changes.push(change);
   }
-  for (const { isTuning, name, text } of changes) if (isTuning) client.port.tuning.set(name, text);
-  changeSettings(client, new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))));
+  for (const { isTuning, name, text } of changes) {
+    if (name === "maxmemory") client.port.maxMemoryBytes = Number(text);
+    else if (isTuning) client.port.tuning.set(name, text);
+  }
+  changeSettings(
+    client,
+    new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))),
+    done,
+  );
 }
 
-function configUnset(client: ConnectedClient, request: RequestArguments): void {
+function configUnset(client: ConnectedClient, request: RequestArguments, done: Done): void {
   const changes = new Map<string, null>();
   for (let i = 2; i < request.count; i++) {
     const name = liveName(client.port, request.word(i));
-    if (name === null) return client.replyError(`ERR '${echo(request, i)}' is no setting that can change at run time`);
+    if (name === null) return done(`ERR '${echo(request, i)}' is no setting that can change at run time`);
     changes.set(name, null);
   }
-  changeSettings(client, changes);
+  changeSettings(client, changes, done);
 }
 
-function changeSettings(client: ConnectedClient, changes: SettingChanges): void {
-  const done = replyWhenDone(client);
+function changeSettings(client: ConnectedClient, changes: SettingChanges, done: Done): void {
   client.port.control.settings.change(changes, (failure) => done(failure && errorReply(failure.code, failure.message)));
 }
 
 /** The password of `default`, which from then on has to log in, as every other user. */
-function requirePassword(client: ConnectedClient, given: Uint8Array): void {
+function requirePassword(client: ConnectedClient, given: Uint8Array, done: Done): void {
   const { access } = client.port;
-  if (given.length === 0 && access.isOpen) return client.replyOk();
-  if (given.length === 0) return client.replyError(PASSWORD_STAYS);
+  if (given.length === 0 && access.isOpen) return done(null);
+  if (given.length === 0) return done(PASSWORD_STAYS);
   const password = passwordOf(given);
-  if (typeof password === "string") return client.replyError(password);
+  if (typeof password === "string") return done(password);
   const known = access.content.users.get(ANYBODY.name) ?? null;
   const rights = access.isOpen ? { enabled: true, grants: [...ANYBODY.grants] } : {};
   const options = { ...NO_OPTIONS, password, ...rights };
-  changeUser(access, ANYBODY.name, known, options, replyWhenDone(client));
+  changeUser(access, ANYBODY.name, known, options, done);
 }
 
 /** Redis's error for the first name that cannot be set. */

@@ -113,8 +113,8 @@ function memoryFields(port: CommandPort): Fields {
     ["used_memory_heap", heapUsed],
     ["used_memory_scripts", port.scripts.cache.byteCount],
     ["number_of_cached_scripts", port.scripts.cache.count],
-    ["maxmemory", 0],
-    ["maxmemory_human", "0B"],
+    ["maxmemory", port.maxMemoryBytes],
+    ["maxmemory_human", sizeText(port.maxMemoryBytes)],
     ["maxmemory_policy", "noeviction"],
   ];
 }

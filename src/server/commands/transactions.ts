@@ -8,6 +8,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { ALL_KEYS, type CommandEntry, controlCommand, sessionCommand } from "../command-table.ts";
 import { errorOf } from "../error-reply.ts";
+import { addsData, OUT_OF_MEMORY } from "./kit/max-memory.ts";
 import { WatchList } from "./kit/watch-list.ts";
 import { NULL_ARRAY, reply, replyWhenDone } from "./kit/replies.ts";
 
@@ -38,6 +39,12 @@ function exec(client: ConnectedClient): void {
   if (queue === null) return client.replyError("ERR EXEC without MULTI");
   client.transactions.watches = null;
   if (queue.isSpoiled) return client.replyError(ABORTED);
+  const { commands, maxMemoryBytes } = client.port;
+  if (
+    maxMemoryBytes !== 0 &&
+    queue.requests.some(({ bytes, starts, ends }) => addsData(commands.find(bytes, starts[0]!, ends[0]!)!))
+  )
+    return client.replyError(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
   const conditions = watches === null ? [] : watches.conditions;
   if (conditions !== null) return client.transactions.run(queue, conditions);
   reply(client, NULL_ARRAY);

@@ -169,6 +169,10 @@ export class ClientTransactions implements TransactionState {
     run.add({ ...invocation, earlierEffects: run.effects.splice(0) }, { resolve: (_, result) => done(result) }, 0);
   }
 
+  gatherSequel(sequel: (next: () => void) => void): void {
+    this.gathering!.sequels.push((next) => sequel(() => this.#client.port.clock.soon(next)));
+  }
+
   afterCommit(run: () => void): void {
     if (this.gathering === null) run();
     else this.gathering.effects.push(run);

@@ -21,6 +21,7 @@ import type { ConnectedClient } from "../command-client.ts";
 import { type CommandInfo, longKey, takesManyKeys } from "../command-info.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
+import { addsData, OUT_OF_MEMORY } from "../commands/kit/max-memory.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { subcommandProblem } from "../commands/kit/subcommands.ts";
 import {
@@ -119,7 +120,8 @@ export class CommandIntake {
     const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!);
     assert(entry !== null, "the command has been found before");
     if (!this.#isAcceptable(entry, request)) return;
-    if (this.#isRecorded(entry, request)) this.#client.replyError(ACT_INSIDE);
+    // Within a transaction CONFIG writes the audit log itself.
+    if (this.#isRecorded(entry, request) && entry.name !== "config") this.#client.replyError(ACT_INSIDE);
     else this.#handle(entry, request);
   }
 
@@ -217,6 +219,10 @@ export class CommandIntake {
     }
     if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return false;
     if (entry.keys[0] === 0) return true;
+    if (this.#client.port.maxMemoryBytes !== 0 && addsData(entry)) {
+      this.#client.replyError(OUT_OF_MEMORY);
+      return false;
+    }
     const { keyBytesMax } = this.#client.port.settings;
     // No key is longer than the request.
     if (request.ends[request.count - 1]! - request.starts[0]! <= keyBytesMax) return true;

@@ -23,6 +23,8 @@ export class TransactionRun implements Waiter {
   readonly replies: ReplyStream;
   /** Effects besides writes. They run if the transaction commits. */
   readonly effects: (() => void)[] = [];
+  /** Work that follows the effects, one piece after the other. */
+  readonly sequels: ((next: () => void) => void)[] = [];
   readonly steps: Step[] = [];
   readonly #waiters: Waiter[] = [];
   readonly #tags: number[] = [];
@@ -52,6 +54,7 @@ export class TransactionRun implements Waiter {
   /** Every operation is decided, or there is none. */
   decided(): void {
     for (const run of this.effects) run();
+    this.#nextSequel();
     this.#isDecided = true;
     this.finishIfDone();
   }
@@ -78,6 +81,10 @@ export class TransactionRun implements Waiter {
       reply.array(this.#replyCount);
       this.replies.writeTo(reply);
     });
+  }
+
+  #nextSequel(): void {
+    this.sequels.shift()?.(() => this.#nextSequel());
   }
 
   #end(write: (reply: RespWriter) => void): void {

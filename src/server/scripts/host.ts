@@ -11,6 +11,7 @@ export interface ScriptHost {
   readonly clock: Clock;
   readonly log: Logger;
   readonly commands: CommandTable;
+  readonly maxMemoryBytes: number;
   readonly channels: Pick<CommandPort["channels"], "publish" | "receiverCount">;
   readonly settings: Pick<
     ClientPortSettings,

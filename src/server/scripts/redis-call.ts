@@ -13,6 +13,7 @@ import { longKey, takesManyKeys } from "../command-info.ts";
 import type { CommandEntry } from "../command-table.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
+import { addsData, OUT_OF_MEMORY } from "../commands/kit/max-memory.ts";
 import { hasArity } from "../commands/kit/subcommands.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE } from "../texts.ts";
 import { writeString } from "./byte-strings.ts";
@@ -131,6 +132,7 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
   if (program.isReadOnly && (entry.flags.includes("write") || entry.name.endsWith("publish"))) {
     return "ERR Write commands are not allowed from read-only scripts.";
   }
+  if (host.maxMemoryBytes !== 0 && addsData(entry)) return OUT_OF_MEMORY;
   if (REQUEST.count > ARGUMENTS_AT_ONCE && !takesManyKeys(entry))
     return manyArguments(entry.name, REQUEST.count, ARGUMENTS_AT_ONCE);
   const { keyBytesMax } = host.settings;

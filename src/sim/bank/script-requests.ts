@@ -64,7 +64,15 @@ export function startScripts(coordinator: Coordinator, scheduler: Scheduler, pro
   const log = { debug() {}, info() {}, warn() {}, error() {} };
   scriptsOf.set(
     coordinator,
-    new Scripts({ coordinator, clock, log, commands: COMMANDS, channels: NO_CHANNELS, settings: SETTINGS }),
+    new Scripts({
+      coordinator,
+      clock,
+      log,
+      maxMemoryBytes: 0,
+      commands: COMMANDS,
+      channels: NO_CHANNELS,
+      settings: SETTINGS,
+    }),
   );
 }
 

@@ -98,6 +98,7 @@ const ROWS: readonly Row[] = [
   ["move", "generic 1.0.0", "write fast", "keyspace write fast", "", "RW access update", "O(1)"],
   ["renamenx", "generic 1.0.0", "write fast", "keyspace write fast", "", "RW access delete; OW insert", "O(1)"],
   ["flushdb", "server 1.0.0", "write", "keyspace write slow dangerous", "request_policy:all_shards response_policy:all_succeeded", "", "O(N)"],
+  ["swapdb", "server 4.0.0", "write fast", "keyspace write fast dangerous", "", "", "O(N)"],
   ["flushall", "server 1.0.0", "write", "keyspace write slow dangerous", "request_policy:all_shards response_policy:all_succeeded", "", "O(N)"],
   ["expire", "generic 1.0.0", "write fast", "keyspace write fast", "", "RW update", "O(1)"],
   ["pexpire", "generic 2.6.0", "write fast", "keyspace write fast", "", "RW update", "O(1)"],

@@ -4,6 +4,7 @@
  */
 import type { CommandPort } from "../../command-client.ts";
 import { shownFlags } from "../../messages/keyspace-flags.ts";
+import { maxMemoryProblem } from "./max-memory.ts";
 import { REDIS_TUNING } from "./redis-tuning.ts";
 
 /** A name of Redis for a setting of ours, and how its values are written there. */
@@ -63,7 +64,6 @@ const FIXED: ReadonlyMap<string, string> = new Map([
   ["appendonly", "yes"],
   ["appendfsync", "always"],
   ["databases", "16"],
-  ["maxmemory", "0"],
   ["maxmemory-policy", "noeviction"],
   ["timeout", "0"],
   ["cluster-enabled", "no"],
@@ -80,6 +80,7 @@ export function settingTexts(port: CommandPort): readonly (readonly [string, str
     return [alias, shown(own.get(name) ?? String(Reflect.get(port.settings, name) ?? ""))];
   });
   const others: readonly [string, string][] = [
+    ["maxmemory", String(port.maxMemoryBytes)],
     ["proto-max-bulk-len", String(port.settings.valueBytesMax)],
     ["bind", port.address.slice(0, port.address.lastIndexOf(":")).replace(/[[\]]/g, "")],
     ["port", portOf(port.address)],
@@ -107,7 +108,7 @@ export function liveName({ control: { settings } }: CommandPort, name: string): 
 }
 
 export interface Change {
-  /** Of redis-tuning.ts, not a setting of ours. */
+  /** Of redis-tuning.ts or max-memory.ts, not a setting of ours. */
   readonly isTuning: boolean;
   readonly name: string;
   readonly text: string;
@@ -115,6 +116,7 @@ export interface Change {
 
 /** The change that sets `name` (lower case) to `text`, or Redis's error text; null: nothing changes. */
 export function changeOf(port: CommandPort, name: string, text: string): Change | string | null {
+  if (name === "maxmemory") return maxMemoryProblem(text) ?? { isTuning: true, name, text };
   if (REDIS_TUNING.has(name)) return { isTuning: true, name, text };
   const { settings } = port.control;
   const own = liveName(port, name);
@@ -131,6 +133,6 @@ export function changeOf(port: CommandPort, name: string, text: string): Change 
 
 /** Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET. */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
-  const isLive = liveName(port, name) !== null;
+  const isLive = name === "maxmemory" || liveName(port, name) !== null;
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
 }
