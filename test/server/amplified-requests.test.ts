@@ -1,5 +1,6 @@
 /** Small requests that ask for very much work or memory, on a node with four shards. */
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { RoutedView } from "../../src/cluster/moments/routed-view.ts";
 import { NodeCoordinator } from "../../src/cluster/node-coordinator.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { open } from "../../src/embedded.ts";
@@ -52,6 +53,16 @@ test("a transaction reads few keys of the past", async () => {
   const read = `READ AT SNAPSHOT ${await peer.ask("SNAPSHOT TAKE")} MGET a b`;
   expect(await peer.ask("MULTI", ...Array(32).fill(read))).toBe("QUEUED");
   expect(await peer.ask(read)).toContain("at most 64 keys");
+});
+
+test("MGET of the past stops reading when its reply is too large", async () => {
+  using peer = new RespPeer(port);
+  await peer.ask("SETRANGE wide 500000 x");
+  const at = `READ AT SNAPSHOT ${await peer.ask("SNAPSHOT TAKE")}`;
+  expect(await peer.ask(`${at} EXISTS${" wide".repeat(1000)}`)).toBe("1000");
+  using reads = spyOn(RoutedView.prototype, "get");
+  expect(await peer.ask(`${at} MGET${" wide".repeat(1000)}`)).toStartWith("ERR the values take");
+  expect(reads.mock.calls.length).toBeWithin(8, 50);
 });
 
 test("the limit on channels holds in scripts", async () => {

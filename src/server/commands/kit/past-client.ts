@@ -1,5 +1,4 @@
 /** Runs the handler of a command that reads keys against a view of the past. Replies go to the real client. Main thread only. */
-import type { Waiter } from "../../../cluster/coordinator.ts";
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
 import type { Result } from "../../../record/result.ts";
@@ -8,12 +7,19 @@ import { withGoneNamed } from "../../error-reply.ts";
 import { valueBytesOf } from "../../read-estimate.ts";
 import { ReplyShape, writeResult } from "../../reply-shape.ts";
 import { ValueReply } from "../../resp/value-reply.ts";
+import { PacedReads } from "./paced-reads.ts";
 
 /** Times to live are counted from `timeMs`, the time of the view. */
 export function pastClient(client: ConnectedClient, view: PastView, timeMs: number): CommandClient {
+  const { bucket } = client.session;
+  const reads = new PacedReads(client.limits.outputBytesMax);
   const readFor: CommandClient["readFor"] = (request, keyIndex, metadataOnly, waiter, tag) => {
     if (!metadataOnly) client.share.willRead();
-    view.get(client.session.bucket, request.copy(keyIndex), metadataOnly, withoutStamp(waiter), tag);
+    const key = request.copy(keyIndex);
+    reads.add(
+      (answered) => view.get(bucket, key, metadataOnly, { resolve: (_, result) => answered(result) }, 0),
+      (result) => waiter.resolve(tag, withoutStamp(result)),
+    );
   };
   return {
     limits: client.limits,
@@ -57,11 +63,8 @@ function atOnce(portions: Portions): Portions {
   };
 }
 
-function withoutStamp(waiter: Waiter): Waiter {
-  return {
-    resolve: (tag, result) =>
-      waiter.resolve(tag, result.kind === "stamped" ? { ...result, kind: "version" } : withGoneNamed(result)),
-  };
+function withoutStamp(result: Result): Result {
+  return result.kind === "stamped" ? { ...result, kind: "version" } : withGoneNamed(result);
 }
 
 function neverWrites(): void {
