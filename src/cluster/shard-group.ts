@@ -363,12 +363,14 @@ export class ShardGroup extends GroupState {
   #onApplied(reply: Extract<ShardReply, { type: "applied" }>): void {
     const core = this.core;
     if (core === null) return;
+    // A single voter applies the end of its log after the start, before it leads.
+    const isOld = !this.isLeading && core.raft.isAlone;
     this.appliedIndex = reply.appliedIndex;
     this.onApplied?.();
     // Operations that were held until now go on in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();
     core.proposer.clock.observe(reply.stampHigh, reply.stampLow);
-    this.#learn(reply.system, false);
+    this.#learn(reply.system, false, isOld);
     if (reply.results.length === 0) return;
     // A single voter's shard applies by itself, so results may come before the commit has been looked at here.
     const nowMs = this.#context.clock.monotonicMs();
@@ -376,9 +378,9 @@ export class ShardGroup extends GroupState {
     for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result, nowMs);
   }
 
-  #learn(all: readonly SystemChange[], isWhole: boolean): void {
+  #learn(all: readonly SystemChange[], isWhole: boolean, isOld = isWhole): void {
     if (all.length === 0 && !isWhole) return;
-    const changes = this.locks.learn(all, isWhole);
+    const changes = this.locks.learn(all, isWhole, isOld);
     if (changes.length === 0 && !isWhole) return;
     for (const change of changes) this.fences.learn(change);
     this.#events.wake();

@@ -114,12 +114,15 @@ export class LockGate {
     if (this.waitingCount > 0) this.wake();
   }
 
-  /** Takes the records among changes of the system bucket, and returns the other changes. `isWhole`: no others exist. */
-  learn(changes: readonly SystemChange[], isWhole: boolean): readonly SystemChange[] {
+  /**
+   * Takes the records among changes of the system bucket, and returns the other changes. `isWhole`: no others exist. `isOld`: they
+   * were logged before this node started.
+   */
+  learn(changes: readonly SystemChange[], isWhole: boolean, isOld = isWhole): readonly SystemChange[] {
     const others: SystemChange[] = [];
     if (isWhole) this.#table.clear();
     for (const change of changes) {
-      if (isCommitKey(change.key)) this.#table.learn(change, isWhole);
+      if (isCommitKey(change.key)) this.#table.learn(change, isOld);
       else others.push(change);
     }
     this.changed();
