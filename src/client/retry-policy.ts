@@ -49,7 +49,8 @@ export function lostError(reason: string): EnvelopeError {
 }
 
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {
-  return errorOf(code, message, retry);
+  const isOutdated = code === "PROTOCOL" && message.startsWith("a request of unknown type");
+  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
 }
 
 /** The error of the last attempt. `doubt`: the error of an earlier attempt that may have been executed. */

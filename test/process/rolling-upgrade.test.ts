@@ -4,6 +4,7 @@
  */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { replyText } from "../../src/client/reply.ts";
+import { cli } from "../transfer/served-database.ts";
 import { isInHistory, type OldBuild, unpackBuild } from "./old-build.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
 import { UpgradeLoad } from "./upgrade-load.ts";
@@ -36,6 +37,10 @@ test.skipIf(!hasRelease)(
   async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, program: build?.main ?? "" });
     cluster = running;
+    for (const tool of ["backup", "export"]) {
+      const { err } = await cli(tool, `${running.directory}/${tool}`, "--target", running.targets);
+      expect(err).toContain("a newer build on every member");
+    }
     const load = await UpgradeLoad.start(running);
     await load.pass(CALLS);
     for (const node of running.nodes) {

@@ -120,6 +120,8 @@ function isLoopback(address: string): boolean {
 
 function checked(reply: Reply, args: readonly Argument[]): Reply {
   if (reply.kind !== "error") return reply;
+  if (reply.message.startsWith("unknown command 'BACKUP'"))
+    throw new EnvelopeError("PROTOCOL", "backups need a newer build on every member");
   const refusal = `the server refuses ${args.slice(0, 2).join(" ")}: ${reply.message}`;
   if (PASSING.has(reply.code)) throw new EnvelopeError("UNAVAILABLE", refusal);
   const [code = "IO", advice] = REFUSALS.get(reply.code) ?? [];

@@ -15,6 +15,8 @@ import { type KeyEntry, setRequest } from "./key-entry.ts";
 
 const WRITE_BYTES = 256 * 1024;
 const CALL_TIMEOUT_MS = 60_000;
+/** PROTOCOL comes from a build without snapshots. */
+const SNAPSHOT_REFUSALS = ["HISTORY_GONE", "DISKFULL", "PROTOCOL"];
 
 const ROW_OF = {
   jsonl: (entry: KeyEntry) => utf8(jsonRow(entry)),
@@ -37,7 +39,7 @@ export async function runExport(options: ExportOptions, signal: AbortSignal): Pr
   try {
     await exportBucket(options, signal);
   } catch (cause) {
-    if (!(cause instanceof EnvelopeError) || !["HISTORY_GONE", "DISKFULL"].includes(cause.code)) throw cause;
+    if (!(cause instanceof EnvelopeError) || !options.snapshot || !SNAPSHOT_REFUSALS.includes(cause.code)) throw cause;
     throw new EnvelopeError(cause.code, `${cause.message} (--no-snapshot exports without one)`);
   }
 }
