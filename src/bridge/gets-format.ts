@@ -1,7 +1,7 @@
 /**
  * The bytes of the request `gets` and its replies `values`: many reads of single keys without an object for each.
  *
- *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · blob key
+ *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · blob key
  *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result
  */
 import type { ByteReader } from "../core/byte-reader.ts";
@@ -15,18 +15,22 @@ import type { FoundVersion } from "../record/version.ts";
 /** Most keys of a request: enough to use all outstanding loads of a core several times. */
 export const GETS_MAX = 64;
 
+type Wish = Pick<WantedKey, "bucket" | "metadataOnly" | "isStamped"> & { readonly key: ByteRange };
+
 /** One key of a request, at [start, end) of its bytes. Reused. */
 export class WantedKey {
   hash = 0;
   bucket = 0;
   metadataOnly = false;
+  isStamped = false;
   start = 0;
   end = 0;
 
-  static encode(hash: number, bucket: number, metadataOnly: boolean, key: ByteRange, into: ByteWriter): void {
+  static encode(hash: number, { bucket, metadataOnly, isStamped, key }: Wish, into: ByteWriter): void {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);
+    into.u8(isStamped ? 1 : 0);
     encodeRange(key.bytes, key.start, key.end, into);
   }
 
@@ -34,6 +38,7 @@ export class WantedKey {
     this.hash = from.u32();
     this.bucket = from.u32();
     this.metadataOnly = from.flag();
+    this.isStamped = from.flag();
     this.start = from.skip(from.u32());
     this.end = from.offset;
     return this;

@@ -116,17 +116,17 @@ export class Admission implements UsageGroup {
     const isLocal = terms.asker === this.#group.self;
     if (terms.minIndex > this.#group.appliedIndex)
       terms.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(terms.minIndex));
-    // This node's own clients call `executeReads`, so they need no turn.
-    if (this.#core.reader.get(read, terms, waiter, tag) && isLocal) this.#events.touched();
+    // This node's own clients call `executeReads` after plain reads, so those need no turn.
+    if (this.#core.reader.get(read, terms, waiter, tag) && isLocal && read.isStamped !== true) this.#events.touched();
     else this.#events.wake();
     return null;
   }
 
   /** As `get`, for any read that owns its bytes. */
   read(work: Exclude<Work, Write>, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
-    if (work.kind === "read" && work.read.type === "get") {
-      const { bucket, key, metadataOnly } = work.read;
-      return this.get({ bucket, key: rangeOf(key), metadataOnly }, terms, waiter, tag);
+    if (work.kind === "read" && (work.read.type === "get" || (work.read.type === "stamped" && !work.read.isWatched))) {
+      const { type, bucket, key, metadataOnly } = work.read;
+      return this.get({ bucket, key: rangeOf(key), metadataOnly, isStamped: type === "stamped" }, terms, waiter, tag);
     }
     // A pinned moment outlives a fence, so the shard decides about reads of the past.
     const isPast = work.kind === "read" && (work.read.type === "past" || work.read.type === "backup");
@@ -136,7 +136,7 @@ export class Admission implements UsageGroup {
     const minIndex = proposer.awaitedIndex(terms.minIndex);
     if (work.kind === "call") this.#events.called(this.#group.shard, work, (result) => waiter.resolve(tag, result));
     else if (work.kind === "index") reader.readIndex({ ...terms, minIndex }, waiter, tag);
-    else if (work.read.type === "stamped" && work.read.isWatched) {
+    else if (work.read.type === "stamped") {
       const watcher = this.#watch(work.read.bucket, work.read.key, waiter);
       // Writes proposed before a watch do not end it, so it has to see them all.
       reader.read(work.read, { ...terms, minIndex: this.#closedAt(proposer.openIndex) }, watcher, tag);

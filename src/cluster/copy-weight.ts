@@ -12,6 +12,7 @@ import { decodeCombinedBits } from "../record/bit-combination-format.ts";
 import {
   answersValue,
   type ByteRange,
+  bytesIn,
   type Command,
   CommandReader,
   CommandType,
@@ -43,7 +44,7 @@ export class CopyWeight {
   }
 
   of(command: Command): this {
-    this.written.clear();
+    if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
     this.#bucket = command.bucket;
     this.#add(command, 0);
@@ -60,7 +61,7 @@ export class CopyWeight {
     const valueBytes = value.end - value.start;
     switch (type) {
       case CommandType.transaction:
-        return this.#addTransaction(value.bytes.subarray(value.start, value.end), depth);
+        return this.#addTransaction(bytesIn(value), depth);
       case CommandType.put:
         return this.#writes(key, valueBytes);
       case CommandType.conditionalPut:
@@ -111,8 +112,7 @@ export class CopyWeight {
         if (!operation.metadataOnly) this.#reads(rangeOf(operation.key));
         continue;
       }
-      const { command } = operation;
-      reader.over(command).read(0, command.length);
+      reader.readWhole(operation.command);
       this.#add(reader.command(), depth + 1);
     }
   }

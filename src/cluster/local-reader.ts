@@ -16,7 +16,7 @@ import { logIndex, type NodeId } from "../core/ids.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Raft } from "../raft/raft.ts";
-import { NIL, type Result, ValueInPlace } from "../record/result.ts";
+import { NIL, type Result, stampedResult, ValueInPlace } from "../record/result.ts";
 import { isVisible } from "../record/version.ts";
 import type { Waiter } from "./coordinator.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
@@ -166,7 +166,7 @@ export class LocalReader {
       }
     }
     this.shardCount += 1;
-    if (isOneOfMany) this.#addMiss(read, hash, gate, onLease);
+    if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
     else
       this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
     return false;
@@ -179,7 +179,7 @@ export class LocalReader {
     if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
     this.#misses ??= { gets: new ShardGets(), minIndex, gate, onLease };
     this.#misses.gets.add(read.waiter, read.tag);
-    WantedKey.encode(hash, read.bucket, read.metadataOnly, read.key, this.#missedKeys);
+    WantedKey.encode(hash, read, this.#missedKeys);
   }
 
   #sendMisses(): void {
@@ -217,14 +217,20 @@ export class LocalReader {
     return gate;
   }
 
-  #answer({ metadataOnly, waiter, tag }: GatheredRead, found: MemtableReader | null, gate: ReadGate | null): void {
+  #answer(
+    { metadataOnly, isStamped, waiter, tag }: GatheredRead,
+    found: MemtableReader | null,
+    gate: ReadGate | null,
+  ): void {
     let result: Result = NIL;
     if (found !== null && isVisible(found.kind, found.expiryMs, found.expiryMs === 0 ? 0 : this.#readingMs)) {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
-      if (gate === null && !metadataOnly)
+      if (gate === null && !metadataOnly && !isStamped)
         return waiter.resolve(tag, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs));
       const value = metadataOnly ? EMPTY_BYTES : valueBytes.slice(valueStart, valueEnd);
-      result = { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
+      result = isStamped
+        ? stampedResult(found, value)
+        : { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
     }
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);

@@ -46,8 +46,8 @@ function operationBy(operation: TransactionOperation, aheadMs: number): Transact
 
 function decoded(operation: EncodedOperation): TransactionOperation {
   if (operation.kind === "read") return operation;
-  const reader = new CommandReader().over(operation.command);
-  reader.read(0, operation.command.length);
+  const reader = new CommandReader();
+  reader.readWhole(operation.command);
   const { type, modifiers, expiryMs } = reader;
   return { kind: "write", type, modifiers, key: reader.key(), value: reader.value(), expiryMs };
 }

@@ -19,6 +19,8 @@ export interface KeyRead {
   bucket: number;
   key: ByteRange;
   metadataOnly: boolean;
+  /** The result is `stamped` instead of `version`. */
+  isStamped?: boolean;
 }
 
 /** Which state a read must see, and the proof that it does. */
@@ -34,6 +36,7 @@ export class GatheredRead implements KeyRead, ReadTerms {
   bucket = 0;
   readonly key = { bytes: EMPTY_BYTES as Uint8Array, start: 0, end: 0 };
   metadataOnly = false;
+  isStamped = false;
   minIndex = 0;
   asker = NO_NODE;
   proof: Proof = "round";
@@ -50,7 +53,12 @@ export class ReadBatch {
   #keyBytes = 0;
 
   /** Takes a copy of the read. A key that does not fit gets its own array and fills the batch. */
-  add({ bucket, key, metadataOnly }: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): GatheredRead {
+  add(
+    { bucket, key, metadataOnly, isStamped = false }: KeyRead,
+    terms: ReadTerms,
+    waiter: Waiter,
+    tag: number,
+  ): GatheredRead {
     const read = this.reads[this.count]!;
     const own = read.key;
     const byteCount = key.end - key.start;
@@ -61,6 +69,7 @@ export class ReadBatch {
     copyBytes(key.bytes, key.start, key.end, own.bytes, own.start);
     read.bucket = bucket;
     read.metadataOnly = metadataOnly;
+    read.isStamped = isStamped;
     read.minIndex = terms.minIndex;
     read.asker = terms.asker;
     read.proof = terms.proof;

@@ -34,7 +34,7 @@ export class Router {
   #lastOrdering = 0;
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
-  readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false };
+  readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round" };
 
   constructor(node: RoutingParts, keyUse: KeyUse) {
@@ -79,28 +79,35 @@ export class Router {
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
-    const { shard, self, locks } = lane.group;
-    if (
-      bucket.id !== 0 &&
-      !this.dispatcher.lookUps.any &&
-      !(locks.any && locks.blocksRead(bucket.id, key, ordering.id))
-    ) {
-      const read = this.#read;
-      read.bucket = bucket.id;
-      read.key = key;
-      read.metadataOnly = metadataOnly;
-      const admission = lane.admissionFor(ordering);
-      if (admission !== null) {
-        const terms = this.#terms;
-        terms.minIndex = ordering.ownWriteIndex(shard, admission.term);
-        terms.asker = self;
-        terms.proof = ordering.proof;
-        if (admission.get(read, terms, waiter, tag) === null) return;
-      } else if (ordering.readMode === "stale" && lane.followerReads.readStale(read, ordering.staleMs, waiter, tag))
-        return;
-    }
+    if (this.#readDirectly(ordering, lane, this.#keyRead(bucket, key, metadataOnly, false), waiter, tag)) return;
     const read = { type: "get", bucket: bucket.id, key: copyOf(key), metadataOnly } as const;
-    this.dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering, waiter, tag });
+    this.dispatcher.submit({ kind: "read", read }, lane.group.shard, { bucket, ordering, waiter, tag });
+  }
+
+  #keyRead(bucket: BucketRef, key: ByteRange, metadataOnly: boolean, isStamped: boolean): KeyRead {
+    const read = this.#read;
+    read.bucket = bucket.id;
+    read.key = key;
+    read.metadataOnly = metadataOnly;
+    read.isStamped = isStamped;
+    return read;
+  }
+
+  /** False if the read must take the long way. */
+  #readDirectly(ordering: ConnectionOrdering, lane: Lane, read: KeyRead, waiter: Waiter, tag: number): boolean {
+    const { shard, self, locks } = lane.group;
+    if (read.bucket === 0 || this.dispatcher.lookUps.any) return false;
+    if (locks.any && locks.blocksRead(read.bucket, read.key, ordering.id)) return false;
+    const admission = lane.admissionFor(ordering);
+    if (admission === null) {
+      const mayBeStale = ordering.readMode === "stale" && read.isStamped !== true;
+      return mayBeStale && lane.followerReads.readStale(read, ordering.staleMs, waiter, tag);
+    }
+    const terms = this.#terms;
+    terms.minIndex = ordering.ownWriteIndex(shard, admission.term);
+    terms.asker = self;
+    terms.proof = ordering.proof;
+    return admission.get(read, terms, waiter, tag) === null;
   }
 
   transact(
@@ -213,6 +220,11 @@ export class Router {
     tag: number,
   ): void {
     if (this.keyUse.isOn) this.keyUse.count(bucket.name, range, false);
+    if (ordering.keyOrder?.holds(range) !== true) {
+      const read = this.#keyRead(bucket, range, metadataOnly, true);
+      const lane = this.#laneOf(bucket, range);
+      if (this.#readDirectly(ordering, lane, read, waiterBy(waiter, -this.#node.time.aheadMs), tag)) return;
+    }
     const key = copyOf(range);
     const read = { type: "stamped", bucket: bucket.id, key, metadataOnly, isWatched: false } as const;
     this.#askKey(read, { bucket, ordering, waiter, tag });

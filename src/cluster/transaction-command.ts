@@ -66,7 +66,13 @@ export function splitRefusal(tokens: TokenTable, seed: number, { type, value }: 
 }
 
 export function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
-  return new Set(keys.map((key) => tokens.shardOf(seed, key, 0, key.length))).size <= 1;
+  let common = -1;
+  for (const key of keys) {
+    const shard = tokens.shardOf(seed, key, 0, key.length);
+    if (common >= 0 && shard !== common) return false;
+    common = shard;
+  }
+  return true;
 }
 
 function keysOf(transaction: Transaction): readonly Uint8Array[] | EnvelopeError {

@@ -8,10 +8,10 @@
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
-import { type Command, CommandReader, CommandType, MODIFIER_XX } from "../record/command-format.ts";
+import { bytesIn, type Command, CommandReader, CommandType, MODIFIER_XX } from "../record/command-format.ts";
 import { RANGE_HEADER_BYTES } from "../record/part-format.ts";
 import { errorResult } from "../record/result.ts";
-import { type EncodedTransaction, mayHaveConditions, transactionIn } from "../record/transaction-format.ts";
+import { type EncodedTransaction, hasMarks, transactionIn } from "../record/transaction-format.ts";
 import type { Catalog } from "./catalog.ts";
 
 /** About 8 MB. Beyond this the oldest key is forgotten. */
@@ -94,8 +94,8 @@ export class WatchedKeys {
       if (isMaking) this.forget(bucket, key.bytes, key.start, key.end);
       return true;
     }
-    const bytes = value.bytes.subarray(value.start, value.end);
-    if (!this.any && !mayHaveConditions(bytes)) return true;
+    const bytes = bytesIn(value);
+    if (!this.any && !hasMarks(bytes)) return true;
     const transaction = transactionIn(bytes);
     // An invalid transaction changes nothing.
     if (transaction instanceof EnvelopeError) return true;
@@ -134,7 +134,7 @@ export class WatchedKeys {
     const command = new CommandReader();
     for (const operation of operations) {
       if (operation.kind === "read") continue;
-      command.over(operation.command).read(0, operation.command.length);
+      command.readWhole(operation.command);
       const { type, modifiers, bytes, keyStart, keyEnd, valueStart, valueEnd } = command;
       if (type === CommandType.transaction) {
         const inner = isInner ? null : transactionIn(command.value());

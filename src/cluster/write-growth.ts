@@ -121,7 +121,7 @@ export class WriteGrowth {
     if (transaction instanceof EnvelopeError || command === undefined) return;
     for (const operation of transaction.operations) {
       if (operation.kind === "read") continue;
-      command.over(operation.command).read(0, operation.command.length);
+      command.readWhole(operation.command);
       this.#addCommand(command.command(), depth + 1);
     }
   }

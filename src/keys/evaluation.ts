@@ -79,7 +79,7 @@ export class Evaluation {
   execute(operation: EncodedOperation, isInner: boolean): Result {
     const { changes } = this;
     if (operation.kind === "read") return this.#counted(read(changes, operation.key, operation.metadataOnly));
-    changes.command.over(operation.command).read(0, operation.command.length);
+    changes.command.readWhole(operation.command);
     return this.executeCommand(isInner);
   }
 

@@ -5,7 +5,7 @@
  * for it. Any thread.
  */
 import { byteString } from "../core/bytes.ts";
-import { CommandReader } from "../record/command-format.ts";
+import { CommandReader, copyOf } from "../record/command-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import type { FoundValue, KeyContext } from "./key-context.ts";
@@ -86,15 +86,14 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   isPresent(): boolean {
-    return this.isPresentAt(this.#key());
+    this.#found = this.versions.get(this.#commandName()) ?? null;
+    return this.#found === null ? this.#outer.isPresentAt(this.command.key()) : this.#isVisible(this.#found);
   }
 
   /** The same for any key. */
   isPresentAt(key: Uint8Array): boolean {
-    const change = this.versions.get(byteString(key));
-    this.#found = change ?? null;
-    if (change === undefined) return this.#outer.isPresentAt(key);
-    return change.value !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
+    this.#found = this.versions.size === 0 ? null : (this.versions.get(byteString(key)) ?? null);
+    return this.#found === null ? this.#outer.isPresentAt(key) : this.#isVisible(this.#found);
   }
 
   /** Whether the found version has this stamp. Pending versions have none yet. */
@@ -116,20 +115,20 @@ export class TransactionContext implements KeyContext, FoundValue {
     const isOwn = bytes === this.command.bytes;
     const value = isOwn
       ? ChangingValue.of(bytes, start, end)
-      : ChangingValue.of(bytes.slice(start, end), 0, end - start);
-    this.#change(this.#key(), value, expiryMs);
+      : ChangingValue.of(copyOf({ bytes, start, end }), 0, end - start);
+    this.#change(null, value, expiryMs);
     return true;
   }
 
   overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
     const value = isPresent ? this.#foundValue() : ChangingValue.of(bytes, 0, 0);
     value.write(offset, bytes, start, end);
-    this.#change(this.#key(), value, isPresent ? this.expiryMs : 0);
+    this.#change(null, value, isPresent ? this.expiryMs : 0);
     return true;
   }
 
   rewrite(expiryMs: number): boolean {
-    this.#change(this.#key(), this.#foundValue(), expiryMs, this.#found?.cause);
+    this.#change(null, this.#foundValue(), expiryMs, this.#found?.cause);
     return true;
   }
 
@@ -140,7 +139,7 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   remove(): boolean {
-    this.#change(this.#key(), null, 0);
+    this.#change(null, null, 0);
     return true;
   }
 
@@ -150,16 +149,27 @@ export class TransactionContext implements KeyContext, FoundValue {
     return this.#found?.value ?? this.#outer.store.changingValue().share();
   }
 
-  /** The command's key. A new view costs more than finding the one of an earlier change. */
-  #key(): Uint8Array {
-    const { command, versions } = this;
-    return versions.get(byteString(command.bytes, command.keyStart, command.keyEnd))?.key ?? command.key();
+  #isVisible({ value, expiryMs }: PendingVersion): boolean {
+    return value !== null && isVisible(VersionKind.value, expiryMs, this.nowMs);
   }
 
-  #change(key: Uint8Array, value: ChangingValue | null, expiryMs: number, cause: number = this.command.type): void {
-    const name = byteString(key);
+  #commandName(): string {
+    const { bytes, keyStart, keyEnd } = this.command;
+    return byteString(bytes, keyStart, keyEnd);
+  }
+
+  /** Without `otherKey` it changes the command's key. */
+  #change(
+    otherKey: Uint8Array | null,
+    value: ChangingValue | null,
+    expiryMs: number,
+    cause: number = this.command.type,
+  ): void {
+    const name = otherKey === null ? this.#commandName() : byteString(otherKey);
+    const earlier = this.versions.get(name);
+    const key = earlier?.key ?? otherKey ?? this.command.key();
     const byteCount = key.length + (value?.byteCount ?? 0) + KEY_OVERHEAD_BYTES;
-    this.byteCount += byteCount - (this.versions.get(name)?.byteCount ?? 0);
+    this.byteCount += byteCount - (earlier?.byteCount ?? 0);
     this.versions.set(name, { key, value, expiryMs, cause, byteCount });
   }
 }

@@ -189,6 +189,11 @@ export function rangeOf(bytes: Uint8Array): ByteRange {
   return { bytes, start: 0, end: bytes.length };
 }
 
+/** The bytes of a range, without a copy. */
+export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
+  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+}
+
 /** The bytes of a range in an array of their own. The `slice` of a Buffer would be a view. */
 export function copyOf({ bytes, start, end }: ByteRange): Uint8Array {
   const copy = new Uint8Array(end - start);
@@ -345,6 +350,11 @@ export class CommandReader {
     this.keyEnd = this.valueStart;
     this.keyStart = this.valueStart - keyBytes;
     return end;
+  }
+
+  /** Reads the command that fills the range. False if it does not. */
+  readWhole({ bytes, start, end }: ByteRange): boolean {
+    return this.over(bytes).read(start, end) === end;
   }
 
   /** False if a field is above the safe integers. */

@@ -5,6 +5,7 @@
 import type { ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { type DurabilityLevel, durabilityLevel, SYNC } from "./durability.ts";
+import type { FoundVersion } from "./version.ts";
 
 export type Result =
   | OkResult
@@ -133,4 +134,9 @@ export function integerResult(value: number | bigint): Result {
 
 export function errorResult(code: ErrorCode, message: string): Result {
   return { kind: "error", code, message };
+}
+
+export function stampedResult(found: Omit<FoundVersion, "origin" | "value">, value: Uint8Array): StampedResult {
+  const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = found;
+  return { kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value };
 }

@@ -18,12 +18,12 @@
  * transaction, whose conditions apply only to its own operations. An inner transaction cannot contain another.
  */
 import { unreachable } from "../core/assert.ts";
-import { viewOf } from "../core/bytes.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { slabCopy } from "../core/slab-bytes.ts";
 import { decodeCombinedBits } from "./bit-combination-format.ts";
-import { CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
+import { type ByteRange, CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
 /** The limit applies to the conditions and to the operations of one encoded transaction, each. */
 export const TRANSACTION_OPERATIONS_MAX = 1024;
@@ -86,7 +86,7 @@ export interface Transaction {
 export type EncodedOperation =
   | ReadOperation
   /** A command without checksum, origin, stamp and bucket. */
-  | { readonly kind: "write"; readonly command: Uint8Array };
+  | { readonly kind: "write"; readonly command: ByteRange };
 
 export interface EncodedTransaction {
   readonly conditions: readonly Condition[];
@@ -102,19 +102,28 @@ const OPERATION_READ_METADATA = 2;
 const OPERATION_WRITE = 3;
 /** A kind and an empty blob. */
 const ITEM_BYTES_MIN = 5;
+const KEPT_BYTES = 64 * 1024;
+
+/** One of each for the thread. */
+const WRITER = new ByteWriter();
+const READER = new ByteReader("INVALID_ARGUMENT", "a transaction");
+const COMMAND = new CommandReader();
 
 export function encodeTransaction({ conditions, operations }: Transaction): Uint8Array {
-  const writer = new ByteWriter();
-  writer.u32(conditions.length);
-  for (const condition of conditions) encodeCondition(condition, writer);
-  writer.u32(operations.length);
-  for (const operation of operations) encodeOperation(operation, writer);
-  return writer.copy();
+  try {
+    WRITER.u32(conditions.length);
+    for (const condition of conditions) encodeCondition(condition, WRITER);
+    WRITER.u32(operations.length);
+    for (const operation of operations) encodeOperation(operation, WRITER);
+    return slabCopy(WRITER.written());
+  } finally {
+    WRITER.reset(KEPT_BYTES);
+  }
 }
 
 /** The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are no transaction, or have too many operations. */
 export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
-  const reader = new ByteReader("INVALID_ARGUMENT", "a transaction").over(bytes);
+  const reader = READER.over(bytes);
   const conditions: Condition[] = [];
   for (let left = countOf(reader); left > 0; left--) conditions.push(decodeCondition(reader));
   const operations: EncodedOperation[] = [];
@@ -130,7 +139,7 @@ export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
 export function transactionKeys({ conditions, operations }: Transaction): readonly Uint8Array[] {
   const keys = conditions.map(({ key }) => key);
   for (const operation of operations) {
-    if (operation.kind === "read") keys.push(operation.key);
+    if (operation.kind === "read" || operation.type === CommandType.put) keys.push(operation.key);
     else if (operation.type === CommandType.transaction) keys.push(...outerKeys(operation.value, none));
     else keys.push(...commandKeys(operation.type, operation.key, operation.value));
   }
@@ -145,9 +154,15 @@ export function encodedKeys(bytes: Uint8Array): readonly Uint8Array[] {
   return outerKeys(bytes, (inner) => (transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none)));
 }
 
-/** True if the transaction has conditions, or if the bytes are too short to be one. */
-export function mayHaveConditions(bytes: Uint8Array): boolean {
-  return bytes.length < 4 || viewOf(bytes).getUint32(0, true) > 0;
+/** Whether a condition is `untouched`. False if the conditions are invalid. */
+export function hasMarks(bytes: Uint8Array): boolean {
+  const reader = READER.over(bytes);
+  try {
+    for (let left = countOf(reader); left > 0; left--) if (decodeCondition(reader).kind === "untouched") return true;
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+  }
+  return false;
 }
 
 /** Decodes a transaction; returns the error if it is invalid. */
@@ -168,7 +183,7 @@ function outerKeys(bytes: Uint8Array, inner: (bytes: Uint8Array) => readonly Uin
   for (const operation of operations) {
     if (operation.kind === "read") keys.push(operation.key);
     else {
-      reader.over(operation.command).read(0, operation.command.length);
+      reader.readWhole(operation.command);
       const isInner = reader.type === CommandType.transaction;
       keys.push(...(isInner ? inner(reader.value()) : commandKeys(reader.type, reader.key(), reader.value())));
     }
@@ -245,24 +260,21 @@ function encodeOperation(operation: TransactionOperation, into: ByteWriter): voi
 
 function decodeOperation(from: ByteReader): EncodedOperation {
   const kind = from.u8();
-  const bytes = from.blob();
   switch (kind) {
     case OPERATION_READ:
     case OPERATION_READ_METADATA:
-      return { kind: "read", key: bytes, metadataOnly: kind === OPERATION_READ_METADATA };
+      return { kind: "read", key: from.blob(), metadataOnly: kind === OPERATION_READ_METADATA };
     case OPERATION_WRITE:
-      if (new CommandReader().over(bytes).read(0, bytes.length) !== bytes.length)
-        throw from.invalid("a command that does not parse");
-      checkCombination(bytes);
-      return { kind: "write", command: bytes };
+      return { kind: "write", command: checkedCommand(from) };
     default:
       throw from.invalid(`an operation of unknown kind ${kind}`);
   }
 }
 
 /** Rejects invalid combinations here, because an error while applying would stop every replica. */
-function checkCombination(command: Uint8Array): void {
-  const reader = new CommandReader().over(command);
-  reader.read(0, command.length);
-  if (reader.type === CommandType.combineBits) decodeCombinedBits(reader.value());
+function checkedCommand(from: ByteReader): ByteRange {
+  const command = { bytes: from.bytes, start: from.skip(from.u32()), end: from.offset };
+  if (!COMMAND.readWhole(command)) throw from.invalid("a command that does not parse");
+  if (COMMAND.type === CommandType.combineBits) decodeCombinedBits(COMMAND.value());
+  return command;
 }

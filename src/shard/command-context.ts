@@ -73,10 +73,11 @@ export class CommandContext implements KeyContext {
     return this.store.valueBytes.slice(this.store.valueStart, this.store.valueEnd);
   }
 
-  /** Writes the command's own key and value. */
-  putCommand(keyHash: number): boolean {
-    const { bucket, bytes, keyStart, keyEnd, valueStart, valueEnd, expiryMs } = this.command;
-    const version = this.#versionOf(bucket, bytes, keyStart, keyEnd, keyHash);
+  /** Writes the key and value of the command, or of a put within it. */
+  putCommand(keyHash: number, put = this.command): boolean {
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiryMs } = put;
+    const version = this.#versionOf(this.command.bucket, bytes, keyStart, keyEnd, keyHash);
+    version.cause = put.type;
     return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryMs));
   }
 

@@ -7,7 +7,7 @@ import { encodeOtherAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/g
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
-import { NIL, type Result } from "../record/result.ts";
+import { NIL, type Result, stampedResult } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../storage/look-up-batch.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -72,11 +72,15 @@ export class Gets {
   }
 
   #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): void {
-    const { bucket, start, end, hash, metadataOnly } = this.#wanted[i]!;
+    const { bucket, start, end, hash, metadataOnly, isStamped } = this.#wanted[i]!;
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
     if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) return encodeOtherAnswer(NIL, this.#writer);
+    if (isStamped) {
+      const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
+      return encodeOtherAnswer(stampedResult(found, value), this.#writer);
+    }
     if (!metadataOnly) return encodeValue(found, this.#writer);
     const valueBytes = found.valueEnd - found.valueStart;
     encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);

@@ -9,7 +9,7 @@ import { globMatches, globPrefix } from "../core/glob.ts";
 import { murmur3 } from "../core/murmur3.ts";
 import { Random } from "../core/random.ts";
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
-import { NIL, type Result } from "../record/result.ts";
+import { NIL, type Result, stampedResult } from "../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../record/version.ts";
 import { ValuePointer } from "../storage/value-pointer-format.ts";
 import { readFeed } from "./changes/feed-reads.ts";
@@ -75,9 +75,7 @@ function get(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly:
 
 function stamped(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly: boolean, nowMs: number): Result {
   const result = get(store, bucket, key, metadataOnly, nowMs);
-  if (result.kind !== "version") return result;
-  const { valueBytes, expiryMs, value } = result;
-  return { kind: "stamped", stampHigh: store.stampHigh, stampLow: store.stampLow, valueBytes, expiryMs, value };
+  return result.kind === "version" ? stampedResult(store, result.value) : result;
 }
 
 function page(cursor: VersionCursor, request: PageRequest, nowMs: number): Result {

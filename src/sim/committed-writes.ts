@@ -278,8 +278,8 @@ function nameOf(command: CommandReader): string | null {
 function swappedName(command: CommandReader): string | null {
   const [first] = decodeTransaction(command.value()).operations;
   if (first?.kind !== "write") return null;
-  const inner = new CommandReader().over(first.command);
-  inner.read(0, first.command.length);
+  const inner = new CommandReader();
+  inner.readWhole(first.command);
   return inner.type === CommandType.put ? valueName(text(inner.key()), text(inner.value())) : null;
 }
 

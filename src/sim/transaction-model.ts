@@ -73,8 +73,8 @@ function carryOut(
   isInner: boolean,
 ): string {
   if (operation.kind === "read") return counted(read(operation, state), run);
-  const reader = new CommandReader().over(operation.command);
-  reader.read(0, operation.command.length);
+  const reader = new CommandReader();
+  reader.readWhole(operation.command);
   const { type, modifiers, expiryMs } = reader;
   const command = { ...outer, type, modifiers, expiryMs, key: textOf(reader.key()), value: textOf(reader.value()) };
   if (type === CommandType.rename) return rename(command, state);

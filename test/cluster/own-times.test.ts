@@ -28,8 +28,8 @@ function write(expiryMs: number, type: CommandType = CommandType.put, value = ut
 function expiriesOf({ operations }: EncodedTransaction): readonly number[] {
   return operations.flatMap((operation) => {
     if (operation.kind === "read") return [];
-    const reader = new CommandReader().over(operation.command);
-    expect(reader.read(0, operation.command.length)).toBe(operation.command.length);
+    const reader = new CommandReader();
+    expect(reader.readWhole(operation.command)).toBe(true);
     return reader.type === CommandType.transaction ? expiriesOf(decodeTransaction(reader.value())) : [reader.expiryMs];
   });
 }

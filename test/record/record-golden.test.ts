@@ -409,7 +409,7 @@ describe("a transaction", () => {
     const reader = new CommandReader();
     const written = back.operations.slice(2).map((operation) => {
       if (operation.kind !== "write") return null;
-      reader.over(operation.command).read(0, operation.command.length);
+      reader.readWhole(operation.command);
       const { type, modifiers, expiryMs } = reader;
       return { kind: "write", type, modifiers, key: reader.key(), value: reader.value(), expiryMs };
     });

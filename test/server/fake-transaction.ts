@@ -37,8 +37,8 @@ function carryOut(keys: FakeKeys, operation: EncodedOperation): Result {
     const value = operation.metadataOnly ? new Uint8Array(0) : entry.value;
     return { kind: "version", valueBytes: entry.value.length, expiryMs: entry.expiryMs, value };
   }
-  const command = new CommandReader().over(operation.command);
-  command.read(0, operation.command.length);
+  const command = new CommandReader();
+  command.readWhole(operation.command);
   const key = command.key();
   const value = command.value().slice();
   if (command.type === CommandType.transaction) return fakeTransaction(keys, value);

@@ -8,25 +8,27 @@ import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { text, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
-import { CommandType } from "../../src/record/command-format.ts";
+import { CommandType, rangeOf } from "../../src/record/command-format.ts";
 import { HOT_AND_COLD, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS, testOptions } from "./shard-harness.ts";
 
 const get = (key, metadataOnly = false) => ({ type: "get", bucket: BUCKET, key: utf8(key), metadataOnly });
 const said = (result) =>
-  result.kind === "version" ? [text(result.value), result.valueBytes, result.expiryMs] : (result.code ?? result.kind);
+  result.kind === "stamped"
+    ? { ...result, value: text(result.value) }
+    : result.kind === "version"
+      ? [text(result.value), result.valueBytes, result.expiryMs]
+      : (result.code ?? result.kind);
 
 function together(harness, reads, minIndex = 0) {
   const answers = [];
   const gets = new ShardGets();
   const keys = new ByteWriter();
-  for (const [i, { bucket, key, metadataOnly }] of reads.entries()) {
+  for (const [i, { type, bucket, key, metadataOnly }] of reads.entries()) {
     gets.add({ resolve: (tag, result) => (answers[tag] = said(result)) }, i);
     WantedKey.encode(
       murmur3(key, 0, key.length, bucket),
-      bucket,
-      metadataOnly,
-      { bytes: key, start: 0, end: key.length },
+      { bucket, metadataOnly, isStamped: type === "stamped", key: rangeOf(key) },
       keys,
     );
   }
@@ -54,7 +56,10 @@ test.each([
     harness.run(...Array.from({ length: 60 }, write));
     if (round % 2 === 0) harness.maintain("flush");
     harness.clock.nowMs += 1;
-    const reads = Array.from({ length: GETS_MAX }, () => get(key(), random.chance(0.2)));
+    const reads = Array.from({ length: GETS_MAX }, () => ({
+      ...get(key(), random.chance(0.2)),
+      type: random.chance(0.3) ? "stamped" : "get",
+    }));
     expect(together(harness, reads)).toEqual(reads.map((read) => said(harness.read(read))));
   }
 });

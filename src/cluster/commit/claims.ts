@@ -6,9 +6,9 @@ import { compareBytes } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/murmur3.ts";
-import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import { bytesIn, type ByteRange, CommandType } from "../../record/command-format.ts";
 import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/commit-format.ts";
-import { encodedKeys, transactionIn } from "../../record/transaction-format.ts";
+import { encodedKeys } from "../../record/transaction-format.ts";
 import { CallType } from "../call-type.ts";
 import { bucketOf, keyOf, type Work } from "../operation.ts";
 
@@ -58,10 +58,6 @@ export function readClaim(bucket: number, key: ByteRange): Claim {
   return claimOn([{ bucket, key: bytesIn(key), isExclusive: false }], null);
 }
 
-export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
-  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
-}
-
 function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
   return {
     keys,
@@ -73,7 +69,12 @@ function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
 
 /** An invalid transaction changes nothing. */
 function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
-  return transactionIn(transaction) instanceof EnvelopeError ? [] : encodedKeys(transaction);
+  try {
+    return encodedKeys(transaction);
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return [];
+    throw cause;
+  }
 }
 
 export class ClaimTable<Owner extends { readonly claim: Claim }> {

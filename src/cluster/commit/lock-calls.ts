@@ -65,7 +65,6 @@ function hold({ group, body, answer }: ArrivedCall): void {
   for (const [position, { bucket, key, wanted }] of lock.keys.entries()) {
     const metadataOnly = (wanted & Wanted.value) === 0;
     const terms = { minIndex, asker, proof } as const;
-    // Main can answer a plain read from memory.
     const read: ReadRequest =
       (wanted & Wanted.stamp) === 0
         ? { type: "get", bucket, key, metadataOnly }

@@ -1,6 +1,7 @@
 /** Collects the results of several reads, whose tags are their positions, and copies their values. Main thread only. */
 import { slabCopy } from "../../core/slab-bytes.ts";
-import { errorResult, type Result } from "../../record/result.ts";
+import { copyOf } from "../../record/command-format.ts";
+import { errorResult, type Result, ValueInPlace } from "../../record/result.ts";
 import type { Waiter } from "../coordinator.ts";
 
 /** Limit of the values that one command reads at one moment. */
@@ -26,8 +27,9 @@ export class ReadResults implements Waiter {
 
   resolve(position: number, result: Result): void {
     const hasValue = result.kind === "version" || result.kind === "stamped";
-    this.#results[position] = hasValue && this.#bytesLeft < 0 ? TOO_MUCH_READ : ownedResult(result);
-    if (hasValue) this.#bytesLeft -= result.value.length;
+    const owned = hasValue && this.#bytesLeft < 0 ? TOO_MUCH_READ : ownedResult(result);
+    this.#results[position] = owned;
+    if (owned.kind === "version" || owned.kind === "stamped") this.#bytesLeft -= owned.value.length;
     this.#missingCount -= 1;
     if (this.#missingCount === 0) this.#done(this.#results);
   }
@@ -41,5 +43,9 @@ export function ownedResult(result: Result): Result {
   if (result.kind === "bytes") return { kind: "bytes", bytes: slabCopy(result.bytes) };
   if (result.kind === "stamped") return { ...result, value: slabCopy(result.value) };
   if (result.kind !== "version") return result;
-  return { kind: "version", valueBytes: result.valueBytes, expiryMs: result.expiryMs, value: slabCopy(result.value) };
+  const value =
+    result instanceof ValueInPlace
+      ? copyOf({ bytes: result.source, start: result.start, end: result.end })
+      : slabCopy(result.value);
+  return { kind: "version", valueBytes: result.valueBytes, expiryMs: result.expiryMs, value };
 }

@@ -4,7 +4,7 @@
  */
 import { slabCopy } from "../../core/slab-bytes.ts";
 import type { HybridClock } from "../../core/stamp.ts";
-import { type Command, CommandType } from "../../record/command-format.ts";
+import { bytesIn, type Command, CommandType } from "../../record/command-format.ts";
 import {
   decodeDecision,
   decodeFinish,
@@ -20,7 +20,6 @@ import type { BucketUsage } from "../bucket-usage.ts";
 import { FENCED } from "../fence-set.ts";
 import type { GroupState } from "../group-state.ts";
 import { WATCHED_CHANGED, type WatchedKeys } from "../watched-keys.ts";
-import { bytesIn } from "./claims.ts";
 import type { HeldLock } from "./lock-table.ts";
 
 export class StepAdmission {

@@ -1,11 +1,11 @@
 /** EVAL and its relatives, and SCRIPT. There are no functions, but clients flush them before they begin, so that succeeds. */
+import { byteString } from "../../core/bytes.ts";
 import { Right } from "../../record/access-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
 import { ReplyShape, writeResult } from "../reply-shape.ts";
-import { stringOf } from "../scripts/byte-strings.ts";
 import type { Invocation, Script } from "../scripts/scripting.ts";
 import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../texts.ts";
 import { reply, replyLater, replyWhenDone } from "./kit/replies.ts";
@@ -149,7 +149,7 @@ function hasFlushOption(request: RequestArguments): boolean {
 }
 
 function stringAt({ bytes, starts, ends }: RequestArguments, index: number): string {
-  return stringOf(bytes, starts[index], ends[index]);
+  return byteString(bytes, starts[index], ends[index]);
 }
 
 function stringsIn(request: RequestArguments, first: number, end: number): string[] {

@@ -4,6 +4,7 @@
  */
 import type { Ordering } from "../../cluster/coordinator.ts";
 import type { BucketKey } from "../../cluster/interactive/host.ts";
+import { byteString } from "../../core/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
@@ -139,15 +140,15 @@ export class Batch implements Stage {
 export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
   const keys: BucketKey[] = [];
   const seen = new Map<string, string>();
+  const add = (bucket: string, name: string): void => {
+    if (seen.get(name) === bucket) return;
+    seen.set(name, bucket);
+    keys.push({ bucket, key: bytesOf(name) });
+  };
   for (const job of jobs) {
     for (const step of job.steps) {
-      if (step.kind !== "script") keys.push(...keysReadBy(job.bucket, step));
-      else {
-        for (const key of step.keys) {
-          if (seen.get(key) !== step.bucket) keys.push({ bucket: step.bucket, key: bytesOf(key) });
-          seen.set(key, step.bucket);
-        }
-      }
+      if (step.kind === "script") for (const name of step.keys) add(step.bucket, name);
+      else for (const { bucket, key } of keysReadBy(job.bucket, step)) add(bucket, byteString(key));
     }
   }
   return keys;

@@ -1,15 +1,8 @@
 /** Conversions between bytes and Lua's strings, which have one character for each byte. */
-import { byteString } from "../../core/bytes.ts";
 import { slabBytes } from "../../core/slab-bytes.ts";
 
 /** Up to this length a loop is faster than a call of Buffer. */
 const SHORT_BYTES = 64;
-
-export function stringOf(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  if (end - start > SHORT_BYTES)
-    return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
-  return byteString(bytes, start, end);
-}
 
 export function writeString(text: string, into: Uint8Array, offset: number): void {
   if (text.length > SHORT_BYTES) Buffer.from(into.buffer, into.byteOffset + offset, text.length).write(text, "latin1");

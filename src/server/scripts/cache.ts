@@ -2,11 +2,12 @@
  * The scripts that a node knows, by their SHA-1, in memory only. SCRIPT LOAD sends a script to all nodes, and a node that lacks one
  * asks the others. When the cache is full, the oldest scripts that only EVAL has brought go first. Main thread only.
  */
+import { byteString } from "../../core/bytes.ts";
 import { compile } from "../../lua/compiler.ts";
 import { LuaError } from "../../lua/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/lexer.ts";
 import { rawText } from "../../wire/resp-writer.ts";
-import { bytesOf, sha1Of, stringOf } from "./byte-strings.ts";
+import { bytesOf, sha1Of } from "./byte-strings.ts";
 import type { Script, ScriptStore } from "./scripting.ts";
 import type { Topics } from "./topics.ts";
 
@@ -85,7 +86,7 @@ export class ScriptCache implements ScriptStore {
   }
 
   #load(source: unknown): boolean {
-    const script = source instanceof Uint8Array && this.add(stringOf(source));
+    const script = source instanceof Uint8Array && this.add(byteString(source));
     if (typeof script !== "object") return false;
     this.#evaluated.delete(script.sha);
     this.#loaded.set(script.sha, script);

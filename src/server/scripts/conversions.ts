@@ -1,4 +1,5 @@
 /** Replies to Lua values and back, by the rules of Redis's "Lua API reference". */
+import { byteString } from "../../core/bytes.ts";
 import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
 import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";
@@ -6,7 +7,6 @@ import { numberText, toInt64 } from "../../lua/numbers.ts";
 import { Table } from "../../lua/table.ts";
 import type { StringBuilder, Value } from "../../lua/values.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
-import { stringOf } from "./byte-strings.ts";
 
 const DEPTH_MAX = 1000;
 const SHORT_ITEMS_MAX = 16;
@@ -27,7 +27,7 @@ export function statusTable(text: string): Table {
 
 export function luaString(bytes: Uint8Array, start = 0, end = bytes.length): string {
   allocate(STRING_BYTES + end - start);
-  return stringOf(bytes, start, end);
+  return byteString(bytes, start, end);
 }
 
 /** Decodes a reply of a command on keys. */
@@ -36,7 +36,7 @@ export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
   const start = cursor.at + 1;
   let end = start;
   while (bytes[end] !== CR) end += 1;
-  const line = stringOf(bytes, start, end);
+  const line = byteString(bytes, start, end);
   cursor.at = end + 2;
   if (type === "+") return statusTable(line);
   if (type === "-") return errorTable(line);

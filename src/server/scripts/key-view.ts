@@ -6,7 +6,7 @@ import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Ordering } from "../../cluster/coordinator.ts";
 import { type BucketKey, nameOf } from "../../cluster/interactive/host.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/slab-bytes.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
@@ -22,7 +22,7 @@ import {
   transactionKeys,
 } from "../../record/transaction-format.ts";
 import { KeyWalk } from "../key-walk.ts";
-import { bytesOf, stringOf } from "./byte-strings.ts";
+import { bytesOf } from "./byte-strings.ts";
 import type { ScriptHost, Waiting } from "./host.ts";
 
 const READS_AT_ONCE = 256;
@@ -39,6 +39,11 @@ const TOO_MUCH = errorResult(
   `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
 );
 
+interface Fetched {
+  readonly key: Uint8Array;
+  readonly version: StampedResult | null;
+}
+
 export class KeyView {
   /** Why the batch cannot continue. */
   failure: Result | null = null;
@@ -48,7 +53,8 @@ export class KeyView {
   readonly missing: BucketKey[] = [];
   readonly #host: ScriptHost;
   readonly #ordering: Ordering;
-  readonly #fetched = new Map<string, StampedResult | null>();
+  /** By bucket and key. */
+  readonly #fetched = new Map<string, Map<string, Fetched>>();
   readonly #conditions: (Condition & BucketKey)[] = [];
   readonly #listings = new Map<string, readonly string[]>();
   readonly #ranges: RangeCondition[] = [];
@@ -76,12 +82,12 @@ export class KeyView {
   has(bucket: string, given: Uint8Array): boolean {
     const { workspace } = this;
     if (workspace.has(bucket, given)) return true;
-    const key = slabCopy(given);
-    const version = this.#fetched.get(nameOf({ bucket, key }));
-    if (version === undefined) {
-      this.missing.push({ bucket, key });
+    const fetched = this.#fetched.get(bucket)?.get(byteString(given));
+    if (fetched === undefined) {
+      this.missing.push({ bucket, key: slabCopy(given) });
       return false;
     }
+    const { key, version } = fetched;
     workspace.load(bucket, key, version);
     const isAbsent = version === null || (version.expiryMs !== 0 && version.expiryMs <= workspace.nowMs);
     this.#conditions.push(
@@ -94,28 +100,35 @@ export class KeyView {
 
   /** Null: keys are missing, and nothing was done. */
   execute(bucket: string, operation: TransactionOperation): Result | null {
-    for (const needed of keysReadBy(bucket, operation)) this.has(needed.bucket, needed.key);
+    if (readsOnlyItsKey(operation)) this.has(operation.bucket ?? bucket, operation.key);
+    else for (const needed of keysReadBy(bucket, operation)) this.has(needed.bucket, needed.key);
     return this.missing.length > 0 ? null : this.workspace.execute(bucket, operation);
   }
 
+  /** The bytes of the keys must not change afterwards. */
   *fetch(keys: readonly BucketKey[]): Waiting {
-    const { coordinator } = this.#host;
     for (let first = 0; first < keys.length && this.failure === null; first += READS_AT_ONCE) {
       if (first > 0) yield (resume) => this.#host.clock.soon(resume);
-      const portion = new Map(keys.slice(first, first + READS_AT_ONCE).map((one) => [nameOf(one), one]));
-      yield (resume) => {
-        let openCount = portion.size;
-        for (const [name, { bucket, key }] of portion) {
-          const [ref, range] = [coordinator.bucket(bucket), rangeOf(key)];
-          const resolve = (_: number, result: Result): void => {
-            this.#take(name, result);
-            this.#shardTimeMs = Math.max(this.#shardTimeMs, coordinator.timeOf(ref, range));
-            if (--openCount === 0) resume();
-          };
-          coordinator.readStamped(this.#ordering, ref, range, false, { resolve }, 0);
-        }
-      };
+      yield (resume) => this.#read(keys.slice(first, first + READS_AT_ONCE), resume);
     }
+  }
+
+  #read(keys: readonly BucketKey[], done: () => void): void {
+    const { coordinator } = this.#host;
+    let openCount = keys.length;
+    const waiter = {
+      resolve: (place: number, result: Result): void => {
+        const { bucket, key } = keys[place]!;
+        this.#take(bucket, key, result);
+        this.#shardTimeMs = Math.max(this.#shardTimeMs, coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key)));
+        if (--openCount === 0) done();
+      },
+    };
+    for (let place = 0; place < keys.length; place++) {
+      const { bucket, key } = keys[place]!;
+      coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, place);
+    }
+    coordinator.executeReads();
   }
 
   /** Takes versions that are locked, and need no stamps. */
@@ -124,7 +137,8 @@ export class KeyView {
     for (const { bucket, key } of keys) {
       const found = locked.execute(bucket, { kind: "read", key, metadataOnly: false });
       this.#take(
-        nameOf({ bucket, key }),
+        bucket,
+        key,
         found.kind === "version" ? { ...found, kind: "stamped", stampHigh: 0, stampLow: 0 } : found,
       );
     }
@@ -136,7 +150,7 @@ export class KeyView {
     if (stored === undefined) return null;
     const keys = new Set(stored);
     for (const write of this.workspace.writes()) {
-      const key = stringOf(write.key);
+      const key = byteString(write.key);
       if (write.bucket !== bucket || !key.startsWith(prefix)) continue;
       if (write.value === null || (write.expiryMs !== 0 && write.expiryMs <= this.workspace.nowMs)) keys.delete(key);
       else keys.add(key);
@@ -150,7 +164,7 @@ export class KeyView {
     const keys: string[] = [];
     const onPage = (page: PageResult): boolean => {
       for (const key of page.keys) {
-        keys.push(stringOf(key));
+        keys.push(byteString(key));
         this.#conditions.push({ kind: "present", bucket, key: slabCopy(key) });
         this.#count(key.length);
       }
@@ -190,13 +204,15 @@ export class KeyView {
     return [...used.values()];
   }
 
-  #take(name: string, result: Result): void {
+  #take(bucket: string, key: Uint8Array, result: Result): void {
     if (result.kind === "error") this.failure ??= result;
-    if (this.failure !== null || this.#fetched.has(name)) return;
+    const name = byteString(key);
+    const ofBucket = this.#fetched.get(bucket) ?? new Map<string, Fetched>();
+    if (this.failure !== null || ofBucket.has(name)) return;
     const version = result.kind === "stamped" ? (ownedResult(result) as StampedResult) : null;
     if (version !== null && version.expiryMs !== 0)
       this.#firstExpiryMs = Math.min(this.#firstExpiryMs, version.expiryMs);
-    this.#fetched.set(name, version);
+    this.#fetched.set(bucket, ofBucket.set(name, { key, version }));
     this.#count(name.length + (version?.valueBytes ?? 0));
   }
 
@@ -207,12 +223,20 @@ export class KeyView {
   }
 }
 
+function readsOnlyItsKey(operation: TransactionOperation): boolean {
+  return operation.kind === "read" || !(operation.type === CommandType.put || ON_SEVERAL_KEYS.has(operation.type));
+}
+
+/** Each key once. */
+export function distinctKeys(keys: readonly BucketKey[]): BucketKey[] {
+  return [...new Map(keys.map((one) => [nameOf(one), one])).values()];
+}
+
 /** The keys on which the effect of an operation depends. */
 export function keysReadBy(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
   const { bucket = ownBucket, key } = operation;
-  if (operation.kind === "read") return [{ bucket, key }];
+  if (operation.kind === "read" || readsOnlyItsKey(operation)) return [{ bucket, key }];
   if (operation.type === CommandType.put) return [];
-  if (!ON_SEVERAL_KEYS.has(operation.type)) return [{ bucket, key }];
   const { toBucket = bucket } = operation;
   return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
     bucket: i === 0 ? bucket : toBucket,

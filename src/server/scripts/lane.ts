@@ -17,6 +17,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import type { Wait, Waiting } from "./host.ts";
+import { distinctKeys } from "./key-view.ts";
 import { LockedBatch } from "./locked-batch.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Job } from "./scripting.ts";
@@ -25,6 +26,8 @@ const BATCH_JOBS_MAX = 512;
 const BATCH_BYTES = 1024 * 1024;
 const LOCKS_MAX = 4096;
 const CONFLICTS_MAX = 16;
+/** Jobs on different keys conflict by chance, and locks would slow the whole shard. They are first repeated so often without. */
+const CHANCE_CONFLICTS_MAX = 2;
 /** After a conflict so many batches lock their keys at once. */
 const WARY_BATCHES = 8;
 /** Refusals that one job may have caused for its whole batch. */
@@ -50,6 +53,7 @@ export class Lane {
   #batchSize = BATCH_JOBS_MAX;
   /** Of the first job. */
   #conflictCount = 0;
+  #chanceCount = 0;
   #waryCount = 0;
   #usedKeys: readonly WantedLock[] = [];
   #hold: KeyHold | null = null;
@@ -81,7 +85,8 @@ export class Lane {
     // Chosen before the first read, because a job must not see a version from before its arrival.
     const jobs = this.#nextJobs();
     const batch = new Batch(this.#scheduler, this.#ordering, () => this.#isolate(jobs));
-    yield* batch.view.fetch([...(this.#conflictCount > 0 ? this.#usedKeys : []), ...declaredKeys(jobs)]);
+    const declared = declaredKeys(jobs);
+    yield* batch.view.fetch(this.#conflictCount > 0 ? distinctKeys([...this.#usedKeys, ...declared]) : declared);
     const failure = yield* batch.run(jobs);
     const { results, view } = batch;
     if (failure !== null) {
@@ -138,6 +143,8 @@ export class Lane {
     const unmet = conditions.length === 0 ? null : yield* this.#commit({ conditions, operations: [] });
     if (unmet !== null) return this.#finish([unmet]);
     this.#usedKeys = view.usedKeys();
+    const isByChance = this.#waryCount <= 0 && results.length > 1 && this.#usedKeys.length >= results.length;
+    if (isByChance && ++this.#chanceCount <= CHANCE_CONFLICTS_MAX) return;
     this.#waryCount = WARY_BATCHES;
     // Further jobs could bring keys that are not locked. After many conflicts, a smaller batch finds the job that causes them.
     if (++this.#conflictCount > 1)
@@ -155,6 +162,7 @@ export class Lane {
 
   #finish(results: readonly Result[]): void {
     this.#conflictCount = 0;
+    this.#chanceCount = 0;
     this.#waryCount -= 1;
     this.#batchSize = Math.min(BATCH_JOBS_MAX, 2 * this.#batchSize);
     const jobs = this.#jobs.splice(0, results.length);

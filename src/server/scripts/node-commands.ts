@@ -1,4 +1,5 @@
 /** The commands without keys that a script may call. Their usual handlers need a connection, or would act before the commit. */
+import { byteString } from "../../core/bytes.ts";
 import { globMatches, globPrefix } from "../../core/glob.ts";
 import { Random } from "../../core/random.ts";
 import type { Program, Task } from "../../lua/functions.ts";
@@ -10,7 +11,7 @@ import { NUMBERED_BUCKETS, numberedBucket } from "../commands/kit/bucket-steps.t
 import { lengthProblem } from "../commands/pubsub.ts";
 import { scanOptions } from "../commands/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity } from "../texts.ts";
-import { bytesOf, stringOf } from "./byte-strings.ts";
+import { bytesOf } from "./byte-strings.ts";
 import { errorTable, luaString, statusTable } from "./conversions.ts";
 import type { ScriptProgram } from "./script-program.ts";
 
@@ -66,7 +67,7 @@ function publish(program: ScriptProgram, request: RequestArguments, isSharded: b
 
 function* matching(program: ScriptProgram, pattern: Uint8Array): Task<Table> {
   const { view, bucketName } = program.client;
-  const prefix = stringOf(globPrefix(pattern));
+  const prefix = byteString(globPrefix(pattern));
   const known = view.listing(bucketName, prefix);
   if (known === null) yield program.waitFor(view.fetchListing(bucketName, prefix));
   spend(LISTING_STEPS);

@@ -18,6 +18,7 @@ import { hasArity } from "../commands/kit/subcommands.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE } from "../texts.ts";
 import { writeString } from "./byte-strings.ts";
 import { EXACT_DIGITS, errorTable } from "./conversions.ts";
+import { distinctKeys } from "./key-view.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
 import type { ScriptProgram } from "./script-program.ts";
 
@@ -74,7 +75,7 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
 
 function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {
   const { view } = program.client;
-  yield program.waitFor(view.fetch(view.missing.splice(0)));
+  yield program.waitFor(view.fetch(distinctKeys(view.missing.splice(0))));
   const reply = attempt(program, args);
   return typeof reply === "function" ? yield* reply() : reply;
 }

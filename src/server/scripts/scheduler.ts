@@ -100,7 +100,12 @@ export class Scheduler {
     this.#spentMs = 0;
     this.#slow.shift()?.();
     this.#spentMs = 0;
-    for (let left = this.#quick.length; left > 0 && this.hasTime; left--) this.#quick.shift()?.();
+    const beganMs = this.host.clock.monotonicMs();
+    for (let left = this.#quick.length; left > 0 && this.hasTime; left--) {
+      this.#quick.shift()?.();
+      // Reading and committing count too.
+      this.#spentMs = Math.max(this.#spentMs, this.host.clock.monotonicMs() - beganMs);
+    }
     if (this.#quick.length + this.#slow.length > 0) this.#turnSoon();
   }
 }

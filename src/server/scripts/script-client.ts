@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { copyBytes } from "../../core/copy-bytes.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
-import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../record/transaction-format.ts";
 import { BufferPool } from "../../wire/buffer-pool.ts";
@@ -153,10 +153,6 @@ export class ScriptClient implements CommandClient {
     else if (result.kind === "ok" && shape === ReplyShape.plain) this.replyOk();
     else this.answer(0, (reply) => writeResult(reply, shape, result, this.timeOf()));
   }
-}
-
-function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
-  return end - start === bytes.length ? bytes : bytes.subarray(start, end);
 }
 
 /** One array for each length of short keys, because a copy costs less than a new view. */
