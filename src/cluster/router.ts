@@ -186,28 +186,24 @@ export class Router {
   #readAtOnce({ ordering, bucket, waiter, tag }: KeyOrigin, transaction: Transaction): boolean {
     const { conditions, operations, isBulk } = transaction;
     if (isBulk !== true || conditions.length > 0 || bucket.id === 0 || this.dispatcher.lookUps.any) return false;
-    const groups = new Set<Lane["group"]>();
-    for (const operation of operations) {
-      const key = rangeOf(operation.key);
+    const keys = operations.map(({ key }) => rangeOf(key));
+    const lanes: Lane[] = [];
+    for (const key of keys) {
       const lane = this.#laneOf(bucket, key);
       const { locks } = lane.group;
-      if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return false;
       if (locks.any && locks.blocksRead(bucket.id, key, ordering.id)) return false;
-      groups.add(lane.group);
+      if (lanes.includes(lane)) continue;
+      if (lane.admissionFor(ordering)?.isTransactionPending !== false || lane.group.isFenced(bucket.id)) return false;
+      lanes.push(lane);
     }
     const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, (results) =>
       waiter.resolve(tag, { kind: "results", results }),
     );
-    for (const [place, operation] of operations.entries())
-      this.read(
-        ordering,
-        bucket,
-        rangeOf(operation.key),
-        operation.kind === "read" && operation.metadataOnly,
-        reads,
-        place,
-      );
-    for (const group of groups) group.executeReads();
+    for (let place = 0; place < keys.length; place++) {
+      const operation = operations[place]!;
+      this.read(ordering, bucket, keys[place]!, operation.kind === "read" && operation.metadataOnly, reads, place);
+    }
+    for (const { group } of lanes) group.executeReads();
     return true;
   }
 

@@ -86,14 +86,14 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   isPresent(): boolean {
-    this.#found = this.versions.get(this.#commandName()) ?? null;
-    return this.#found === null ? this.#outer.isPresentAt(this.command.key()) : this.#isVisible(this.#found);
+    return this.#findPending(this.#commandName()) ?? this.#outer.isPresentAt(this.command.key());
   }
 
   /** The same for any key. */
   isPresentAt(key: Uint8Array): boolean {
-    this.#found = this.versions.size === 0 ? null : (this.versions.get(byteString(key)) ?? null);
-    return this.#found === null ? this.#outer.isPresentAt(key) : this.#isVisible(this.#found);
+    // Conditions come before the first change, and need no name.
+    if (this.versions.size === 0) return this.#outer.isPresentAt(key);
+    return this.#findPending(byteString(key)) ?? this.#outer.isPresentAt(key);
   }
 
   /** Whether the found version has this stamp. Pending versions have none yet. */
@@ -149,8 +149,12 @@ export class TransactionContext implements KeyContext, FoundValue {
     return this.#found?.value ?? this.#outer.store.changingValue().share();
   }
 
-  #isVisible({ value, expiryMs }: PendingVersion): boolean {
-    return value !== null && isVisible(VersionKind.value, expiryMs, this.nowMs);
+  /** Whether the pending version of the key is visible; null if it has none. */
+  #findPending(name: string): boolean | null {
+    const change = this.versions.get(name);
+    this.#found = change ?? null;
+    if (change === undefined) return null;
+    return change.value !== null && isVisible(VersionKind.value, change.expiryMs, this.nowMs);
   }
 
   #commandName(): string {

@@ -2,6 +2,7 @@
  * Applies a transaction within one shard and one bucket. It is one command of the log, so every replica has all of it or nothing.
  * All its versions get the command's stamp. Shard thread.
  */
+import { KEYS_AHEAD_MAX, KeysAhead } from "../bridge/keys-ahead.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
@@ -13,13 +14,15 @@ import { type EncodedTransaction, transactionIn } from "../record/transaction-fo
 import { OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext } from "./command-context.ts";
 
-/** One for the thread. */
+/** One of each for the thread. */
+const AHEAD = new KeysAhead();
 const PUT = new CommandReader();
 
 /** Puts of different keys, as MSET and scripts make them. They cannot fail or see each other, so they need no pending versions. */
 interface PlainPuts {
   readonly commands: readonly ByteRange[];
   readonly hashes: readonly number[];
+  readonly lastValueBytes: number;
   /** As the limit of a transaction counts them. */
   readonly byteCount: number;
 }
@@ -30,6 +33,7 @@ export function applyTransaction(context: CommandContext): Result | null {
   if (transaction instanceof EnvelopeError) return errorResult(transaction.code, transaction.message);
   const puts = plainPuts(context, transaction);
   if (puts === null) return applyOperations(context, transaction);
+  warm(context, puts);
   const { conditions } = transaction;
   return conditions.length === 0 || new Evaluation(context).hold(conditions) ? applyPuts(context, puts) : CONFLICT;
 }
@@ -65,7 +69,17 @@ function plainPuts(
     hashes.push(hash);
     byteCount += KEY_OVERHEAD_BYTES + keyEnd - keyStart + valueEnd - valueStart;
   }
-  return byteCount > valueBytesMax ? null : { commands, hashes, byteCount };
+  return byteCount > valueBytesMax
+    ? null
+    : { commands, hashes, byteCount, lastValueBytes: PUT.valueEnd - PUT.valueStart };
+}
+
+/** Lets the waits for memory of the first keys overlap. */
+function warm({ store }: CommandContext, { hashes, lastValueBytes }: PlainPuts): void {
+  AHEAD.count = Math.min(hashes.length, KEYS_AHEAD_MAX);
+  AHEAD.valueBytes = lastValueBytes;
+  for (let i = 0; i < AHEAD.count; i++) AHEAD.hashes[i] = hashes[i]!;
+  if (AHEAD.count > 1) store.active.warm(AHEAD);
 }
 
 function applyPuts(context: CommandContext, { commands, hashes, byteCount }: PlainPuts): Result | null {

@@ -24,6 +24,26 @@ test("while the lease holds a read is answered at once, and one in the ordinary 
   expect([waiter.said, leading.round]).toEqual([["1:nil"], rounds + 1]);
 });
 
+test("a read with a stamp asks for a turn, and memory answers it after its round", () => {
+  const { waiter, leading } = onLease();
+  const router = routerOver([leading]);
+  const [bucket, key] = [
+    { name: "0", id: 1, seed: 1 },
+    { bytes: utf8("k"), start: 0, end: 1 },
+  ];
+  const [plain, leased] = [router.newOrdering(), router.newOrdering()];
+  router.setReadMode(leased, "lease", 0);
+  const { wakeCount } = leading;
+  router.readStamped(leased, bucket, key, false, waiter, 1);
+  expect(leading.wakeCount).toBe(wakeCount + 1);
+  router.readStamped(plain, bucket, key, false, waiter, 2);
+  leading.turn();
+  expect(waiter.said).toEqual(["1:nil"]);
+  leading.confirm(leading.round);
+  leading.turn();
+  expect(waiter.said).toEqual(["1:nil", "2:nil"]);
+});
+
 test("without a lease a read in that mode takes a round", () => {
   const { waiter, get, leading } = onLease();
   leading.clock.nowMs += LEASE_MS;

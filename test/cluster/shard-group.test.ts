@@ -185,11 +185,13 @@ test("a read with the version waits for the writes of its own connection alone, 
   const waiter = recorder();
   const [reader, writer] = [router.newOrdering(), router.newOrdering()];
   const minIndexes = (): number[] =>
-    leading.requests.flatMap((request) => (request.type === "read" ? [request.minIndex] : []));
+    leading.requests.flatMap((request) => (request.type === "gets" ? [request.minIndex] : []));
+  leading.noteTables();
   router.write(writer, bucket, new Write().set(CommandType.put, range("k"), range("1")), waiter, 1);
   leading.turn();
   router.readStamped(reader, bucket, range("k"), false, waiter, 2);
   router.readStamped(writer, bucket, range("k"), false, waiter, 3);
+  router.executeReads();
   const { commitIndex } = leading.group;
   expect(minIndexes()).toEqual([commitIndex, commitIndex + 1]);
 });

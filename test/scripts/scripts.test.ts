@@ -47,6 +47,18 @@ test("a pipeline keeps its order, also on undeclared keys", async () => {
   expect(await repliesTo(pipeline)).toEqual(Array.from({ length: 60 }, (_, i) => i + 1));
 });
 
+test.each(["{one}", "several"])("pipelines that meet on many keys of %s shards lose no write", async (prefix) => {
+  const keys = Array.from({ length: 20 }, (_, i) => `${prefix}:${i}`);
+  const clients = keys.slice(0, 6).map(() => client.duplicate());
+  await Promise.all(clients.map((one) => one.ping()));
+  // Different first keys lead to different lanes.
+  const scriptsFrom = (first: number) => keys.map((_, i) => ["eval", ADD, 1, keys[(first + i) % keys.length], "x"]);
+  const replies = await Promise.all(clients.map((one, i) => repliesTo(one.pipeline(scriptsFrom(i)))));
+  for (const one of clients) one.disconnect();
+  expect(replies.flat().sort()).toEqual(clients.flatMap((_, i) => keys.map(() => i + 1)));
+  expect(await client.mget(keys)).toEqual(keys.map(() => "xxxxxx"));
+});
+
 test("in MULTI a script sees the commands before it, and its error keeps its writes", async () => {
   const queued = client.multi().set("m", "a").eval(ADD, 1, "m", "b").rename("m", "n").evalsha("0".repeat(40), 0);
   const replies = await repliesTo(queued.eval("redis.call('append', 'n', 'c') error('late')", 0).get("n"));

@@ -1,4 +1,4 @@
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes.ts";
 import { logIndex, SESSION_BUCKET } from "../../src/core/ids.ts";
 import { MemtableWriter } from "../../src/bridge/memtable.ts";
@@ -87,6 +87,14 @@ test("each operation sees what those before it did, and reads see it too", () =>
     run(shard, [write(CommandType.getDelete, "a"), write(CommandType.conditionalPut, "a", "n", MODIFIER_GET)]),
   ).toBe("[27 nil]");
   expect(shard.get("a")).toBe("n");
+});
+
+test("of several puts of one key only the last is written", () => {
+  using shard = new ShardHarness();
+  using insert = spyOn(MemtableWriter.prototype, "insert");
+  expect(run(shard, [set("a", "1"), set("b", "2"), set("a", "3")])).toBe("[ok ok ok]");
+  expect(insert).toHaveBeenCalledTimes(2);
+  expect(run(shard, [read("a"), read("b")])).toBe("[=3 =2]");
 });
 
 test("what it reads is the same in memory, in tables and behind a restart", () => {

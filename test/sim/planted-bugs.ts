@@ -524,7 +524,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/keys/transaction-context.ts",
-        text: "const change = this.versions.get(byteString(key));",
+        text: "const change = this.versions.get(name);",
         replacement: "const change = undefined as PendingVersion | undefined;",
       },
     ],
