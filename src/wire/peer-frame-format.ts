@@ -13,6 +13,7 @@
  * sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
 import type { ByteWriter } from "../core/byte-writer.ts";
+import { plainBytes } from "../core/bytes.ts";
 import { crc32Range } from "../core/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
@@ -105,9 +106,10 @@ export class FrameReader {
 
   /** Calls `visit` for every complete frame. */
   push(chunk: Uint8Array, visit: (frame: Frame) => void): void {
-    let rest = chunk;
+    // Sockets deliver Buffers, whose `slice` would not copy.
+    let rest = plainBytes(chunk);
     if (this.#partialBytes > 0) {
-      rest = this.#complete(chunk, visit);
+      rest = this.#complete(rest, visit);
       if (this.#partialBytes > 0) return;
     }
     let offset = 0;
