@@ -74,12 +74,12 @@ const ROWS: readonly Row[] = [
   ["scan", "generic 2.8.0", "readonly", "keyspace read slow", "nondeterministic_output request_policy:special", "", "O(1)"],
   ["subscribe", "pubsub 2.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
   ["psubscribe", "pubsub 2.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
-  ["ssubscribe", "pubsub 7.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
+  ["ssubscribe", "pubsub 7.0.0", "pubsub noscript loading stale", "pubsub slow", "", "not_key", "O(N)"],
   ["unsubscribe", "pubsub 2.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
   ["punsubscribe", "pubsub 2.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
-  ["sunsubscribe", "pubsub 7.0.0", "pubsub noscript loading stale", "pubsub slow", "", "", "O(N)"],
+  ["sunsubscribe", "pubsub 7.0.0", "pubsub noscript loading stale", "pubsub slow", "", "not_key", "O(N)"],
   ["publish", "pubsub 2.0.0", "pubsub loading stale fast", "pubsub fast", "", "", "O(N)"],
-  ["spublish", "pubsub 7.0.0", "pubsub loading stale fast", "pubsub fast", "", "", "O(N)"],
+  ["spublish", "pubsub 7.0.0", "pubsub loading stale fast", "pubsub fast", "", "not_key", "O(N)"],
   ["pubsub", "pubsub 2.8.0", "", "slow", "", "", ""],
   ["pubsub|channels", "pubsub 2.8.0", "pubsub loading stale", "pubsub slow", "", "", "O(N)"],
   ["pubsub|numsub", "pubsub 2.8.0", "pubsub loading stale", "pubsub slow", "", "", "O(N)"],
@@ -230,11 +230,13 @@ export function detailsOf(fullName: string, entry: CommandInfo, keys: CommandKey
   const row = BY_NAME.get(fullName);
   if (row === undefined) return ownDetails(entry, keys);
   const [, groupAndSince, flags, categories, tips, keySpecs, complexity] = row;
+  // The channels of sharded pub/sub stand where keys would.
+  const places: CommandKeys = keySpecs === "not_key" ? [1, entry.arity < 0 ? -1 : 1, 1] : keys;
   const [group = "", since = ""] = groupAndSince.split(" ");
   return {
     ...{ group, since, complexity, flags: words(flags), categories: words(categories), tips: words(tips) },
     keySpecs:
-      keySpecs === "" ? [] : keySpecs.split("; ").map((text, place, all) => keySpec(text, place, all.length, keys)),
+      keySpecs === "" ? [] : keySpecs.split("; ").map((text, place, all) => keySpec(text, place, all.length, places)),
   };
 }
 
