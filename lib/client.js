@@ -2729,7 +2729,8 @@ function lostError(reason) {
   return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 function errorFrom({ code, message, retry }) {
-  return errorOf(code, message, retry);
+  const isOutdated = code === "PROTOCOL" && message.startsWith("a request of unknown type");
+  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
 }
 function lastError(error, doubt) {
   if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))

@@ -153,7 +153,7 @@ describe("cluster", () => {
       const base = String(port - 1);
       const run = await runMain(["cluster", "--clear", "--data", directory.path, "--base-port", base]);
       expect(run.code).toBe(2);
-      expect(run.err).toMatch(new RegExp(`port ${port} \\(client port of n2\\)|port ${base} `));
+      expect(run.err).toMatch(new RegExp(`port ${port} \\(client port of n2\\)| port of n1`));
       expect(existsSync(kept)).toBe(true);
       expect(readdirSync(directory.path)).toEqual(["n1"]);
     } finally {

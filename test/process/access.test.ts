@@ -126,7 +126,7 @@ test("a node without a replica of the catalog hears of users and of their end", 
 });
 
 test("a thousand wrong passwords are refused, and whoever is in goes on", async () => {
-  cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 0 });
+  cluster = await TestCluster.start({ nodes: 1, shards: 1, workers: 0, flags: ["--login-timeout-ms", "60000"] });
   const [port = 0] = cluster.clientPorts;
   const root = await closeCluster(port);
   const guesser = await connect(port, null);

@@ -119,7 +119,7 @@ test("by the topology a client finds the leader of a key, as the nodes do", asyn
   client.close();
 });
 
-test("keys in one shard change together or not at all, in two shards they are told apart", async () => {
+test("keys change together or not at all, in one shard and in several", async () => {
   const client = await open(0);
   const batch = { type: "batch", deadlineMs: 0, bucket: "0", mode: "linearizable", staleMs: 0, once: null } as const;
   const add = (key: string): KeyOperation => ({ type: "increment", key: utf8(key), by: 1n });
@@ -136,8 +136,9 @@ test("keys in one shard change together or not at all, in two shards they are to
   expect(first).toMatchObject({ results: [{ type: "done" }, { value: 1n }, { value: 1n }] });
   expect(await client.call({ ...batch, isAtomic: true, operations })).toMatchObject({ code: "CONFLICT" });
   expect(await client.do(get("{t}a"))).toMatchObject({ value: utf8("1") });
-  const many = Array.from({ length: 1025 }, () => add("{t}a"));
-  expect(await client.call({ ...batch, isAtomic: true, operations: many })).toMatchObject({ code: "TOO_LARGE" });
+  const many = Array.from({ length: 1025 }, () => add("{t}many"));
+  expect(await client.call({ ...batch, isAtomic: true, operations: many })).toMatchObject({ type: "results" });
+  expect(await client.do(get("{t}many"))).toMatchObject({ value: utf8("1025") });
   const large = Array.from({ length: 2 }, (_, i) => put(`{t}large${i}`, "x".repeat(9 * 1024 * 1024)));
   expect(await client.call({ ...batch, isAtomic: true, operations: large })).toMatchObject({ code: "TOO_LARGE" });
   expect(await client.do(get("{t}a"))).toMatchObject({ value: utf8("1") });
