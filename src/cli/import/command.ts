@@ -32,10 +32,7 @@ interface ImportFlags
 export function addImport(parent: Command, finish: (code: number) => void): void {
   addTargetOptions(parent.command("import"))
     .description("load records from JSON or CSV files, or keys from Redis, etcd, LevelDB, LMDB or an export")
-    .argument(
-      "<source>",
-      "a file, - for standard input, redis://host:port, etcd://host:port, or a database's directory",
-    )
+    .argument("<file>", "a file, - for standard input, redis://host:port, etcd://host:port, or a database's directory")
     .option(
       "--key <path>",
       "for records: field that is the key (id, address.city), or text with fields in braces (city:{id})",

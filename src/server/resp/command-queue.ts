@@ -51,7 +51,7 @@ export class CommandQueue implements QueuedCommands {
 
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
     if (entry.exclusive && !selectsBucket(entry))
-      return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than single keys`;
+      return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than keys of one shard`;
     if (entry.name === "read") this.#pastKeyCount += pastKeyCount(request);
     if (this.#pastKeyCount > PAST_KEYS_MAX) return MANY_PAST_KEYS;
     this.#argumentCount += request.count;

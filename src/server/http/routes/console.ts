@@ -27,7 +27,7 @@ const toConsole = (): HttpReply => new HttpReply(302, { location: "console/" });
 const compressed = new Map<string, Uint8Array>();
 
 export const CONSOLE_ROUTES: readonly Route[] = [
-  route({ ...HIDDEN, id: "getRoot", path: "/", handle: toConsole }),
+  route({ ...HIDDEN, id: "getRoot", path: "/", handle: ({ headers }) => rootReply(String(headers.accept)) }),
   route({ ...HIDDEN, id: "getConsole", path: "/console", handle: toConsole }),
   route({
     ...HIDDEN,
@@ -45,6 +45,16 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     handle: async ({ params, caller }) => JSON.parse(String(await caller.command("BUCKET", "HOTKEYS", params.bucket))),
   }),
 ];
+
+/** Only a browser is sent on. Programs get the error of a path without a route. */
+function rootReply(accepted: string): HttpReply {
+  if (accepted.includes("text/html")) return toConsole();
+  throw new HttpError(
+    404,
+    "INVALID_ARGUMENT",
+    "no such route; the console is at /console/, the REST interface under /v1",
+  );
+}
 
 async function fileReply(name: string, encodings: string): Promise<HttpReply> {
   const { default: files } = await import("../../../../lib/console.json");
