@@ -2,7 +2,7 @@
  * What a transaction costs beside plain SETs, on nodes with two shards: medians of alternating rounds. With OTHER_CHECKOUT, a
  * transaction in one shard is measured on that build too.
  *
- *   bun bench/transactions.ts [OTHER_CHECKOUT] [--nodes 1] [--workers 1] [--clients 50] [--count 10000]
+ *   bun bench/transactions.ts [OTHER_CHECKOUT] [--nodes 1] [--workers 1] [--clients 50] [--count 10000] [--pause-ms 0]
  */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -27,9 +27,11 @@ const {
     nodes: { type: "string", default: "1" },
     workers: { type: "string", default: "1" },
     clients: { type: "string", default: "50" },
+    "pause-ms": { type: "string", default: "0" },
     count: { type: "string", default: "10000" },
   },
 });
+const pauseMs = Number(values["pause-ms"]);
 const count = Number(values.count);
 const shape = { nodes: Number(values.nodes), workers: Number(values.workers), shards: 2 };
 
@@ -60,6 +62,7 @@ async function measure(server: Server, work: Work): Promise<{ micros: number; me
         const beganMs = performance.now();
         await work(client, next++);
         timesMs.push(performance.now() - beganMs);
+        if (pauseMs > 0) await Bun.sleep(pauseMs);
       }
     }),
   );

@@ -37,14 +37,16 @@ export interface VersionResult {
 
 /** A value at its place in another owner's memory. A view is created only on demand. */
 export class ValueInPlace implements VersionResult {
-  readonly kind = "version";
-  readonly expiryMs: number;
-  readonly valueBytes: number;
-  readonly source: Uint8Array;
-  readonly start: number;
-  readonly end: number;
+  // Only declared: defined fields would be written twice for every GET.
+  declare readonly kind: "version";
+  declare readonly expiryMs: number;
+  declare readonly valueBytes: number;
+  declare readonly source: Uint8Array;
+  declare readonly start: number;
+  declare readonly end: number;
 
   constructor(source: Uint8Array, start: number, end: number, expiryMs: number) {
+    this.kind = "version";
     this.source = source;
     this.start = start;
     this.end = end;

@@ -15,13 +15,14 @@ import { subcommand } from "./subcommands.ts";
 const PREFIXES_MAX = 128;
 const PREFIX_BYTES_MAX = 256;
 const SWITCHES = ["bcast", "optin", "optout", "noloop"];
-const USAGE = "(ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]";
+const SUMMARY =
+  "Report changes of cached keys: [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]";
 const TRACKING_NEEDED =
   "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled";
 const OFF_FIRST = "before disabling tracking for this client, and then re-enabling it with a different mode.";
 
 export const TRACKING_SUBCOMMANDS: readonly Subcommand[] = [
-  subcommand("tracking", -3, USAGE, "Report changes of keys that this client may have cached.", tracking),
+  subcommand("tracking", -3, "(ON|OFF) ...", SUMMARY, tracking),
   subcommand("trackinginfo", 2, "", "The options of tracking.", trackingInfo),
   subcommand("getredir", 2, "", "The connection that gets the invalidations.", (self) => reply(self, redirectOf(self))),
   subcommand("caching", 3, "(YES|NO)", "Whether the keys of the next command are tracked.", caching),
