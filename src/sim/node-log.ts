@@ -126,7 +126,8 @@ export class NodeLog implements KnownLog {
         return;
       case "applied":
         this.appliedIndex = reply.appliedIndex;
-        return;
+        // The shard of a single voter gets no commit index for the end of its log.
+        return this.#commit(reply.appliedIndex);
       default:
     }
   }
