@@ -3,7 +3,7 @@
  * and expires after its time to live without use, by the stamps of the log. Each command has a sequence number. Its result is
  * kept until the client uses the number SESSION_WINDOW higher, which confirms the receipt. So a client has at most that many
  * commands in flight, and retries none later than the time to live after its first attempt. A retry gets the first result.
- * Results of commands that were not executed (FENCED, damage) are not kept.
+ * FENCED is not kept, because the command is sent again with the new id.
  *
  * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */

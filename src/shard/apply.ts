@@ -46,7 +46,15 @@ import {
   applyRetireMember,
   applySetReplication,
 } from "./apply-members.ts";
-import { applyCloseSession, applyOpenSession, hasRoomForOnce, keepOutcome, knownOutcome } from "./apply-session.ts";
+import {
+  applyCloseSession,
+  applyOpenSession,
+  hasRoomForOnce,
+  keepOutcome,
+  knownOutcome,
+  OUTCOME_BYTES_MAX,
+  OUTCOME_VERSIONS_MAX,
+} from "./apply-session.ts";
 import { applyCommitStep } from "./apply-commit.ts";
 import { applySetBucket } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
@@ -82,7 +90,7 @@ export class Applier {
   #index = 0 as LogIndex;
   /** Called when a command meets damage. True if the file is durably quarantined. */
   onDamage: (cause: EnvelopeError) => boolean = () => false;
-  /** Called when a command of a session is refused without a stored outcome. True if that is recorded durably. */
+  /** Called when a command of a session is refused for damage. True if that is recorded durably. */
   onSessionLost: () => boolean = () => false;
   /** Called when a transaction on these keys is refused. True if that is recorded durably. */
   onUndecided: (bucket: number, keys: readonly Uint8Array[]) => boolean = () => false;
@@ -193,14 +201,13 @@ export class Applier {
     const known = knownOutcome(context);
     if (known !== null) return known;
     if (context.fences.has(bucket)) return FENCED;
-    return this.#withoutDamage(bucket, this.onSessionLost, () => {
-      if (!hasRoomForOnce(context)) return null;
-      const result = applyCommand(context);
-      if (result !== null) keepOutcome(context, result);
-      // A transaction knows only now how much room it needs.
-      else assert(context.command.type === CommandType.transaction, "there is room for a command that asked for it");
-      return result;
-    });
+    if (!context.hasRoom(OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX)) return null;
+    const result = this.#withoutDamage(bucket, this.onSessionLost, () =>
+      hasRoomForOnce(context) ? applyCommand(context) : null,
+    );
+    // A refusal for damage is kept too. The other replicas have executed the command, so its retry must not be executed here.
+    if (result !== null) keepOutcome(context, result);
+    return result;
   }
 
   /**

@@ -23,7 +23,7 @@
  * must not happen to be readable.
  *
  * Two effects of refused commands are not covered by a damaged file, and have records of their own. A refused command of a client
- * session leaves no result, so the stored sessions are incomplete. A refused transaction may have been about keys outside of the
+ * session leaves the error as its result, so the stored sessions are incomplete. A refused transaction may have been about keys outside of the
  * damaged file, so the state of all keys in that range is unknown, and look-ups there fail too (undecided-keys.ts). A repair of
  * `ranges` restores everything that one damaged file may have made wrong, and removes the records with the file. Shard thread.
  */
@@ -128,7 +128,7 @@ export class Quarantine {
   }
 
   /**
-   * Call before refusing a command of a session, which leaves no result. False while the record is not on disk: the command must
+   * Call before refusing a command of a session, whose true result is then missing. False while the record is not on disk: the command must
    * not be refused yet. Throws IO.
    */
   noteSessions(): boolean {

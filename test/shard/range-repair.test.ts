@@ -128,7 +128,7 @@ test("whoever is damaged in the range, or behind, gives nothing", () => {
   expect(other.disk.exists(ROOT)).toBe(true);
 });
 
-test("a command of a session that was refused here is not carried out again after the repair", () => {
+test("a command of a session that was refused here is not carried out again, before the repair or after it", () => {
   using replicas = new Replicas(2);
   const [whole, broken] = replicas.all as [Replicas["all"][0], Replicas["all"][0]];
   const session = 9;
@@ -150,6 +150,11 @@ test("a command of a session that was refused here is not carried out again afte
   const all = counters.map((key, i) => ({ ...increment(key), once: once(i + 1) }));
   for (const one of all) replicas.write(one);
   expect(broken.disk.files().some((path) => path.endsWith("sessions.quarantine"))).toBe(true);
+  // A put makes a damaged key readable again.
+  const overwritten = counters.filter((_, i) => i % 2 === 0);
+  for (const key of overwritten) replicas.write(put(key, "50"));
+  for (const one of all) replicas.write(one);
+  expect(broken.shown(overwritten)).toBe(whole.shown(overwritten));
   while (broken.quarantined > 0) expect(repair(whole, broken)).toBe("repaired");
   for (const one of all) replicas.write(one);
   expect(broken.shown(counters)).toBe(whole.shown(counters));
