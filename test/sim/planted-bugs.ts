@@ -239,7 +239,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
       {
         file: "src/raft/raft-log.ts",
         text: "if (entry.index <= matching) continue;",
-        replacement: "if (entry.index <= Math.min(matching, this.#commitIndex)) continue;",
+        replacement: "if (entry.index <= Math.min(matching, this.commitIndex)) continue;",
       },
       {
         file: "src/raft/raft-log.ts",
