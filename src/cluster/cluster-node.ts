@@ -49,7 +49,7 @@ import { TokenTable } from "../core/token-table.ts";
 import { Turns } from "./turns.ts";
 
 /** A step of long work leaves as much garbage as this many bytes of messages. */
-const STEP_WORK_BYTES = 256 * 1024;
+const STEP_WORK_BYTES = 512 * 1024;
 
 export class ClusterNode implements NodeParts {
   readonly environment: Environment;

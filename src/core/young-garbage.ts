@@ -6,9 +6,9 @@
  */
 
 /** Each byte of commands or replies leaves 10 to 20 bytes of garbage. */
-const WORK_BYTES = 1024 * 1024;
+const WORK_BYTES = 2 * 1024 * 1024;
 /** Bytes that are stored, flushed or compacted leave much less. */
-const STORED_SHARE = 1 / 8;
+const STORED_SHARE = 1 / 4;
 
 export class YoungGarbage {
   readonly #collect: () => void;
