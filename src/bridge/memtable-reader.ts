@@ -20,7 +20,7 @@ import {
 } from "./memtable-format.ts";
 
 /** Offset into a node that is on its key's cache line. A node with its first version is longer. */
-const WARM_WORDS = 10;
+const WARM_WORDS = 12;
 /** Words of a cache line. */
 const LINE_WORDS = 16;
 const ORIGIN_MAX = 0xffff;
@@ -90,21 +90,36 @@ export class MemtableReader {
   }
 
   /**
-   * Loads the memory that finds with these hashes will need; see MemtableWriter.warm. `nodes` has room for `count` numbers.
+   * Loads the memory that finds with the first `count` of these hashes will need; see MemtableWriter.warm. Moves the hashes that
+   * the arena does not have to the front, and returns their number. `nodes` has room for `count` numbers.
    */
-  warm(hashes: Uint32Array, count: number, nodes: Int32Array): void {
+  warm(hashes: Int32Array, count: number, nodes: Int32Array): number {
     const words = this.#words;
-    const { slotMask, nodeMask, wordCount } = this.#shape;
-    let sum = 0;
+    const { slotMask, nodeMask } = this.#shape;
+    for (let i = 0; i < count; i++) nodes[i] = words[DIRECTORY + (hashes[i]! & slotMask)]!;
+    let missCount = 0;
     for (let i = 0; i < count; i++) {
       const hash = hashes[i]!;
-      const slot = words[DIRECTORY + (hash & slotMask)]!;
-      nodes[i] = ((slot ^ hash) & ~nodeMask) === 0 ? (slot & nodeMask) << 1 : 0;
+      let slot = nodes[i]!;
+      for (let index = hash & slotMask; slot !== 0 && ((slot ^ hash) & ~nodeMask) !== 0; ) {
+        index = (index + 1) & slotMask;
+        slot = words[DIRECTORY + index]!;
+      }
+      if (slot === 0) hashes[missCount++] = hash;
+      else nodes[i - missCount] = (slot & nodeMask) << 1;
     }
+    this.#warmNodes(nodes, count - missCount);
+    return missCount;
+  }
+
+  #warmNodes(nodes: Int32Array, count: number): void {
+    const words = this.#words;
+    const { wordCount } = this.#shape;
+    let sum = 0;
     for (let i = 0; i < count; i++) {
       const node = nodes[i]!;
       nodes[i] = words[node + NODE_VERSIONS]!;
-      sum ^= words[node + WARM_WORDS]!;
+      sum ^= words[node]! ^ words[node + WARM_WORDS]!;
     }
     for (let i = 0; i < count; i++) {
       const version = nodes[i]!;

@@ -36,10 +36,13 @@
 import { commandBytesWithin } from "../core/arena-bytes.ts";
 import { assert } from "../core/assert.ts";
 import type { TwoWayCursor } from "../record/version.ts";
+import { GETS_MAX } from "./gets-format.ts";
 import { MemtableReader } from "./memtable-reader.ts";
 import type { SharedState } from "./shared-state.ts";
 
-const WARM_AT_FIRST = 64;
+/** Temporary memory for `warm`. */
+const MISSING = new Int32Array(GETS_MAX);
+const NODES = new Int32Array(GETS_MAX);
 
 export class MemtableSet {
   readonly #state: SharedState;
@@ -49,8 +52,6 @@ export class MemtableSet {
   #oldest: number;
   /** The newest arena whose versions are all in tables. */
   #flushed: number;
-  /** Temporary memory for `warm`. */
-  #nodes = new Int32Array(WARM_AT_FIRST);
 
   /** `firstArena`: the oldest one that is not retired. */
   constructor(state: SharedState, arenas: readonly SharedArrayBuffer[], firstArena = 1) {
@@ -96,11 +97,12 @@ export class MemtableSet {
     return null;
   }
 
-  /** Loads the memory that `find` with these hashes will need, for all of them at once. */
+  /** Loads the memory that `find` with these hashes will need, for up to GETS_MAX of them at once. */
   warm(hashes: Uint32Array, count: number): void {
-    if (this.#nodes.length < count) this.#nodes = new Int32Array(count);
-    for (let arena = this.#state.newestArena; arena >= this.#oldest; arena--) {
-      this.#reader(arena).warm(hashes, count, this.#nodes);
+    let left = Math.min(count, GETS_MAX);
+    for (let i = 0; i < left; i++) MISSING[i] = hashes[i]!;
+    for (let arena = this.#state.newestArena; arena >= this.#oldest && left > 0; arena--) {
+      left = this.#reader(arena).warm(MISSING, left, NODES);
     }
   }
 

@@ -278,7 +278,7 @@ export class MemtableWriter {
     words[version + VERSION_STAMP] = stampHigh;
     words[version + VERSION_STAMP + 1] = stampLow;
     words[version + VERSION_ORIGIN] = origin | (kind << 16);
-    words[version + VERSION_EXPIRY] = expiryMs === 0 ? 0 : expiryMs % TWO_32;
+    words[version + VERSION_EXPIRY] = expiryMs | 0;
     words[version + VERSION_EXPIRY + 1] = expiryMs === 0 ? 0 : expiryMs / TWO_32;
     words[version + VERSION_VALUE_BYTES] = valueEnd - valueStart;
     added.copyValueTo(this.#bytes, (version + VERSION_VALUE) << 2);

@@ -63,7 +63,7 @@ export class SharedState {
    * are less than 2^31 apart, as they are for any read, whose index comes from a log that is being applied.
    */
   readable(index: number): boolean {
-    const isApplied = ((Atomics.load(this.#words, APPLIED) - (index % 0x1_0000_0000)) | 0) >= 0;
+    const isApplied = ((Atomics.load(this.#words, APPLIED) - (index | 0)) | 0) >= 0;
     return isApplied && Atomics.load(this.#words, HIDDEN) === 0;
   }
 
@@ -132,7 +132,7 @@ export class SharedState {
   // ---- the shard's side ------------------------------------------------------------------------------------------
 
   publishApplied(index: LogIndex): void {
-    Atomics.store(this.#words, APPLIED, (index % 0x1_0000_0000) | 0);
+    Atomics.store(this.#words, APPLIED, index | 0);
   }
 
   publishArena(arena: number): void {

@@ -33,7 +33,7 @@ export class DiskRequests {
     const link = this.#link;
     const { hardState, entries, commitIndex } = ready;
     if (hardState !== null) link.send({ type: "saveHardState", term: hardState.term, vote: hardState.vote });
-    const last = entries[entries.length - 1];
+    const last = entries.at(-1);
     if (last !== undefined) {
       const applyThrough = decidesAlone ? last.index : commitIndex;
       link.send({

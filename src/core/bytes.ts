@@ -47,8 +47,7 @@ export function bytesOfString(characters: string): Uint8Array {
 
 /** The same bytes as a plain Uint8Array, whose `slice` copies. The `slice` of a Buffer would be a view. */
 export function plainBytes(bytes: Uint8Array): Uint8Array {
-  const { buffer, byteOffset, byteLength } = bytes;
-  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(buffer, byteOffset, byteLength);
+  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 export function viewOf(bytes: Uint8Array): DataView {
@@ -57,7 +56,7 @@ export function viewOf(bytes: Uint8Array): DataView {
 
 /** Writes a safe integer as u64. */
 export function setU64(view: DataView, offset: number, value: number): void {
-  view.setUint32(offset, value % TWO_32, true);
+  view.setUint32(offset, value >>> 0, true);
   view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
 }
 

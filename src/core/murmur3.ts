@@ -2,7 +2,7 @@
  * MurmurHash3_x86_32 (Austin Appleby, public domain, SMHasher): the token of a key. Every client computes the same one.
  * Hot path: free function over a byte range.
  */
-const C1 = 0xcc9e2d51;
+const C1 = 0xcc9e2d51 | 0;
 const C2 = 0x1b873593;
 
 export function murmur3(bytes: Uint8Array, start: number, end: number, seed: number): number {
@@ -14,7 +14,7 @@ export function murmur3(bytes: Uint8Array, start: number, end: number, seed: num
     block = (block << 15) | (block >>> 17);
     hash ^= Math.imul(block, C2);
     hash = (hash << 13) | (hash >>> 19);
-    hash = (Math.imul(hash, 5) + 0xe6546b64) | 0;
+    hash = (Math.imul(hash, 5) + (0xe6546b64 | 0)) | 0;
   }
   const tail = (end - start) & 3;
   if (tail > 0) {

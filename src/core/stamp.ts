@@ -38,7 +38,8 @@ export class HybridClock {
   /** Advances to the next stamp, in `high` and `low`. If the counter is full, the stamp moves to the next millisecond. */
   next(wallMilliseconds: number): void {
     const high = Math.floor(wallMilliseconds / 0x10000);
-    const low = ((wallMilliseconds % 0x10000) << 16) >>> 0;
+    // `%` on a number above 2^31 would call the C library.
+    const low = ((wallMilliseconds - high * 0x10000) << 16) >>> 0;
     if (high > this.high || (high === this.high && low > this.low)) {
       this.high = high;
       this.low = low;

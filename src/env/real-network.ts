@@ -75,7 +75,8 @@ export class RealNetwork implements Network {
 
 /** For both directions. A socket whose dial was given up has no connection and is ignored. */
 const CALLBACKS = {
-  data: (socket: RealSocket, bytes: Buffer) => socket.data?.received(bytes),
+  binaryType: "uint8array" as const,
+  data: (socket: RealSocket, bytes: Uint8Array) => socket.data?.received(bytes),
   drain: (socket: RealSocket) => socket.data?.drained(),
   end: (socket: RealSocket) => socket.data?.ended(),
   close: (socket: RealSocket) => socket.data?.closed(),

@@ -133,7 +133,7 @@ export class LogUpkeep {
   }
 
   #hintsAreFarBehind(): boolean {
-    const behind = this.#segments[this.#segments.length - 1 - UNHINTED_SEGMENTS_MAX];
+    const behind = this.#segments.at(-1 - UNHINTED_SEGMENTS_MAX);
     return behind !== undefined && !behind.hasHint && !behind.isDamaged;
   }
 

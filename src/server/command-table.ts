@@ -89,7 +89,7 @@ export function controlCommand(name: string, arity: number, summary: string, han
   return { ...sessionCommand(name, arity, summary, handler), immediate: true };
 }
 
-const FNV_OFFSET = 0x811c9dc5;
+const FNV_OFFSET = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;
 /** Each byte in lower case. */
 const LOWER = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte));
@@ -127,7 +127,7 @@ export class CommandTable implements CommandList {
 function hashName(bytes: Uint8Array, start: number, end: number): number {
   let hash = FNV_OFFSET;
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ LOWER[bytes[i]!]!, FNV_PRIME);
-  return hash >>> 0;
+  return hash;
 }
 
 function isName(name: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {

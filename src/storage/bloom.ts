@@ -14,7 +14,7 @@ export const BLOOM_LINE_BYTES = 64;
 const BITS_PER_LINE = 512;
 const PROBES_MAX = 16;
 const TWO_32 = 0x1_0000_0000;
-const GOLDEN = 0x9e3779b1;
+const GOLDEN = 0x9e3779b1 | 0;
 
 /** Lines for a number of distinct keys. */
 export function bloomLines(keyCount: number, bitsPerKey: number): number {
@@ -34,7 +34,7 @@ export function bloomLine(start: number, lines: number, hash: number): number {
 /** Adds a key by its hash to the filter of `lines` lines at `start`. */
 export function bloomAdd(bytes: Uint8Array, start: number, lines: number, probes: number, hash: number): void {
   const line = bloomLine(start, lines, hash);
-  let mixed = hash;
+  let mixed = hash | 0;
   for (let i = 0; i < probes; i++) {
     mixed = Math.imul(mixed, GOLDEN);
     const bit = mixed >>> 23;
@@ -45,7 +45,7 @@ export function bloomAdd(bytes: Uint8Array, start: number, lines: number, probes
 /** False if no key with this hash was added. True means probably. */
 export function bloomHas(bytes: Uint8Array, start: number, lines: number, probes: number, hash: number): boolean {
   const line = bloomLine(start, lines, hash);
-  let mixed = hash;
+  let mixed = hash | 0;
   for (let i = 0; i < probes; i++) {
     mixed = Math.imul(mixed, GOLDEN);
     const bit = mixed >>> 23;
