@@ -12,9 +12,9 @@ import { decodeEntryHeader, ENTRY_HEADER_BYTES, EntryKind } from "../record/entr
 import { encodeHintEntry, encodeHintHeader, encodeHintKey, encodeHintTermRuns } from "./hint-format.ts";
 import type { TermRun } from "./log-entries.ts";
 import type { Segment } from "./segment.ts";
-import type { SegmentReader } from "./segment-reader.ts";
+import { type SegmentReader, SPAN_BYTES_MAX } from "./segment-reader.ts";
 
-const PIECE_BYTES = 1024 * 1024;
+const PIECE_BYTES = 256 * 1024;
 
 export class HintBuilder {
   readonly segment: Segment;
@@ -23,7 +23,10 @@ export class HintBuilder {
   readonly #termRuns: TermRun[] = [];
   readonly #commands = new CommandReader();
   readonly #entries = new ByteWriter(4096);
+  readonly #span: Uint8Array;
+  /** The keys of the present step, and of each earlier one. One growing array would leave twice its size as garbage. */
   readonly #keys = new ByteWriter(4096);
+  readonly #keyPieces: Uint8Array[] = [];
   #keyCount = 0;
   #ordinal = 0;
 
@@ -31,21 +34,22 @@ export class HintBuilder {
   constructor(reader: SegmentReader, segment: Segment, previousTerm: number) {
     this.#reader = reader;
     this.segment = segment;
+    this.#span = new Uint8Array(Math.min(SPAN_BYTES_MAX, segment.groups.endOffset));
     this.#previousTerm = previousTerm;
   }
 
-  /** Reads about a megabyte of entries. False when there are no more. Throws CORRUPTION. */
+  /** Reads the next piece of entries. False when there are no more. Throws CORRUPTION. */
   step(): boolean {
     if (this.#ordinal >= this.segment.entries.count) return false;
     this.#gather();
     return true;
   }
 
-  /** The complete hint, after `step` has returned false. */
-  encode(): Uint8Array {
+  /** The consecutive pieces of the complete hint, after `step` has returned false. */
+  encode(): Uint8Array[] {
     const termRuns = encodeHintTermRuns(this.#termRuns);
     const entries = this.#entries.written();
-    const keys = this.#keys.written();
+    const keys = this.#keyPieces;
     const { groups, entries: live } = this.segment;
     const header = encodeHintHeader({
       segmentChecksum: this.segment.checksum,
@@ -59,21 +63,21 @@ export class HintBuilder {
       entryCount: live.count,
       termRunCount: this.#termRuns.length,
       keyCount: this.#keyCount,
-      keySectionBytes: keys.length,
+      keySectionBytes: keys.reduce((sum, { length }) => sum + length, 0),
       termRunsChecksum: crc32(termRuns),
       entriesChecksum: crc32(entries),
-      keysChecksum: crc32(keys),
+      keysChecksum: keys.reduce((checksum, piece) => crc32(piece, checksum), 0),
     });
-    const whole = new ByteWriter(header.length + termRuns.length + entries.length + keys.length);
-    for (const section of [header, termRuns, entries, keys]) whole.raw(section);
-    return whole.written();
+    return [header, termRuns, entries, ...keys];
   }
 
   #gather(): void {
     const entries: Uint8Array[] = [];
-    const count = this.#reader.readSpan(this.segment, this.#ordinal, PIECE_BYTES, entries);
+    const count = this.#reader.readSpan(this.segment, this.#ordinal, PIECE_BYTES, entries, this.#span);
     for (const [i, entry] of entries.entries()) this.#addEntry(this.#ordinal + i, entry);
     this.#ordinal += count;
+    if (this.#keys.length > 0) this.#keyPieces.push(this.#keys.copy());
+    this.#keys.reset();
   }
 
   #addEntry(ordinal: number, entry: Uint8Array): void {

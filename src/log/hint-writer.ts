@@ -3,6 +3,7 @@
  * `hint-builder.ts` builds the content. The file gets its name after it has been written and synced completely. The shard's
  * thread only.
  */
+import { concatBytes } from "../core/bytes.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { HintBuilder } from "./hint-builder.ts";
 import { hintPath, unfinishedPath } from "./log-files.ts";
@@ -17,8 +18,8 @@ export class HintWriter {
   readonly #directory: string;
   readonly #builder: HintBuilder;
   readonly #path: string;
-  /** The finished hint and how much of it is on disk; null while entries are still being read. */
-  #output: { bytes: Uint8Array; file: DiskFile; writtenBytes: number } | null = null;
+  /** The rest of the finished hint, and how much is on disk; null while entries are still being read. */
+  #output: { pieces: Uint8Array[]; file: DiskFile; writtenBytes: number } | null = null;
 
   /** `previousTerm` is the term of the entry before the segment's first live one. */
   constructor(disk: Disk, directory: string, reader: SegmentReader, segment: Segment, previousTerm: number) {
@@ -29,16 +30,17 @@ export class HintWriter {
     this.#path = hintPath(directory, segment.id);
   }
 
-  /** Processes about a megabyte. True if there is more to do. */
+  /** Processes at most about a megabyte. True if there is more to do. */
   step(): boolean {
     if (this.#builder.step()) return true;
-    this.#output ??= { bytes: this.#builder.encode(), file: this.#create(), writtenBytes: 0 };
-    const { bytes, file, writtenBytes } = this.#output;
-    const end = Math.min(bytes.length, writtenBytes + PIECE_BYTES);
-    file.write(bytes.subarray(writtenBytes, end), writtenBytes);
+    this.#output ??= { pieces: this.#builder.encode(), file: this.#create(), writtenBytes: 0 };
+    const { pieces, file, writtenBytes } = this.#output;
+    const bytes = takeFront(pieces, PIECE_BYTES);
+    file.write(bytes, writtenBytes);
     file.sync();
-    this.#output.writtenBytes = end;
-    if (end < bytes.length) return true;
+    this.#output.writtenBytes += bytes.length;
+    if (pieces.length > 0) return true;
+
     this.#output = null;
     file.close();
     this.#disk.rename(unfinishedPath(this.#path), this.#path);
@@ -65,4 +67,16 @@ export class HintWriter {
     if (this.#disk.exists(unfinished)) this.#disk.remove(unfinished);
     return this.#disk.open(unfinished, "create");
   }
+}
+
+/** Removes up to `bytesMax` bytes from the start of the pieces. */
+function takeFront(pieces: Uint8Array[], bytesMax: number): Uint8Array {
+  const taken: Uint8Array[] = [];
+  for (let left = bytesMax; left > 0 && pieces.length > 0; ) {
+    const piece = pieces.shift()!;
+    if (piece.length > left) pieces.unshift(piece.subarray(left));
+    taken.push(piece.subarray(0, left));
+    left -= piece.length;
+  }
+  return concatBytes(taken);
 }

@@ -3,13 +3,14 @@
  * offset, never an answer. A failed read is repeated once; after a second failure the bytes count as damaged. One file stays
  * open. The shard's thread only.
  */
+import { EMPTY_BYTES } from "../core/bytes.ts";
 import { crc32 } from "../core/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 import type { Segment } from "./segment.ts";
 
 /** Consecutive entries within this many bytes are read together. */
-const SPAN_BYTES_MAX = 1024 * 1024;
+export const SPAN_BYTES_MAX = 1024 * 1024;
 
 export class SegmentReader {
   readonly #disk: Disk;
@@ -21,9 +22,15 @@ export class SegmentReader {
 
   /**
    * Adds entries of `segment` to `into`, from live entry number `ordinal` (0: the first) on: at least one, and otherwise as many
-   * as lie within one span and `bytesMax`. Returns their number.
+   * as lie within one span and `bytesMax`. Returns their number. The entries lie in `scratch` if they fit.
    */
-  readSpan(segment: Segment, ordinal: number, bytesMax: number, into: Uint8Array[]): number {
+  readSpan(
+    segment: Segment,
+    ordinal: number,
+    bytesMax: number,
+    into: Uint8Array[],
+    scratch: Uint8Array = EMPTY_BYTES,
+  ): number {
     segment.entries.ensureLoaded();
     const { offsets, byteCounts, checksums, count } = segment.entries;
     const start = offsets[ordinal]!;
@@ -35,7 +42,8 @@ export class SegmentReader {
       if (sum > bytesMax || nextEnd - start > SPAN_BYTES_MAX) break;
       end = nextEnd;
     }
-    const span = this.#read(segment.path, start, end);
+    const span = end - start <= scratch.length ? scratch.subarray(0, end - start) : new Uint8Array(end - start);
+    this.#read(segment.path, start, span);
     for (let i = ordinal; i < next; i++) {
       const entryStart = offsets[i]! - start;
       const entry = span.subarray(entryStart, entryStart + byteCounts[i]!);
@@ -52,11 +60,10 @@ export class SegmentReader {
     this.#file = null;
   }
 
-  #read(path: string, start: number, end: number): Uint8Array {
-    const span = new Uint8Array(end - start);
+  #read(path: string, start: number, span: Uint8Array): void {
     for (let attempt = 1; ; attempt++) {
       try {
-        if (this.#open(path).read(span, start) === span.length) return span;
+        if (this.#open(path).read(span, start) === span.length) return;
         throw corruption(path, start, "a segment cut short");
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "IO") throw cause;

@@ -6,7 +6,7 @@
  * tail, which a start drops. At the end `resolveChain`, which a start uses, judges the rest.
  */
 import { at } from "../core/assert.ts";
-import { equalBytes } from "../core/bytes.ts";
+import { concatBytes, equalBytes } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { attempt, type FindingVisitor } from "../core/file-report.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
@@ -304,7 +304,7 @@ function verifyHint(
     const previousTerm = entries.count === 0 ? 0 : (log.termAt(entries.firstIndex - 1) ?? 0);
     const builder = new HintBuilder(reader, segment, previousTerm);
     while (builder.step());
-    const expected = builder.encode();
+    const expected = concatBytes(builder.encode());
     const found = disk.readWhole(path);
     if (equalBytes(expected, found)) return;
     let offset = 0;
