@@ -1,8 +1,10 @@
 /**
  * Iterates over all versions of a memtable in internal-key order. It may run while the writer inserts: a new version is seen or
- * not, but never out of order. Views of key and value are created on demand. Any thread.
+ * not, but never out of order. The key is valid until the next move. Any thread.
  */
 import { assert } from "../core/assert.ts";
+import { EMPTY_BYTES } from "../core/bytes.ts";
+import { copyBytes } from "../core/copy-bytes.ts";
 import type { TwoWayCursor, VersionKind } from "../record/version.ts";
 import {
   compareNode,
@@ -21,21 +23,24 @@ import {
   VERSION_VALUE,
   VERSION_VALUE_BYTES,
   versionExpiry,
+  warmNode,
 } from "./memtable-format.ts";
+
+/** Prevents the optimizer from removing the loads in advance. */
+const WARMTH = new Int32Array(1);
 
 export class MemtableCursor implements TwoWayCursor {
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
   #node = 0;
   #version = 0;
-  /** The cached view of `#keyNode`'s key: merging cursors read it often. */
-  #key: Uint8Array;
+  /** A copy of `#keyNode`'s key, which costs less than a view. Keys of one length share the array. */
+  #key: Uint8Array = EMPTY_BYTES;
   #keyNode = 0;
 
   constructor(words: Int32Array, bytes: Uint8Array) {
     this.#words = words;
     this.#bytes = bytes;
-    this.#key = bytes.subarray(0, 0);
   }
 
   get valid(): boolean {
@@ -49,7 +54,9 @@ export class MemtableCursor implements TwoWayCursor {
   get key(): Uint8Array {
     if (this.#keyNode !== this.#node) {
       const start = nodeKeyStart(this.#words, this.#node);
-      this.#key = this.#bytes.subarray(start, start + nodeKeyBytes(this.#words, this.#node));
+      const keyBytes = nodeKeyBytes(this.#words, this.#node);
+      if (this.#key.length !== keyBytes) this.#key = new Uint8Array(keyBytes);
+      copyBytes(this.#bytes, start, start + keyBytes, this.#key, 0);
       this.#keyNode = this.#node;
     }
     return this.#key;
@@ -148,6 +155,9 @@ export class MemtableCursor implements TwoWayCursor {
   }
 
   #enter(node: number): void {
+    const words = this.#words;
+    // The wait for the next node overlaps with that for this one's version.
+    WARMTH[0] = warmNode(words, words[node + NODE_TOWER]!) ^ words[words[node + NODE_VERSIONS]!]!;
     this.#node = node;
     this.#version = node === 0 ? 0 : Atomics.load(this.#words, node + NODE_VERSIONS);
   }

@@ -95,6 +95,14 @@ export function prefixWord(key: Uint8Array, start: number, end: number): number 
   return word ^ 0x8000_0000;
 }
 
+/**
+ * Loads the four cache lines from a node on at once, instead of one after the other: its key, and usually its first version. Use
+ * the meaningless result, so that the loads are not optimized away.
+ */
+export function warmNode(words: Int32Array, node: number): number {
+  return node + 48 < words.length ? words[node]! ^ words[node + 16]! ^ words[node + 32]! ^ words[node + 48]! : 0;
+}
+
 /** Offset of a node's key in the arena. */
 export function nodeKeyStart(words: Int32Array, node: number): number {
   return (node + NODE_TOWER + (words[node + NODE_SHAPE]! >>> 24)) << 2;

@@ -155,7 +155,7 @@ export class TypedBucket<T> implements Bucket<T> {
       for (const entry of page) {
         if (keysOnly === true) yield keyEntry(entry);
         else {
-          const value = this.values.decode(entry.value);
+          const value = this.values.decode(entry.value, entry.isOwned);
           yield valueEntry(entry, value instanceof Promise ? await value : value);
         }
       }

@@ -2,7 +2,7 @@
  * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the schema
  * validates asynchronously.
  */
-import { checkedBytes, type Codec, json } from "./codec.ts";
+import { bytes, checkedBytes, type Codec, json } from "./codec.ts";
 import type { BucketOptions } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
 import { checkOptions } from "./known-options.ts";
@@ -42,13 +42,14 @@ export class Values<T> {
     return checkedBytes(this.#codec.encode(value));
   }
 
-  decode(stored: Uint8Array): T | Promise<T> {
-    const value = this.#codec.decode(stored);
+  /** `isOwned`: `stored` is a copy made for this call, so the codec `bytes` need not make another. */
+  decode(stored: Uint8Array, isOwned = false): T | Promise<T> {
+    const value = isOwned && this.#codec === (bytes as Codec<unknown>) ? (stored as T) : this.#codec.decode(stored);
     return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
   }
 
-  decodeSync(stored: Uint8Array): T {
-    const value = this.decode(stored);
+  decodeSync(owned: Uint8Array): T {
+    const value = this.decode(owned, true);
     if (!(value instanceof Promise)) return value;
     // The error below replaces the schema's verdict, which must not become an unhandled rejection.
     value.catch(() => undefined);

@@ -39,7 +39,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     if (stored === NOT_NOW) return super.get(key, options);
     const pause = this.#reader.pauseIfDue();
     if (pause !== null) await pause;
-    return stored === null ? undefined : this.values.decode(stored);
+    return stored === null ? undefined : this.values.decode(stored, true);
   }
 
   getSync(key: Key): T | undefined {

@@ -36,9 +36,11 @@ export interface PageQuery {
   readonly keysOnly: boolean;
 }
 
+type OwnedEntry = ScanEntry & { readonly isOwned: true };
+
 export interface DirectPage {
-  /** Each owns its bytes. There may be none although the scan continues. */
-  readonly entries: readonly ScanEntry[];
+  /** There may be none although the scan continues. */
+  readonly entries: readonly OwnedEntry[];
   readonly byteCount: number;
   /** The scan continues after this key; null at its end. */
   readonly lastKey: Uint8Array | null;
@@ -75,7 +77,7 @@ export function readPage(
   const { isReverse, keysOnly } = query;
   const range = keyRange(bucket, query.prefix, query.lower, query.upper);
   const iterators: ShardIterator[] = [];
-  const entries: ScanEntry[] = [];
+  const entries: OwnedEntry[] = [];
   let shard = 0;
   try {
     for (; shard < shards.length; shard++) {
@@ -90,7 +92,7 @@ export function readPage(
       const iterator = iterators[shard]!;
       if (iterator.valid) {
         const value = keysOnly ? EMPTY_BYTES : iterator.copyValue();
-        entries.push({ key: copyOfKey(iterator.key), expiryMs: iterator.expiryMs, value });
+        entries.push({ key: copyOfKey(iterator.key), expiryMs: iterator.expiryMs, value, isOwned: true });
         byteCount += iterator.key.length + value.length;
       }
       if (count >= entriesMax || byteCount >= PAGE_BYTES)

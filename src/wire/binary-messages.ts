@@ -369,6 +369,8 @@ export interface ScanReplyEntry {
   readonly expiryMs: number;
   /** Empty if only keys were requested. */
   readonly value: Uint8Array;
+  /** The value is a copy that the receiver may keep. Never encoded. */
+  readonly isOwned?: boolean;
   /** Only in reads of the past. */
   readonly version?: bigint;
   readonly change?: "added" | "changed" | "deleted" | null;
