@@ -27,6 +27,7 @@
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
+import { unclearedBytes } from "../core/slab-bytes.ts";
 
 const PUBLISHED = 0;
 const CONSUMED = 16;
@@ -36,8 +37,9 @@ const HEADER_BYTES = 256;
 const RING_BYTES_MIN = 1024;
 const RING_BYTES_MAX = 2 ** 30;
 const LENGTH_BYTES = 4;
+const QUEUE_BYTES_AT_FIRST = 64 * 1024;
 /** A queue that has grown beyond this for one large message is freed. */
-const QUEUE_BYTES_KEPT = 1 << 20;
+const QUEUE_BYTES_KEPT = 8 * 1024 * 1024;
 
 /** Allocates a ring with at least `ringBytes` of data. */
 export function createRing(ringBytes: number): SharedArrayBuffer {
@@ -70,7 +72,7 @@ export class RingProducer {
     this.#data = new Uint8Array(ring, HEADER_BYTES);
     this.#published = Atomics.load(this.#words, PUBLISHED);
     this.#queueBytesMax = queueBytesMax;
-    this.writer = new ByteWriter(Math.min(this.#data.length, QUEUE_BYTES_KEPT));
+    this.writer = new ByteWriter(QUEUE_BYTES_AT_FIRST);
   }
 
   /** Bytes that are not in the ring yet. */
@@ -242,7 +244,7 @@ export class RingConsumer {
       this.#assembledBytes += byteCount;
       return this.#finishAssembly(receive);
     }
-    const batch = new Uint8Array(byteCount);
+    const batch = unclearedBytes(byteCount);
     this.#copyOut(batch, 0, byteCount);
     return this.#parse(batch, receive);
   }
@@ -286,7 +288,7 @@ export class RingConsumer {
         this.#length[this.#lengthBytes++] = batch[offset++]!;
       }
       if (this.#lengthBytes < LENGTH_BYTES) return offset;
-      this.#assembly = new Uint8Array(readLength(this.#length, 0));
+      this.#assembly = unclearedBytes(readLength(this.#length, 0));
       this.#assembledBytes = 0;
       this.#lengthBytes = 0;
     }

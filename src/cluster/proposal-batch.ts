@@ -6,6 +6,7 @@
 import { assert } from "../core/assert.ts";
 import { viewOf } from "../core/bytes.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
+import { unclearedBytes } from "../core/slab-bytes.ts";
 import type { HybridClock } from "../core/stamp.ts";
 import { type Command, encodeCommand, encodedBytes, sealCommand } from "../record/command-format.ts";
 import { OS_DECIDES } from "../record/durability.ts";
@@ -17,7 +18,7 @@ const SLAB_BYTES = 256 * 1024;
 export class ProposalBatch {
   readonly #clock: HybridClock;
   readonly #origin: number;
-  #slab = newSlab(SLAB_BYTES);
+  #slab = unclearedBytes(SLAB_BYTES);
   #view: DataView = viewOf(this.#slab);
   #start = 0;
   #end = ENTRY_HEADER_BYTES;
@@ -86,17 +87,11 @@ export class ProposalBatch {
     const filled = Math.min(this.#end, this.#slab.length) - this.#start;
     const kept = filled > 0 ? this.#slab.subarray(this.#start, this.#start + filled) : new Uint8Array(0);
     const needed = Math.max(kept.length, ENTRY_HEADER_BYTES) + moreBytes;
-    const slab = newSlab(Math.max(SLAB_BYTES, needed * 2));
+    const slab = unclearedBytes(Math.max(SLAB_BYTES, needed * 2));
     slab.set(kept, 0);
     this.#slab = slab;
     this.#view = viewOf(slab);
     this.#start = 0;
     this.#end = Math.max(kept.length, ENTRY_HEADER_BYTES);
   }
-}
-
-/** Not cleared: every byte of an entry is written before the entry is sealed. */
-function newSlab(byteCount: number): Uint8Array {
-  const { buffer, byteOffset, length } = Buffer.allocUnsafeSlow(byteCount);
-  return new Uint8Array(buffer, byteOffset, length);
 }

@@ -18,6 +18,13 @@ export function slabBytes(byteCount: number): Uint8Array {
   return new Uint8Array(slab, usedBytes - byteCount, byteCount);
 }
 
+/** Any content: the caller overwrites every byte that it will read. */
+export function unclearedBytes(byteCount: number): Uint8Array {
+  if (byteCount <= SLAB_BYTES / 4) return slabBytes(byteCount);
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
+  return new Uint8Array(buffer, byteOffset, byteCount);
+}
+
 export function slabCopy(bytes: Uint8Array): Uint8Array {
   const copy = slabBytes(bytes.length);
   copy.set(bytes);

@@ -2,18 +2,38 @@
  * Shared buffers for replies. A connection holds one only while it has something to send. So ten thousand idle connections hold
  * none, and the few in use stay in the processor's cache.
  */
-const PIECE_BYTES = 16 * 1024;
-const PIECES_KEPT_MAX = 256;
+const PIECE_BYTES_MIN = 16 * 1024;
+/** Pieces of 16 KiB, 32 KiB, … 1 MiB. */
+const SIZE_COUNT = 7;
+/** For the smallest pieces, and again for all others, so that large replies do not crowd out the usual ones. */
+const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
 export class BufferPool {
-  readonly #free: Uint8Array[] = [];
+  readonly #free = Array.from({ length: SIZE_COUNT }, (): Uint8Array[] => []);
+  #largeBytes = 0;
 
-  take(): Uint8Array {
-    return this.#free.pop() ?? new Uint8Array(PIECE_BYTES);
+  /** At least `byteCount` bytes, with any content. */
+  take(byteCount: number): Uint8Array {
+    const size = sizeFor(byteCount);
+    if (size >= SIZE_COUNT) return new Uint8Array(byteCount);
+    const piece = this.#free[size]!.pop();
+    if (piece === undefined) return new Uint8Array(PIECE_BYTES_MIN << size);
+    if (size > 0) this.#largeBytes -= piece.length;
+    return piece;
   }
 
-  /** Larger arrays are not kept. */
-  give(bytes: Uint8Array): void {
-    if (bytes.length === PIECE_BYTES && this.#free.length < PIECES_KEPT_MAX) this.#free.push(bytes);
+  /** Takes back an array from `take`. The caller must not have a view of it any more. */
+  give(piece: Uint8Array): void {
+    const size = sizeFor(piece.length);
+    if (size >= SIZE_COUNT) return;
+    const free = this.#free[size]!;
+    const keptBytes = size === 0 ? free.length * PIECE_BYTES_MIN : this.#largeBytes;
+    if (keptBytes + piece.length > KEPT_BYTES_MAX) return;
+    if (size > 0) this.#largeBytes += piece.length;
+    free.push(piece);
   }
+}
+
+function sizeFor(byteCount: number): number {
+  return byteCount <= PIECE_BYTES_MIN ? 0 : 32 - Math.clz32((byteCount - 1) / PIECE_BYTES_MIN);
 }

@@ -80,15 +80,12 @@ export class RespWriter {
 
   reserve(byteCount: number): void {
     const needed = this.length + byteCount;
-    if (needed <= this.bytes.length) return;
-    const grown = this.bytes.length === 0 ? this.#pool.take() : EMPTY_BYTES;
-    if (grown.length >= needed) {
-      this.bytes = grown;
-      return;
-    }
-    if (grown.length > 0) this.#pool.give(grown);
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
+    if (needed > this.bytes.length) this.#grow(needed);
+  }
+
+  #grow(needed: number): void {
+    const larger = this.#pool.take(Math.max(needed, this.bytes.length * 2));
+    copyBytes(this.bytes, 0, this.length, larger, 0);
     if (this.bytes.length > 0) this.#pool.give(this.bytes);
     this.bytes = larger;
   }
