@@ -13,6 +13,8 @@ export class ArenaPool {
   #newest: number;
   /** The oldest arena that main has not returned. */
   #unreturned: number;
+  /** Buffers without an arena, the most recently used one last. One that is never needed takes no memory. */
+  readonly #free: number[];
   #isRecalled = false;
 
   /**
@@ -26,7 +28,8 @@ export class ArenaPool {
     this.#unreturned = firstArena;
     this.#writers = arenas.map((arena) => new MemtableWriter(arena, "reuse"));
     if (firstArena > 1) for (const writer of this.#writers) writer.reset();
-    state.publishArena(this.#newest);
+    this.#free = [...arenas.keys()].reverse();
+    state.publishArena(this.#newest, this.#free.pop()!);
   }
 
   /** Number of the active arena. */
@@ -41,13 +44,13 @@ export class ArenaPool {
 
   /** The writer of an arena in use. That of a frozen one only links its nodes. */
   writerOf(arena: number): MemtableWriter {
-    return this.#writers[arena % this.#writers.length]!;
+    return this.#writers[this.#state.bufferOf(arena)]!;
   }
 
   /** The memory of an arena in use. */
   memoryOf(arena: number): SharedArrayBuffer {
     assert(arena >= this.#unreturned && arena <= this.#newest, "an arena in use has its memory");
-    return this.#arenas[arena % this.#arenas.length]!;
+    return this.#arenas[this.#state.bufferOf(arena)]!;
   }
 
   /** Arenas that main has not returned, including the active one. */
@@ -62,14 +65,15 @@ export class ArenaPool {
 
   /**
    * Freezes the active arena and continues with the next one. Publishes its number before any applied index of its content. False
-   * if main has not returned the buffer of the next arena.
+   * if no buffer is free.
    */
   rotate(): boolean {
     if (!this.canRotate) return false;
-    const next = this.#newest + 1;
-    if (next > this.#writers.length) this.#writers[next % this.#writers.length]!.reset();
-    this.#newest = next;
-    this.#state.publishArena(next);
+    const buffer = this.#free.pop()!;
+    const writer = this.#writers[buffer]!;
+    if (writer.bytesUsed > 0) writer.reset();
+    this.#newest += 1;
+    this.#state.publishArena(this.#newest, buffer);
     return true;
   }
 
@@ -78,6 +82,7 @@ export class ArenaPool {
     assert(arena === this.#unreturned, "arenas come back oldest first");
     assert(arena < this.#newest || this.#isRecalled, "the arena being written comes back only when it is recalled");
     this.#unreturned += 1;
+    this.#free.push(this.#state.bufferOf(arena));
   }
 
   /** Asks for all arenas, including the active one, which is not written any more. */

@@ -1,8 +1,8 @@
 /**
  * The memtables of a shard for one reading thread: the active arena and the frozen ones. Main and the shard have one set each.
  *
- * Arenas are numbered 1, 2, 3, … in the order of their use and share the buffers of a pool: arena n uses buffer n modulo the
- * number of buffers. The shard rotates to the next arena (arena-pool.ts), flushes the frozen one, retires it in its own set and
+ * Arenas are numbered 1, 2, 3, … in the order of their use and share the buffers of a pool; the shared state says which
+ * one each has. The shard rotates to the next arena (arena-pool.ts), flushes the frozen one, retires it in its own set and
  * sends `arenaRetired`. Main continues to read it until the next rotation needs a buffer, then retires it in its set and sends
  * `returnArena`. Only then may the buffer be written again. Arenas are retired oldest first, so a set is a range [oldest, newest]
  * of numbers.
@@ -14,7 +14,7 @@
  *   2  Main retires an arena below `oldest` after `arenaRetired`. The shard sends that after the versions worth keeping are in
  *      tables and `noteTables` has been called. The same call precedes the first applied index of a shard that opens with tables.
  *      So a failed search is final if there have never been tables. Otherwise the read is sent to the shard, which has both.
- *   3  The shard writes arena n only after main has returned arena n − buffers. `oldest` moves in the call that sends this
+ *   3  The shard reuses a buffer only after main has returned the arena in it. `oldest` moves in the call that sends this
  *      answer, so every arena in [oldest, N] is still intact. N is loaded once per search; a rotation during the search adds only
  *      an arena that it does not need.
  *   4  `find` is synchronous, and main retires arenas on the same thread, so none is retired during a search. The result is a
@@ -44,6 +44,11 @@ import type { SharedState } from "./shared-state.ts";
 const MISSING = new Int32Array(GETS_MAX);
 const NODES = new Int32Array(GETS_MAX);
 
+/** Where the keys that no arena has are searched next. */
+interface NextPlace {
+  warm(hashes: Int32Array, count: number): void;
+}
+
 export class MemtableSet {
   readonly #state: SharedState;
   readonly #readers: readonly MemtableReader[];
@@ -65,6 +70,14 @@ export class MemtableSet {
   /** The oldest arena that is not retired here. */
   get oldestArena(): number {
     return this.#oldest;
+  }
+
+  /**
+   * Rises when a key that is in no arena may get another answer than before: an arena is no longer read, or tables are found
+   * damaged or are repaired. Never 0.
+   */
+  get epoch(): number {
+    return this.#oldest + this.#state.oldestReadable + this.#state.damageChanges;
   }
 
   /**
@@ -98,12 +111,13 @@ export class MemtableSet {
   }
 
   /** Loads the memory that `find` with these hashes will need, for up to GETS_MAX of them at once. */
-  warm(hashes: Uint32Array, count: number): void {
+  warm(hashes: Uint32Array, count: number, next?: NextPlace): void {
     let left = Math.min(count, GETS_MAX);
     for (let i = 0; i < left; i++) MISSING[i] = hashes[i]!;
     for (let arena = this.#state.newestArena; arena >= this.#oldest && left > 0; arena--) {
       left = this.#reader(arena).warm(MISSING, left, NODES);
     }
+    next?.warm(MISSING, left);
   }
 
   /** A cursor over one arena in use. */
@@ -144,15 +158,20 @@ export class MemtableSet {
     return recalled;
   }
 
-  /** Retires the oldest arena if it is flushed and the writer has no free buffer. Returns its number, or 0. */
+  /**
+   * Retires the oldest arena if it is flushed and the writer has no free buffer, or is about to take its last one. That
+   * one stays untouched for as long as flushes keep up. Returns its number, or 0.
+   */
   retireSpare(): number {
     const arena = this.#oldest;
-    if (arena > this.#flushed || this.#state.newestArena - arena + 1 < this.#readers.length) return 0;
+    if (arena > this.#flushed) return 0;
+    const freeCount = this.#readers.length - (this.#state.newestArena - arena + 1);
+    if (freeCount > (this.#state.isNearlyFull ? 1 : 0)) return 0;
     this.retire(arena);
     return arena;
   }
 
   #reader(arena: number): MemtableReader {
-    return this.#readers[arena % this.#readers.length]!;
+    return this.#readers[this.#state.bufferOf(arena)]!;
   }
 }

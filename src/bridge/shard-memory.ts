@@ -1,6 +1,6 @@
 /** The memory shared by main and a shard. Main allocates it before the shard opens; it lives as long as both. */
 import { assert } from "../core/assert.ts";
-import { STATE_BYTES } from "./shared-state.ts";
+import { ARENA_COUNT_MAX, STATE_BYTES } from "./shared-state.ts";
 import { METERS_BYTES } from "./shard-meters.ts";
 
 export interface ShardMemory {
@@ -15,6 +15,7 @@ const ARENA_COUNT_MIN = 3;
 /** `arenaCount` is at least 3: one active, one being flushed, one that main has not returned. */
 export function createShardMemory(memtableBytes: number, arenaCount: number): ShardMemory {
   assert(arenaCount >= ARENA_COUNT_MIN, "a shard has three arenas or more");
+  assert(arenaCount <= ARENA_COUNT_MAX, "the shared state has a word for each arena");
   return {
     state: new SharedArrayBuffer(STATE_BYTES),
     meters: new SharedArrayBuffer(METERS_BYTES),

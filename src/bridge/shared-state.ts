@@ -18,8 +18,11 @@
  *           knows which; 2 a transaction is being written, and no reader may see a part of it
  *       12  1: the disk's reserve is being used, and of a leader's entries only urgent ones are accepted
  *       13  1: the shard is catching up with flushes or compactions, and new long versions should wait
+ *       14  changes of word 9
+ *       15  number of the newest arena that has been nearly full
+ *    16–31  the buffer of arena n, at n modulo 16
  *
- * Every word is stored and loaded by Atomics, which have one total order in JavaScript's memory model. The shard publishes in
+ * Words 0 to 15 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The shard publishes in
  * this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · fence count · THEN the applied index
@@ -43,9 +46,13 @@ const OLDEST_READABLE = 10;
 const HIDDEN = 11;
 const TIGHT = 12;
 const CATCHING_UP = 13;
+const DAMAGE_CHANGES = 14;
+const NEARLY_FULL = 15;
+const BUFFERS = 16;
+export const ARENA_COUNT_MAX = 16;
 const HIDDEN_UNDECIDED = 1;
 const HIDDEN_HALF_WRITTEN = 2;
-const STATE_WORDS = 16;
+const STATE_WORDS = BUFFERS + ARENA_COUNT_MAX;
 const MIB = 1024 * 1024;
 
 export const STATE_BYTES = STATE_WORDS * 4;
@@ -69,6 +76,16 @@ export class SharedState {
 
   get newestArena(): number {
     return Atomics.load(this.#words, NEWEST_ARENA) >>> 0;
+  }
+
+  /** For an arena in use, up to a `newestArena` that this thread has loaded: that load makes the word visible. */
+  bufferOf(arena: number): number {
+    return this.#words[BUFFERS + (arena % ARENA_COUNT_MAX)]!;
+  }
+
+  /** Whether the shard will soon need a buffer for its next arena. */
+  get isNearlyFull(): boolean {
+    return Atomics.load(this.#words, NEARLY_FULL) === Atomics.load(this.#words, NEWEST_ARENA);
   }
 
   /**
@@ -119,6 +136,10 @@ export class SharedState {
     return Atomics.load(this.#words, QUARANTINED);
   }
 
+  get damageChanges(): number {
+    return Atomics.load(this.#words, DAMAGE_CHANGES);
+  }
+
   /** Older arenas must not be read: their content is in tables, which may have been found damaged. */
   get oldestReadable(): number {
     return Atomics.load(this.#words, OLDEST_READABLE) >>> 0;
@@ -135,7 +156,12 @@ export class SharedState {
     Atomics.store(this.#words, APPLIED, index | 0);
   }
 
-  publishArena(arena: number): void {
+  noteNearlyFull(arena: number): void {
+    Atomics.store(this.#words, NEARLY_FULL, arena | 0);
+  }
+
+  publishArena(arena: number, buffer: number): void {
+    this.#words[BUFFERS + (arena % ARENA_COUNT_MAX)] = buffer;
     Atomics.store(this.#words, NEWEST_ARENA, arena | 0);
   }
 
@@ -185,7 +211,7 @@ export class SharedState {
   }
 
   setQuarantined(count: number): void {
-    Atomics.store(this.#words, QUARANTINED, count);
+    if (Atomics.exchange(this.#words, QUARANTINED, count) !== count) Atomics.add(this.#words, DAMAGE_CHANGES, 1);
   }
 
   /** Call this before publishing an index whose entries were applied with knowledge of the damage. */

@@ -26,7 +26,15 @@ const GROUPS: Readonly<Record<string, readonly SettingName[]>> = {
     "auditFileBytes",
     "auditFilesKept",
   ],
-  "Processor and memory": ["cores", "workers", "compactors", "memoryBytes", "memtableBytes", "blockCacheBytes"],
+  "Processor and memory": [
+    "cores",
+    "workers",
+    "compactors",
+    "memoryBytes",
+    "memtableBytes",
+    "blockCacheBytes",
+    "rowCacheBytes",
+  ],
 };
 const REST = "Tuning";
 

@@ -13,15 +13,17 @@ import { GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { logIndex, type NodeId } from "../core/ids.ts";
+import { slabCopy } from "../core/slab-bytes.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Raft } from "../raft/raft.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../record/result.ts";
-import { isVisible } from "../record/version.ts";
+import { isVisible, VersionKind } from "../record/version.ts";
 import type { Waiter } from "./coordinator.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "./proposer.ts";
 import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
 import type { ShardPort } from "./shard-port.ts";
 
@@ -45,6 +47,7 @@ export class LocalReader {
   readonly #clock: Clock;
   readonly #proposer: Pick<Proposer, "awaitedIndex" | "clock">;
   readonly #reads = new PendingReads();
+  readonly #rows: RowCache;
   /** Statistics: reads of single keys answered from memory, and by the shard. */
   memoryCount = 0;
   shardCount = 0;
@@ -61,6 +64,7 @@ export class LocalReader {
   constructor(raft: Raft, port: ShardPort, clock: Clock, proposer: Pick<Proposer, "awaitedIndex" | "clock">) {
     this.#raft = raft;
     this.#port = port;
+    this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
     this.#clock = clock;
     this.#proposer = proposer;
   }
@@ -95,7 +99,7 @@ export class LocalReader {
       // A client that gets its answer may read again at once.
       this.#gathered = this.#emptyBatches.pop() ?? new ReadBatch();
       const { count, reads, hashes } = batch;
-      if (count > 1) this.#port.memtables.warm(hashes, count);
+      if (count > 1) this.#port.memtables.warm(hashes, count, this.#rows);
       for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!, count >= GETS_MIN)) resolved = false;
       this.#sendMisses();
       batch.clear();
@@ -158,14 +162,17 @@ export class LocalReader {
     const { state, memtables } = this.#port;
     if (state.readable(read.minIndex)) {
       const found = memtables.find(bucket, key.bytes, key.start, key.end, hash);
-      if (found !== null || state.missIsFinal) {
+      const row = found !== null || read.isStamped ? null : this.#rows.find(read, hash);
+      if (found !== null || row !== null || state.missIsFinal) {
         this.memoryCount += 1;
         if (onLease) gate = this.#gateAfterLease();
-        this.#answer(read, found, gate);
+        if (row === null) this.#answer(read, found, gate);
+        else this.#answerRow(read, row, gate);
         return gate === null;
       }
     }
     this.shardCount += 1;
+    read.waiter = this.#rows.missed(read, hash, this.#raft.lastIndex, read.waiter);
     if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
     else
       this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
@@ -185,11 +192,13 @@ export class LocalReader {
   #sendMisses(): void {
     if (this.#misses === null) return;
     const { gets, minIndex, gate, onLease } = this.#misses;
-    const keys = this.#missedKeys.copy();
+    const keys = slabCopy(this.#missedKeys.written());
     this.#misses = null;
     this.#missedKeys.reset(KEPT_KEY_BYTES);
     const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs: this.#clock.wallMs(), keys });
+    // A worker searches these keys while this thread gathers the next ones.
+    if (this.#port.steps === null) this.#port.link.flush();
   }
 
   #minIndex(ownWriteIndex: number): number {
@@ -231,6 +240,17 @@ export class LocalReader {
       result = isStamped
         ? stampedResult(found, value)
         : { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
+    }
+    if (gate === null) waiter.resolve(tag, result);
+    else this.#reads.evaluated(waiter, tag, gate, result);
+  }
+
+  #answerRow({ metadataOnly, waiter, tag }: GatheredRead, row: ValueInPlace, gate: ReadGate | null): void {
+    const { source, start, end, valueBytes, expiryMs } = row;
+    let result: Result = row;
+    if (expiryMs !== 0 && !isVisible(VersionKind.value, expiryMs, this.#readingMs)) result = NIL;
+    else if (metadataOnly || gate !== null) {
+      result = { kind: "version", valueBytes, expiryMs, value: metadataOnly ? EMPTY_BYTES : source.slice(start, end) };
     }
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);

@@ -10,6 +10,8 @@ export interface ShardPort {
   readonly link: ShardLink;
   readonly state: SharedState;
   readonly memtables: MemtableSet;
+  /** Memory for values from its tables (row-cache.ts). Absent: none. */
+  readonly rowCacheBytes?: number;
   /** Null if the shard has a worker. */
   readonly steps: ShardSteps | null;
 }

@@ -39,6 +39,7 @@ const OPEN_SETTINGS = [
   "compression",
   "compressionLevel",
   "blockCacheBytes",
+  "rowCacheBytes",
   "blockChecks",
   "tableIo",
   "compaction",

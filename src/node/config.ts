@@ -32,7 +32,12 @@ const GIB = 1024 * MIB;
 /** The longest key the record format can express: 24 bits of length. */
 const KEY_BYTES_FORMAT_MAX = 0xff_ffff;
 
-const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = ["memtableBytes", "blockCacheBytes", "logTailBytes"];
+const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
+  "memtableBytes",
+  "blockCacheBytes",
+  "rowCacheBytes",
+  "logTailBytes",
+];
 
 const name = z
   .string({ error: "must be text" })
@@ -129,7 +134,7 @@ const SHAPE = {
   memoryBytes: bytes(128 * MIB, 1024 * GIB)
     .optional()
     .describe(
-      "planned memory: determines memtableBytes, blockCacheBytes and logTailBytes unless they are set (default: their own defaults)",
+      "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes and logTailBytes unless they are set (default: their own defaults)",
     ),
   memtableBytes: bytes(64 * KIB, 2 * GIB)
     .default(64 * MIB)
@@ -176,6 +181,9 @@ const SHAPE = {
   blockCacheBytes: bytes(0, 64 * GIB)
     .default(64 * MIB)
     .describe("cache for unpacked blocks, per worker, and for all blocks with tableIo = direct; 0: none"),
+  rowCacheBytes: bytes(0, GIB)
+    .default(32 * MIB)
+    .describe("cache on the main thread for values from tables, for all shards together; 0: none"),
   blockChecks: z
     .enum(["always", "first", "never"], { error: "must be always, first or never" })
     .default("first")

@@ -9,6 +9,7 @@
 /** As parts of the planned memory. */
 const MEMTABLES_SHARE = 1 / 8;
 const LOG_TAILS_SHARE = 1 / 64;
+const ROWS_SHARE = 1 / 32;
 const UNPACKED_BLOCKS_SHARE = 1 / 16;
 /** Direct reads bypass the page cache, so blocks need their own memory. */
 const DIRECT_BLOCKS_SHARE = 1 / 4;
@@ -20,6 +21,7 @@ const GIB = 1024 ** 3;
 /** The upper limits of these settings. */
 const MEMTABLE_BYTES_MAX = 2 * GIB;
 const BLOCK_CACHE_BYTES_MAX = 64 * GIB;
+const ROW_CACHE_BYTES_MAX = GIB;
 const LOG_TAIL_BYTES_MAX = GIB;
 /** Planned memtables may have this size even if little log is to be replayed, because they must hold the longest value. */
 const MEMTABLE_BYTES_USUAL = 64 * 1024 * 1024;
@@ -27,6 +29,7 @@ const MEMTABLE_BYTES_USUAL = 64 * 1024 * 1024;
 export interface MemoryPlan {
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
+  readonly rowCacheBytes: number;
   readonly logTailBytes: number;
 }
 
@@ -80,6 +83,7 @@ function planMemory(wish: MemoryWish, { shards, workers }: ThreadPlan): Partial<
   const plan: MemoryPlan = {
     memtableBytes: Math.min(memtableBytesMax, part(MEMTABLES_SHARE, shards * memtableArenas)),
     blockCacheBytes: Math.min(BLOCK_CACHE_BYTES_MAX, part(blocksShare, hosts)),
+    rowCacheBytes: Math.min(ROW_CACHE_BYTES_MAX, part(ROWS_SHARE, 1)),
     logTailBytes: Math.min(LOG_TAIL_BYTES_MAX, part(LOG_TAILS_SHARE, shards)),
   };
   return Object.fromEntries(follows.map((key) => [key, plan[key]]));

@@ -39,7 +39,7 @@ import type { VersionStore } from "./version-store.ts";
 const DISK_FULL_RETRY_MS = 1000;
 /** Steps of a flush that the writer waits for, before requests have their turn. */
 const STALLED_STEPS = 64;
-/** A memtable filled to this part has no room for long versions unless another one is free. */
+/** A memtable filled to this part is nearly full: long versions wait unless another one is free. */
 const FULL_SHARE = 0.75;
 /** Linking a node of a memtable takes about as long as flushing this many bytes. */
 const LINK_BYTES = 16;
@@ -152,6 +152,8 @@ export class Maintenance {
     this.#compactionWork.written(shortBytes, longBytes);
     // Main must know it before it hears that these have been applied.
     if (longBytes > 0) this.#state.setCatchingUp(this.#isBehind);
+    const { active, arenas } = this.#store;
+    if (active.bytesUsed > active.bytesMax * FULL_SHARE) this.#state.noteNearlyFull(arenas.activeArena);
     if (this.#logPosition === 0) this.#activeFrom = logPosition;
     this.#logPosition = logPosition;
     if (this.#activeSinceMs === null && this.#store.active.entryCount > 0) {

@@ -190,3 +190,23 @@ test("what is recalled comes back whole, the arena being written too, and anothe
   }
   expect([stampOf(main, "a"), stampOf(main, "b")]).toEqual([null, null]);
 });
+
+test("two buffers take turns while flushes keep up, and the third serves when one is late", () => {
+  const { state, pool, main } = shard();
+  const used = new Set();
+  for (let arena = 1; arena <= 40; arena++) {
+    used.add(pool.memoryOf(arena));
+    put(pool, `key${arena}`, arena);
+    if (arena > 1) main.noteFlushed(arena - 1);
+    expect(main.retireSpare()).toBe(0);
+    expect([0, 1, 2].map((back) => stampOf(main, `key${arena - back}`))).toEqual([arena, arena - 1 || null, null]);
+    state.noteNearlyFull(arena);
+    if (arena > 1) pool.returned(main.retireSpare());
+    pool.rotate();
+  }
+  expect(used.size).toBe(2);
+
+  state.noteNearlyFull(41);
+  expect([main.retireSpare(), pool.rotate(), pool.rotate()]).toEqual([0, true, false]);
+  expect([used.has(pool.memoryOf(42)), stampOf(main, "key40")]).toEqual([false, 40]);
+});

@@ -19,7 +19,15 @@ const ANY_PORT = "127.0.0.1:0";
 const INHERITED = [
   ...(["shards", "workers", "compactors", "ringBytes", "requestsInflightMax", "keyBytesMax", "valueBytesMax"] as const),
   ...(["durability", "logIo", "segmentBytes", "replayBytes", "memtableBytes", "memtableArenas"] as const),
-  ...(["tableIo", "blockBytes", "blockCacheBytes", "compression", "compaction", "separateValueBytes"] as const),
+  ...([
+    "tableIo",
+    "blockBytes",
+    "blockCacheBytes",
+    "rowCacheBytes",
+    "compression",
+    "compaction",
+    "separateValueBytes",
+  ] as const),
 ] satisfies SettingName[];
 
 export type Mix = Pick<LoadOptions, "reads" | "valueBytes" | "clients" | "pipeline"> & { readonly keys: number };
