@@ -164,6 +164,8 @@ export class EnvelopeStore implements BenchStore {
     // A step may have started a compactor's next job, or have just missed the end of one.
     let wasIdle = false;
     for (;;) {
+      // A node does this after a second without writes, so the work belongs to the load.
+      this.#shard.currentParts?.tree.endDeferral();
       if (this.step()) {
         wasIdle = false;
         continue;

@@ -35,6 +35,8 @@ const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 const IDLE_PROOF_MS = 50;
 /** Bytes of one background step of an idle shard: about a millisecond of work. */
 const STEP_BYTES = 256 * 1024;
+/** Tables that are only written may gather this many times `level0Tables` runs. */
+const UNREAD_RUNS_FACTOR = 3;
 const MS_OF_HOUR = 3_600_000;
 
 export interface RunningShards {
@@ -92,6 +94,7 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
       link,
       state,
       memtables: new MemtableSet(state, memory.arenas),
+      rowCacheBytes: settings.rowCacheBytes / settings.shards,
       steps: link,
     };
   };
@@ -130,6 +133,7 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
       link,
       state,
       memtables: new MemtableSet(state, memory.arenas),
+      rowCacheBytes: settings.rowCacheBytes / settings.shards,
       steps: null,
     };
   };
@@ -168,6 +172,7 @@ export function shardOptions({ settings, identity: node, hasPeers }: ShardOwner,
       tableIo: settings.tableIo,
       levelBytesBase: settings.levelBytes,
       level0Tables: settings.level0Tables,
+      level0TablesMax: settings.level0Tables * UNREAD_RUNS_FACTOR,
       tableBytesMax: settings.tableBytes,
       spareBytes: logSpareBytes(settings.segmentBytes),
       ...(settings.separateValueBytes > settings.valueBytesMax ? {} : { values: valueOptions(settings) }),

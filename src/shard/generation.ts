@@ -24,6 +24,9 @@ import { Scrubber } from "./scrubber.ts";
 import { StateMachine } from "./state-machine.ts";
 import type { ReadRequests } from "./read-requests.ts";
 
+/** Time without a write after which a burst of writes has ended. */
+const PAUSE_MS = 1000;
+
 /** The parts of a shard that outlive its generations. */
 export interface GenerationHost {
   readonly env: ShardEnvironment;
@@ -78,7 +81,18 @@ export class Generation {
   /** Milliseconds until work is due without a request. */
   get dueInMs(): number {
     const untilScrub = Math.max(this.#scrubber.dueInMs, this.commit.busyMs);
-    return Math.min(this.commit.dueInMs, this.commit.sparesDueInMs, untilScrub, this.maintenance.dueInMs);
+    return Math.min(
+      this.commit.dueInMs,
+      this.commit.sparesDueInMs,
+      untilScrub,
+      this.maintenance.dueInMs,
+      this.#untilPauseMs,
+    );
+  }
+
+  /** Until deferred compactions become due; infinite if there are none. */
+  get #untilPauseMs(): number {
+    return this.parts.tree.isDeferring ? Math.max(0, PAUSE_MS - this.commit.pauseMs) : Number.POSITIVE_INFINITY;
   }
 
   append({ entries, commitIndex, applyThrough, wantResults }: Extract<ShardRequest, { type: "append" }>): void {
@@ -131,6 +145,10 @@ export class Generation {
   /** One step of work that waits for a pause between requests. True if there is more to do. */
   stepIdle(): boolean {
     this.parts.quarantine.retry();
+    if (this.#untilPauseMs === 0) {
+      this.parts.tree.endDeferral();
+      return true;
+    }
     return this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
   }
 

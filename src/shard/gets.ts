@@ -7,6 +7,9 @@ import { encodeOtherAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/g
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
+import { copyBytes } from "../core/copy-bytes.ts";
+import { unclearedBytes } from "../core/slab-bytes.ts";
+import type { Clock } from "../env/clock.ts";
 import { NIL, type Result, stampedResult } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { type BatchedKey, LookUpBatch } from "../storage/look-up-batch.ts";
@@ -14,8 +17,13 @@ import type { VersionStore } from "./version-store.ts";
 
 /** A part ends with the value that reaches this size. */
 const PART_BYTES = 32 * 1024;
+const COPIED_BYTES_MAX = 8 * PART_BYTES;
+/** A longer search has probably waited for the disk. A wrong guess costs the next one a system call for each key. */
+const WARM_REQUEST_MS = 0.05;
+const WARM_KEY_MS = 0.01;
 
 export class Gets {
+  readonly #clock: Clock;
   readonly #failure: (cause: unknown) => Result;
   readonly #reader = new ByteReader("PROTOCOL", "the main thread");
   #writer = new ByteWriter();
@@ -26,7 +34,8 @@ export class Gets {
   readonly #batched = new Array<BatchedKey | null>(GETS_MAX).fill(null);
 
   /** `failure` records the error of a look-up and returns its answer. */
-  constructor(failure: (cause: unknown) => Result) {
+  constructor(clock: Clock, failure: (cause: unknown) => Result) {
+    this.#clock = clock;
     this.#failure = failure;
   }
 
@@ -64,7 +73,9 @@ export class Gets {
       this.#batched[i] = this.#batch.add(bucket, keys, start, end, hash);
     }
     try {
+      const begunMs = this.#clock.monotonicMs();
       tree.findMany(this.#batch);
+      this.#batch.isCold = this.#clock.monotonicMs() - begunMs > WARM_REQUEST_MS + count * WARM_KEY_MS;
     } catch (cause) {
       this.#failure(cause);
       this.#batched.fill(null);
@@ -89,10 +100,13 @@ export class Gets {
   /** The receiver owns the bytes. A large part takes the writer's memory with it instead of being copied. */
   #takePart(): Uint8Array {
     const writer = this.#writer;
-    const isLarge = writer.length > 2 * PART_BYTES;
-    const part = isLarge ? writer.written() : writer.copy();
-    if (isLarge) this.#writer = new ByteWriter();
-    else writer.reset();
+    if (writer.length > COPIED_BYTES_MAX) {
+      this.#writer = new ByteWriter();
+      return writer.written();
+    }
+    const part = unclearedBytes(writer.length);
+    copyBytes(writer.bytes, 0, writer.length, part, 0);
+    writer.reset();
     return part;
   }
 }

@@ -88,6 +88,11 @@ export class GroupCommit {
     return Math.max(0, this.#lastGroupMs + SPARES_KEPT_MS - this.#clock.monotonicMs());
   }
 
+  /** Milliseconds since the last write. */
+  get pauseMs(): number {
+    return this.#clock.monotonicMs() - this.#lastGroupMs;
+  }
+
   get #untilSecureMs(): number {
     if (!this.#log.isInsecure) return Number.POSITIVE_INFINITY;
     const dueMs = Math.min(this.#secureByMs, this.#lastWorkMs + this.#idleProofMs);

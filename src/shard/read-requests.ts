@@ -66,7 +66,7 @@ export class ReadRequests {
     const { store } = this.#parts;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
     if (request.type === "read") return this.#run(requestId, () => this.#read(request.read, nowMs));
-    this.#gets ??= new Gets((cause) => this.#failure(cause));
+    this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
       this.#reply({ type: "values", requestId, bytes, isLast }),
     );

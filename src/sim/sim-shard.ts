@@ -46,6 +46,7 @@ export function openSimShard(
       tableIo: "mmap" as const,
       levelBytesBase: 64 * KIB,
       level0Tables: 2,
+      level0TablesMax: 4,
       tableBytesMax: 16 * KIB,
       spareBytes: logSpareBytes(SEGMENT_BYTES),
     },
@@ -73,6 +74,7 @@ export function openSimShard(
       link: new WatchedLink(link, log),
       state,
       memtables,
+      rowCacheBytes: 8 * KIB,
       steps: link,
     },
   };

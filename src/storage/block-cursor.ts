@@ -12,8 +12,15 @@ import {
   readU32,
   restartArray,
   restartCount,
+  restartOffset,
   tableKeyBucket,
 } from "./block-format.ts";
+
+const CACHE_LINE_BYTES = 64;
+/** Bytes touched in advance after a restart: most of sixteen average entries. */
+const WARM_BYTES_MAX = 1536;
+/** Prevents the optimizer from removing the reads in advance. */
+const WARMTH = new Int32Array(1);
 
 /**
  * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) in the block at `start`–`end`.
@@ -29,7 +36,17 @@ export function findInBlock(
   asOf: Stamp,
 ): boolean {
   const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes);
+  WARMTH[0] = warmRestart(bytes, start, end, restart);
   return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
+}
+
+/** Loads the entries after a restart at once. A search learns the place of each only from the one before. */
+export function warmRestart(bytes: Uint8Array, start: number, end: number, restart: number): number {
+  const first = restartOffset(bytes, start, end, restart);
+  const last = Math.min(end, first + WARM_BYTES_MAX);
+  let sum = 0;
+  for (let offset = first; offset < last; offset += CACHE_LINE_BYTES) sum ^= bytes[offset]!;
+  return sum;
 }
 
 /** The second part of `findInBlock`, from the last restart before the target. */
@@ -45,8 +62,8 @@ export function findFromRestart(
 ): boolean {
   const restarts = restartArray(bytes, end);
   const restartsEnd = restarts + 4 * restartCount(bytes, end);
-  let restartOffset = restarts + 4 * restart;
-  let offset = start + readU32(bytes, restartOffset);
+  let listed = restarts + 4 * restart;
+  let offset = start + readU32(bytes, listed);
   let nextRestart = 0;
   // `matched` bytes of the target equal those of the previous entry, which sorts before the target. An entry that shares more
   // bytes with its predecessor also sorts before the target, and one that shares fewer sorts after it. So only an entry that
@@ -56,8 +73,8 @@ export function findFromRestart(
     if (isRestart) {
       // A restart does not store its shared bytes, so the comparison begins again.
       matched = 0;
-      restartOffset += 4;
-      nextRestart = restartOffset < restartsEnd ? start + readU32(bytes, restartOffset) : restarts;
+      listed += 4;
+      nextRestart = listed < restartsEnd ? start + readU32(bytes, listed) : restarts;
     }
     offset = entry.read(bytes, offset);
     const shared = entry.sharedKeyBytes;

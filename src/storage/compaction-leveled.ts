@@ -5,7 +5,7 @@
  * So the last level holds at least nine tenths of the data, and superseded versions above it take at most about a tenth of the
  * space.
  *
- *   level 0     due by its number of runs; compacted as a whole
+ *   level 0     due by its number of runs (see also `unreadLevel0Tables`); compacted as a whole
  *   base …      due above its target; compacts the table with the least overlap for its size
  *   above base  data that is left there from before the base level moved is compacted when nothing else is due
  *
@@ -20,6 +20,8 @@ import type { Table } from "./table.ts";
 import type { TreeOptions } from "./tree-options.ts";
 
 const LEVEL_RATIO = 10;
+/** Level 0 passes an empty base level if it has this part of the size of the next one. This also bounds the job. */
+const PASSING_SHARE = 0.5;
 /** A table smaller than this part of the largest is rewritten instead of moved. Otherwise levels would collect small tables. */
 const MOVED_TABLE_FRACTION = 0.25;
 
@@ -42,6 +44,18 @@ export function levelTargets(levelBytes: readonly number[], levelBytesBase: numb
     bytes[level] = target;
   }
   return { baseLevel: level, bytes };
+}
+
+/**
+ * The runs at which level 0 is due while the tables are only written. Each compaction of it rewrites much of the data below,
+ * however few runs it takes, and runs cost nothing but space until they are read. So they gather until they are as large as that
+ * data, within the limit of the options.
+ */
+export function unreadLevel0Tables(
+  layout: Layout,
+  { level0Tables, level0TablesMax = level0Tables }: TreeOptions,
+): number {
+  return 2 * at(layout.levelBytes, 0) < bytesOf(layout.tables) ? level0TablesMax : level0Tables;
 }
 
 export function pickLeveled(layout: Layout, options: TreeOptions, claims: Claims): Pick | null {
@@ -104,7 +118,15 @@ function levelScore(layout: Layout, level: number, targets: LevelTargets, claims
 
 function pickLevel0(layout: Layout, options: TreeOptions, claims: Claims, targets: LevelTargets): Pick | null {
   const runs = freeRuns(layout, claims);
-  return runs.length === 0 ? null : pickDown(layout, options, claims, runs, levelBelow(layout, 0, targets));
+  if (runs.length === 0) return null;
+  const level = levelBelow(layout, 0, targets);
+  // So much data would have to leave an empty base level again at once.
+  const passes =
+    level < LAST_LEVEL &&
+    claims.count === 0 &&
+    at(layout.levelBytes, level) === 0 &&
+    at(layout.levelBytes, 0) >= at(targets.bytes, level + 1) * PASSING_SHARE;
+  return pickDown(layout, options, claims, runs, passes ? level + 1 : level);
 }
 
 /** The table of a level with the least compaction cost for its size. */

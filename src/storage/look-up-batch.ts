@@ -7,15 +7,11 @@
  * look-up. After its largest keys a batch allocates nothing. One thread.
  */
 import { MAX_STAMP } from "../core/stamp.ts";
-import { findFromRestart, lastRestartBefore } from "./block-cursor.ts";
+import { findFromRestart, lastRestartBefore, warmRestart } from "./block-cursor.ts";
 import { restartCount, restartOffset } from "./block-format.ts";
 import type { Layout } from "./layout.ts";
 import { LookUp } from "./look-up.ts";
 import type { Table } from "./table.ts";
-
-const CACHE_LINE_BYTES = 64;
-/** Bytes touched in advance after a restart: most of sixteen average entries. */
-const WARM_BYTES_MAX = 1536;
 
 /** The state of one key. */
 export class BatchedKey {
@@ -29,7 +25,9 @@ export class BatchedKey {
 }
 
 export class LookUpBatch {
-  #count = 0;
+  /** Blocks are probably not in the page cache. The disk then gets all reads of a run at once, not one page fault after another. */
+  isCold = false;
+  count = 0;
   readonly #keys: BatchedKey[] = [];
   /** The first ones are the keys that the current run may contain. */
   readonly #active: BatchedKey[] = [];
@@ -38,21 +36,22 @@ export class LookUpBatch {
 
   /** Adds a key, like `LookUp.begin`. The result is reused after `clear`. */
   add(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): BatchedKey {
-    if (this.#count === this.#keys.length) this.#keys.push(new BatchedKey());
-    const added = this.#keys[this.#count++]!;
+    if (this.count === this.#keys.length) this.#keys.push(new BatchedKey());
+    const added = this.#keys[this.count++]!;
     added.lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
     added.isComplete = true;
     return added;
   }
 
   clear(): void {
-    this.#count = 0;
+    this.count = 0;
   }
 
   /** Searches all runs for all keys. Throws CORRUPTION. */
   search(layout: Layout): void {
     for (let run = 0; run < layout.searches.length; run++) {
       const count = this.#passFilters(this.#chooseTables(layout, run));
+      this.#chooseBlocks(count);
       this.#enterBlocks(count);
       this.#chooseRestarts(count);
       for (let i = 0; i < count; i++) {
@@ -68,7 +67,7 @@ export class LookUpBatch {
   /** Returns the number of active keys. */
   #chooseTables(layout: Layout, run: number): number {
     let count = 0;
-    for (let i = 0; i < this.#count; i++) {
+    for (let i = 0; i < this.count; i++) {
       const key = this.#keys[i]!;
       const table = key.isComplete ? key.lookUp.tableIn(layout, run) : null;
       if (table === null) continue;
@@ -93,12 +92,24 @@ export class LookUpBatch {
     return passed;
   }
 
-  #enterBlocks(count: number): void {
+  #chooseBlocks(count: number): void {
     const active = this.#active;
     for (let i = 0; i < count; i++) {
       const key = active[i]!;
-      key.block = key.table.findBlock(key.lookUp.target, key.lookUp.targetBytes);
+      key.block = key.table.findStride(key.lookUp.target, key.lookUp.targetBytes);
     }
+    let sum = 0;
+    for (let i = 0; i < count; i++) sum ^= active[i]!.table.warmStride(active[i]!.block);
+    this.#warmth[0] = sum;
+    for (let i = 0; i < count; i++) {
+      const key = active[i]!;
+      key.block = key.table.findBlockFrom(key.block, key.lookUp.target, key.lookUp.targetBytes);
+      if (this.isCold) key.table.announceBlock(key.block);
+    }
+  }
+
+  #enterBlocks(count: number): void {
+    const active = this.#active;
     for (let i = 0; i < count; i++) {
       const { table, block, lookUp } = active[i]!;
       table.loadBlock(block, lookUp.candidate.place, null);
@@ -125,9 +136,7 @@ export class LookUpBatch {
       const { target, targetBytes, candidate } = key.lookUp;
       const { bytes, start, end } = candidate.place;
       key.restart = lastRestartBefore(candidate.entry, bytes, start, end, target, targetBytes);
-      const first = restartOffset(bytes, start, end, key.restart);
-      const last = Math.min(end, first + WARM_BYTES_MAX);
-      for (let offset = first; offset < last; offset += CACHE_LINE_BYTES) sum ^= bytes[offset]!;
+      sum ^= warmRestart(bytes, start, end, key.restart);
     }
     this.#warmth[0] = sum;
   }

@@ -37,7 +37,7 @@ export class MappedBlocks implements TableBlocks {
     const map = this.#map ?? this.#mapFile();
     const start = this.#blockOffsets[block]!;
     const end = this.#blockOffsets[block + 1]!;
-    if (ahead !== null && this.#reading.access === "scattered") this.#announce(map, block, ahead);
+    if (ahead !== null && this.#reading.access === "scattered") this.#announceScan(map, block, ahead);
     if (this.#isPlain) {
       this.#check(map, block, start, end);
       place.set(map, start, end - CHECKSUM_BYTES);
@@ -51,6 +51,10 @@ export class MappedBlocks implements TableBlocks {
     openStoredBlock(this.#table, map, start, end, start, place);
   }
 
+  announce(block: number): void {
+    this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block]!, this.#blockOffsets[block + 1]!);
+  }
+
   close(): void {
     if (this.#map !== null) this.#disk.unmap(this.#map);
     this.#map = null;
@@ -58,7 +62,7 @@ export class MappedBlocks implements TableBlocks {
   }
 
   /** Advises the kernel of the next reads of a scan that has reached the end of the range advised last. */
-  #announce(map: Uint8Array<ArrayBuffer>, block: number, ahead: ReadAhead): void {
+  #announceScan(map: Uint8Array<ArrayBuffer>, block: number, ahead: ReadAhead): void {
     const table = this.#table;
     if (!ahead.has(table, block)) {
       ahead.plan(table, block);

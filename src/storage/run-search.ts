@@ -4,13 +4,14 @@
  */
 import { at } from "../core/assert.ts";
 import { compareToTarget } from "./block-cursor.ts";
-import { sharedBytes } from "./block-format.ts";
+import { sharedBytes, tableKeyBucket } from "./block-format.ts";
 import { firstHeadFrom, headOf } from "./key-head.ts";
+import type { TableFooter } from "./table-format.ts";
 import { firstTableEndingAt, type Table } from "./table.ts";
 
 export class RunSearch {
   readonly #run: readonly Table[];
-  /** The common prefix of all keys in the run, which heads leave out. */
+  /** The common prefix of nearly all keys in the run, which heads leave out. */
   readonly #common: Uint8Array;
   /** For each table, the heads of its smallest and largest key. */
   readonly #starts: Float64Array;
@@ -19,21 +20,19 @@ export class RunSearch {
   /** `run` has at least one table. */
   constructor(run: readonly Table[]) {
     this.#run = run;
-    const first = at(run, 0).footer.smallest;
-    const last = at(run, run.length - 1).footer.largest;
+    // The first and the last table often hold a few keys of the shard's own buckets, which would leave no common prefix.
+    const [low, high] = [at(run, 0).footer, at(run, run.length - 1).footer];
+    const first = run.length > 2 && spansBuckets(low) ? low.largest : low.smallest;
+    const last = run.length > 2 && spansBuckets(high) ? high.smallest : high.largest;
     this.#common = first.slice(0, sharedBytes(first, first.length, last, last.length));
-    const common = this.#common.length;
-    this.#starts = Float64Array.from(run, ({ footer: { smallest } }) => headOf(smallest, common, smallest.length));
-    this.#ends = Float64Array.from(run, ({ footer: { largest } }) => headOf(largest, common, largest.length));
+    this.#starts = Float64Array.from(run, ({ footer: { smallest } }) => this.#headOf(smallest, smallest.length));
+    this.#ends = Float64Array.from(run, ({ footer: { largest } }) => this.#headOf(largest, largest.length));
   }
 
   /** The table whose range contains the target, or null. */
   tableFor(target: Uint8Array, targetBytes: number): Table | null {
-    const common = this.#common;
-    if (targetBytes < common.length) return null;
-    for (let i = 0; i < common.length; i++) if (target[i] !== common[i]) return null;
     const ends = this.#ends;
-    const head = headOf(target, common.length, targetBytes);
+    const head = this.#headOf(target, targetBytes);
     let low = firstHeadFrom(ends, head);
     // In a run with several buckets, most tables may have the same head.
     if (low < ends.length && ends[low] === head) low = firstTableEndingAt(this.#run, target, targetBytes);
@@ -43,4 +42,18 @@ export class RunSearch {
     const { smallest } = table.footer;
     return compareToTarget(smallest, 0, smallest.length, target, targetBytes) <= 0 ? table : null;
   }
+
+  /** A key without the common prefix sorts before or after all that have it. */
+  #headOf(key: Uint8Array, keyBytes: number): number {
+    const common = this.#common;
+    for (let i = 0; i < common.length; i++) {
+      if (i === keyBytes || key[i]! < common[i]!) return Number.NEGATIVE_INFINITY;
+      if (key[i]! > common[i]!) return Number.POSITIVE_INFINITY;
+    }
+    return headOf(key, common.length, keyBytes);
+  }
+}
+
+function spansBuckets({ smallest, largest }: TableFooter): boolean {
+  return tableKeyBucket(smallest, 0) !== tableKeyBucket(largest, 0);
 }

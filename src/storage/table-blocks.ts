@@ -32,6 +32,8 @@ export interface TableBlocks {
    * bytes stay valid until it has loaded two more blocks. Throws CORRUPTION; IO or MISSING_FILE if the file cannot be opened.
    */
   load(block: number, place: BlockPlace, ahead: ReadAhead | null): void;
+  /** Asks the system to begin reading a block that may not be in memory. Throws like `load`. */
+  announce?(block: number): void;
   /** Closes the file and drops its cached blocks. Views into a mapping become invalid. */
   close(): void;
 }

@@ -275,18 +275,36 @@ export class Table {
 
   /** The only block that may contain a key between smallest and largest. */
   findBlock(target: Uint8Array, targetBytes: number): number {
+    return this.findBlockFrom(this.findStride(target, targetBytes), target, targetBytes);
+  }
+
+  /** The first part of `findBlock`, which rarely waits for memory: a block shortly before the key's. */
+  findStride(target: Uint8Array, targetBytes: number): number {
+    const head = headOf(target, this.#commonBytes, targetBytes);
+    return Math.max(0, firstHeadFrom(this.#sparseHeads, head) - 1) * HEADS_STRIDE;
+  }
+
+  /** Like `warmFilter`, for `findBlockFrom` and `loadBlock`. */
+  warmStride(from: number): number {
+    const heads = this.#anchorHeads;
+    const { blockOffsets } = this.#header;
+    const last = Math.min(heads.length - 1, from + HEADS_STRIDE);
+    return +(heads[from]! + heads[(from + last) >> 1]! < heads[last]!) ^ blockOffsets[from]! ^ blockOffsets[last]!;
+  }
+
+  findBlockFrom(from: number, target: Uint8Array, targetBytes: number): number {
     const heads = this.#anchorHeads;
     const { region, anchorOffsets } = this.#header;
     const common = this.#commonBytes;
     const head = headOf(target, common, targetBytes);
-    const from = Math.max(0, firstHeadFrom(this.#sparseHeads, head) - 1) * HEADS_STRIDE;
     const to = Math.min(heads.length, from + HEADS_STRIDE);
     // Counting needs no branch, so its waits for memory overlap.
     let low = from;
     for (let i = from + 1; i < to; i++) low += +(heads[i]! < head);
     if (low + 1 >= heads.length || heads[low + 1]! > head) return low;
     // Anchors with the same head are compared completely.
-    let high = firstHeadFrom(heads, head + 1) - 1;
+    const isOnlyOne = low + 2 === heads.length || heads[low + 2]! > head;
+    let high = isOnlyOne ? low + 1 : firstHeadFrom(heads, head + 1) - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
       const order = compareToTarget(region, anchorOffsets[middle]!, anchorOffsets[middle + 1]!, target, targetBytes);
@@ -310,6 +328,10 @@ export class Table {
     const anchor = new Uint8Array(BUCKET_BYTES);
     anchor.set(region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!).subarray(0, BUCKET_BYTES));
     return tableKeyBucket(anchor, 0);
+  }
+
+  announceBlock(block: number): void {
+    this.#blocks.announce?.(block);
   }
 
   /** Like TableBlocks.load: `ahead` is null for a look-up, and the read-ahead of a scan. */

@@ -22,7 +22,8 @@ import { CollectionJob } from "./collection-job.ts";
 import type { Pick } from "./compaction-choice.ts";
 import { compactionJob } from "./compaction-job.ts";
 import { type Claim, claimOf, Claims } from "./compaction-claims.ts";
-import { compactionDebt, excessRuns, inputsOf, isInPlace, pickAll, pickCompaction } from "./compaction-pick.ts";
+import { inputsOf, isInPlace, pickAll, pickCompaction } from "./compaction-pick.ts";
+import { CompactionUrgency, LOOK_UPS_MIN, SCAN_LOOK_UPS } from "./compaction-urgency.ts";
 import { DirectFiles } from "./direct-files.ts";
 import { Garbage } from "./garbage.ts";
 import { FencedRemains } from "./fenced-remains.ts";
@@ -80,8 +81,7 @@ export class Tree {
   #compactionCount = 0;
   #flushBytes = 0;
   #compactionBytes = 0;
-  #debtBytes = 0;
-  #excessRuns = 0;
+  readonly #urgency: CompactionUrgency;
   /** False if nothing was due and nothing has changed since. */
   #mayBeDue = true;
   readonly #lookUp = new LookUp();
@@ -95,6 +95,7 @@ export class Tree {
     garbage: Garbage,
   ) {
     this.#home = home;
+    this.#urgency = new CompactionUrgency(home.options);
     this.#reading = reading;
     this.filterCounts = reading.filterCounts;
     this.#garbage = garbage;
@@ -192,6 +193,7 @@ export class Tree {
     const isNow = asOf === MAX_STAMP;
     const hot = isNow ? this.#values.findHot(bucket, key, keyStart, keyEnd, keyHash) : null;
     if (hot !== null) return hot;
+    this.#noteLookUps(1);
     this.#lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
     const found = this.#lookUp.search(this.#layout, asOf);
     return found?.kind === VersionKind.pointer ? this.#values.separate(found, isNow ? keyHash : null) : found;
@@ -199,6 +201,7 @@ export class Tree {
 
   /** Searches all keys of a batch. The results are valid until the next step of a job. Throws CORRUPTION. */
   findMany(batch: LookUpBatch): void {
+    this.#noteLookUps(batch.count);
     batch.search(this.#layout);
   }
 
@@ -288,12 +291,22 @@ export class Tree {
 
   /** Number of runs above the limit at which a compaction becomes due. */
   get excessRuns(): number {
-    return this.#excessRuns;
+    return this.#urgency.excessRuns;
   }
 
   /** Estimate of the bytes that compactions have to rewrite until none is due. */
   get debtBytes(): number {
-    return this.#debtBytes;
+    return this.#urgency.debtBytes;
+  }
+
+  /** Whether a compaction waits for reads, or for `endDeferral`. */
+  get isDeferring(): boolean {
+    return this.#urgency.isDeferring;
+  }
+
+  /** Writes have paused: deferred compactions become due. */
+  endDeferral(): void {
+    this.#noteLookUps(LOOK_UPS_MIN);
   }
 
   /** False if `nextCompaction` would find nothing. */
@@ -312,6 +325,7 @@ export class Tree {
    * it is disposed. With `within` it skips runs whose filters exclude the prefix.
    */
   cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TwoWayCursor & Disposable {
+    this.#noteLookUps(SCAN_LOOK_UPS);
     return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage);
   }
 
@@ -336,6 +350,7 @@ export class Tree {
     const separated = this.#values.flushed(source, locator);
     return flushJob(this.#home, this.#layout, separated.source, position, drop, {
       publish: (change) => {
+        this.#urgency.noteFlush();
         this.#publish(change);
         this.#values.flushPublished(separated);
         this.#remains.noteWritten(fenceCount);
@@ -359,7 +374,7 @@ export class Tree {
     const pick = pickCompaction(
       {
         layout: this.#layout,
-        options: this.#home.options,
+        options: this.#urgency.options,
         claims: this.#claims,
         impure: this.#remains.tables,
         rewritten: this.#rewritten,
@@ -486,13 +501,16 @@ export class Tree {
       for (const file of this.valueFiles.live) if (file.damage !== null) this.#withholdPointers(file);
     }
     for (const number of change.removed) this.#rewritten.delete(number);
-    this.#mayBeDue = true;
     this.#measure();
   }
 
   #measure(): void {
-    this.#debtBytes = compactionDebt(this.#layout, this.#home.options);
-    this.#excessRuns = excessRuns(this.#layout, this.#home.options);
+    this.#urgency.measure(this.#layout);
+    this.#mayBeDue = true;
+  }
+
+  #noteLookUps(count: number): void {
+    if (this.#urgency.noteLookUps(count)) this.#measure();
   }
 
   #open(record: TableRecord): Table {

@@ -8,6 +8,7 @@ import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { text, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
+import { RealDisk } from "../../src/env/real-disk.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
 import { HOT_AND_COLD, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS, testOptions } from "./shard-harness.ts";
@@ -90,4 +91,27 @@ test("a damaged table fails only the keys that need it", () => {
   // The first request finds the damage, the second finds the table quarantined.
   for (let i = 0; i < 2; i++)
     expect(together(harness, [get("b"), get("a"), get("c")])).toEqual([["2", 1, 0], "CORRUPTION", "nil"]);
+});
+
+test("after a slow search the blocks of the next one are announced to the disk, until one is quick again", () => {
+  const disk = new RealDisk();
+  let announcedCount = 0;
+  disk.willNeed = () => void announcedCount++;
+  using harness = new ShardHarness({ disk });
+  const keys = ["a", "b", "c", "d"];
+  harness.run(...keys.map((key) => put(key, key.repeat(600))));
+  harness.maintain("flush");
+
+  const announced = [0, 5, 5, 0, 0].map((searchMs) => {
+    announcedCount = 0;
+    harness.clock.monotonicMs = () => (harness.clock.nowMs += searchMs);
+    expect(
+      together(
+        harness,
+        keys.map((key) => get(key)),
+      ).map(([value]) => value[0]),
+    ).toEqual(keys);
+    return announcedCount;
+  });
+  expect(announced).toEqual([0, 0, 4, 4, 0]);
 });

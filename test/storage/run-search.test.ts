@@ -25,6 +25,9 @@ test("finds the one table that spans a key, as looking at all of them does", () 
   for (let round = 0; round < 300; round++) {
     const common = Uint8Array.from({ length: 4 + random.below(6) }, () => random.below(2));
     const keys = distinctKeys(random, common, 2 + random.below(60));
+    // Keys of other buckets at the ends.
+    if (round % 2 === 0) keys.unshift(Uint8Array.of(0, 0, 0, 0));
+    if (round % 3 === 0) keys.push(Uint8Array.of(9, 9, 9, 9, 1));
     const run: Table[] = [];
     for (let i = 0; i < keys.length; i += 2) run.push(tableOf(keys[i]!, keys[i + 1] ?? keys[i]!));
     const search = new RunSearch(run);
