@@ -21,12 +21,19 @@ const BATCH = 100;
 const FILL_BYTES = 8_000_000;
 const SCAN = 100;
 const VALUE_COUNT = 64;
+const DRAWS_PER_KEY = 3;
 
 const random = new Random(2);
 const keyBuffer = Buffer.from("user:key00000000");
 let store: Store;
 let workload: Workload;
 let keys: string[];
+/**
+ * Uniformly drawn keys, as strings that lie in memory in the order of their use. Fetching a random one of `keys` waits for memory
+ * three times, as long as a whole read of the quickest store.
+ */
+let drawnKeys: string[] | undefined;
+let drawnCount = 0;
 let values: Uint8Array[];
 /** A scan from a later key may reach the end of the data. */
 let lastFullScan: string;
@@ -47,6 +54,8 @@ async function open(given: StoreData & { name: StoreName; path: string }): Promi
 /** Returns operations a second; for batches and plain scans, keys a second. */
 async function run({ load, seconds }: { load: StoreLoad; seconds: number }): Promise<number> {
   workload.use(load.type === "ycsb" ? load.mix : "get");
+  if (load.type !== "ycsb")
+    drawnKeys ??= Array.from({ length: DRAWS_PER_KEY * keys.length }, () => newKey(workload.nextKey("read")));
   const startMs = performance.now();
   const endMs = startMs + seconds * 1000;
   let count = 0;
@@ -70,14 +79,15 @@ function step(load: StoreLoad): Promise<number> {
 
 async function batch(operation: "update" | "insert"): Promise<number> {
   const pairs: Pair[] = [];
-  for (let i = 0; i < BATCH; i++) pairs.push([keyOf(workload.nextKey(operation)), nextValue()]);
+  for (let i = 0; i < BATCH; i++)
+    pairs.push([operation === "update" ? nextDrawnKey() : keyOf(workload.nextKey(operation)), nextValue()]);
   await store.putMany(pairs);
   return BATCH;
 }
 
 async function gets(reader: Pick<Store, "get">, count: number): Promise<number> {
   for (let i = 0; i < count; i++) {
-    const found = reader.get(keyOf(workload.nextKey("read")));
+    const found = reader.get(nextDrawnKey());
     checkValue(found instanceof Promise ? await found : found);
   }
   return count;
@@ -86,7 +96,7 @@ async function gets(reader: Pick<Store, "get">, count: number): Promise<number> 
 async function scans(reader: Pick<Store, "scan">, count: number): Promise<number> {
   let entries = 0;
   for (let i = 0; i < count; i++) {
-    const start = keyOf(workload.nextKey("scan"));
+    const start = nextDrawnKey();
     const length = reader.scan(start, SCAN);
     entries += checkScan(start, SCAN, typeof length === "number" ? length : await length);
   }
@@ -127,6 +137,10 @@ function checkScan(start: string, limit: number, length: number): number {
   const count = length / (KEY_BYTES + values[0]!.length);
   if (count !== limit && start <= lastFullScan) throw new Error(`a scan found ${count} entries instead of ${limit}`);
   return count;
+}
+
+function nextDrawnKey(): string {
+  return drawnKeys![drawnCount++ % drawnKeys!.length]!;
 }
 
 function keyOf(number: number): string {
