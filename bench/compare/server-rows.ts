@@ -25,6 +25,8 @@ interface Data {
 
 const USUAL: Data = { keys: 100_000, valueBytes: 100 };
 const PARTIAL_LOAD = 0.7;
+/** Code that runs once for each sync takes this long to be compiled. */
+const WARM_UP_ROUNDS = 10;
 /** The matrix leaves out loads with more bytes under way, which exceed a node's default `clientMemoryBytes`. */
 const INFLIGHT_BYTES_MAX = 256 * 1024 * 1024;
 const FILL_BATCH_BYTES = 25_600;
@@ -63,7 +65,8 @@ class Contestant implements Disposable {
 
 const THREE_NODES: Suite = {
   rows: [
-    { name: "cluster-rate", work: "SET through all of three nodes", unit: "/s", goal: 6 },
+    { name: "cluster-fresh", work: "SET through all of three nodes, after 5 s of load", unit: "/s" },
+    { name: "cluster-rate", work: "the same after a minute", unit: "/s", goal: 6 },
     { name: "cluster-processor", work: "processor time of such a SET", unit: " µs", goal: 7 },
   ],
   async *run(selected, plan) {
@@ -74,10 +77,13 @@ const THREE_NODES: Suite = {
     using peer = plan.peers.has("etcd") ? new Contestant(await startEtcd(3), USUAL, plan) : null;
     const contestants = peer === null ? [own] : [own, peer];
     const traffic: Traffic = { mix: "set", clients: 50, depth: 1, seconds: 2 * plan.seconds };
-    // Three processes on shared cores take longer to compile their code.
+    const turns = (): Promise<Sample[][]> => takeTurns(contestants, plan.rounds, (one) => one.run(traffic));
     for (const contestant of contestants) await contestant.run({ ...traffic, seconds: 5 * plan.seconds });
-    const samples = await takeTurns(contestants, plan.rounds, (contestant) => contestant.run(traffic));
-    for (const row of selected) yield resultOf(row, contestants, samples);
+    const fresh = await turns();
+    // Three processes on shared cores spend a quarter of their time in the compiler until then. etcd needs no such time.
+    await own.run({ ...traffic, seconds: 45 * plan.seconds });
+    const warm = await turns();
+    for (const row of selected) yield resultOf(row, contestants, row.name === "cluster-fresh" ? fresh : warm);
   },
 };
 
@@ -106,6 +112,12 @@ export const SERVERS: readonly Suite[] = [
   oneNode({ ...USUAL, keys: 10_000_000, isInTables: true }, false, [
     { ...row("tables-get-1", "get", 1, 0.7), work: "GET, 10 M keys in tables; the peer's in memory" },
     { ...row("tables-get-16", "get", 16, 0.5), work: "the same, 16 deep" },
+    {
+      name: "tables-hot-16",
+      work: "the same with zipfian keys",
+      unit: "/s",
+      traffic: { mix: "c", clients: 50, depth: 16 },
+    },
   ]),
   THREE_NODES,
 ];
@@ -146,7 +158,8 @@ function oneNode(data: Data, hasMemcached: boolean, rows: readonly ServerRow[]):
         await untilIdle(node.pids);
         console.error("The tables are written.");
         // The first read of a block maps it and verifies its checksum. A long-running server has done that.
-        for (const one of all) await one.run({ mix: "get", clients: 50, depth: 64, seconds: 4 * plan.seconds });
+        const requests = scaled(data.keys / 4, plan);
+        for (const one of all) await one.run({ mix: "get", clients: 50, depth: 64, requests });
       }
       for (const row of selected) {
         // memcached cannot sync, so it takes part only where nothing is written.
@@ -161,7 +174,8 @@ function oneNode(data: Data, hasMemcached: boolean, rows: readonly ServerRow[]):
 async function measure(row: ServerRow, contestants: readonly Contestant[], plan: Plan): Promise<Result> {
   const turns = (rounds: number, traffic: Traffic): Promise<Sample[][]> =>
     takeTurns(contestants, rounds, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
-  await turns(1, row.traffic);
+  const seconds = (row.goal === undefined ? 1 : WARM_UP_ROUNDS) * plan.seconds;
+  for (const contestant of contestants) await contestant.run({ ...row.traffic, seconds });
   const samples = await turns(plan.rounds, row.traffic);
   if (row.unit !== " ms") return resultOf(row, contestants, samples);
   const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...samples.map((own) => medians(own).rate)) };
