@@ -354,6 +354,7 @@ export class Raft {
     const hasChanged = hardState !== null || entries.length > 0 || commitIndex !== this.#reportedCommit || roleChanged;
     if (!hasChanged && gathered === NOTHING_GATHERED) return null;
     this.#reportedCommit = commitIndex;
+    this.#log.evictBelow(this.releaseIndex);
     const { messages, readStates, readFailures, reads, snapshotsWanted, install } = gathered;
     return {
       hardState,
