@@ -58,9 +58,12 @@ export function encodeOtherAnswer(result: Result, into: ByteWriter): void {
   encodeResult(result, into);
 }
 
-/** A value stays in the reader's bytes. */
+/** As in answers from memtables, a plain value stays in the reader's bytes, and a stamped one is a copy. */
 export function decodeAnswer(from: ByteReader): Result {
-  if (!from.flag()) return decodeResult(from);
+  if (!from.flag()) {
+    const result = decodeResult(from);
+    return result.kind === "stamped" ? { ...result, value: result.value.slice() } : result;
+  }
   const expiryMs = from.u64();
   return new ValueInPlace(from.bytes, from.skip(from.u32()), from.offset, expiryMs);
 }

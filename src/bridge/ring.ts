@@ -15,7 +15,7 @@
  *
  * The producer encodes into its own queue and copies it to the ring at `flush`; bytes without room stay in the queue. The
  * consumer copies all available bytes at once and frees the room immediately. The messages it passes on are views of that copy,
- * which the receiver may keep.
+ * which the receiver may keep. A copy of which it keeps nothing serves the next batch too.
  *
  * No wake-up is lost, because the four words are accessed only by Atomics, which have one total order. The consumer sets
  * `asleep`, checks `published` again, then sleeps; the producer stores `published`, then checks `asleep`. One of the two sees the
@@ -26,6 +26,7 @@
  */
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
+import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
 import { unclearedBytes } from "../core/slab-bytes.ts";
 
@@ -37,6 +38,7 @@ const HEADER_BYTES = 256;
 const RING_BYTES_MIN = 1024;
 const RING_BYTES_MAX = 2 ** 30;
 const LENGTH_BYTES = 4;
+const SPARE_FACTOR_MAX = 32;
 const QUEUE_BYTES_AT_FIRST = 64 * 1024;
 /** A queue that has grown beyond this for one large message is freed. */
 const QUEUE_BYTES_KEPT = 8 * 1024 * 1024;
@@ -164,8 +166,9 @@ export class RingProducer {
   }
 }
 
-/** Receives a message, `bytes[start, end)`, and may keep it. */
-export type Receive = (bytes: Uint8Array, start: number, end: number) => void;
+/** Receives a message, `bytes[start, end)`, and may keep it unless it returns NOT_KEPT. */
+export type Receive = (bytes: Uint8Array, start: number, end: number) => unknown;
+export const NOT_KEPT = Symbol("not kept");
 
 export class RingConsumer {
   readonly #words: Int32Array;
@@ -178,6 +181,8 @@ export class RingConsumer {
   readonly #length = new Uint8Array(LENGTH_BYTES);
   #lengthBytes = 0;
   #draining = false;
+  /** The memory of the last batch, if no message in it was kept. */
+  #spare: Uint8Array = EMPTY_BYTES;
 
   constructor(ring: SharedArrayBuffer) {
     this.#words = new Int32Array(ring, 0, HEADER_BYTES >>> 2);
@@ -244,7 +249,10 @@ export class RingConsumer {
       this.#assembledBytes += byteCount;
       return this.#finishAssembly(receive);
     }
-    const batch = unclearedBytes(byteCount);
+    // A kept message holds on to the whole array, so a much larger one is not used.
+    const fits = byteCount <= this.#spare.length && this.#spare.length <= SPARE_FACTOR_MAX * byteCount;
+    if (!fits) this.#spare = unclearedBytes(byteCount);
+    const batch = this.#spare.length === byteCount ? this.#spare : this.#spare.subarray(0, byteCount);
     this.#copyOut(batch, 0, byteCount);
     return this.#parse(batch, receive);
   }
@@ -273,7 +281,7 @@ export class RingConsumer {
         offset = this.#assemble(batch, offset);
         continue;
       }
-      receive(batch, start, end);
+      if (receive(batch, start, end) !== NOT_KEPT) this.#spare = EMPTY_BYTES;
       messageCount += 1;
       offset = end;
     }

@@ -7,7 +7,7 @@ import { SYSTEM_BUCKET } from "../core/ids.ts";
 import type { Random } from "../core/random.ts";
 import type { TokenTable } from "../core/token-table.ts";
 import { type CommandType, rangeOf } from "../record/command-format.ts";
-import { NIL, type Result } from "../record/result.ts";
+import { NIL, type Result, ValueInPlace } from "../record/result.ts";
 import { BucketAdmin, type SystemAccess } from "./bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
 import type { CallType } from "./call-type.ts";
@@ -101,7 +101,14 @@ export class Dispatcher implements SystemAccess {
 
   get(shard: number, key: Uint8Array, done: Done): void {
     const read = { type: "get", bucket: SYSTEM_BUCKET, key, metadataOnly: false } as const;
-    this.submitOwn(shard, { kind: "read", read }, done);
+    // Decoded entries of the catalog may keep views of the value.
+    this.submitOwn(shard, { kind: "read", read }, (result) =>
+      done(
+        result instanceof ValueInPlace
+          ? new ValueInPlace(result.value.slice(), 0, result.valueBytes, result.expiryMs)
+          : result,
+      ),
+    );
   }
 
   page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void {

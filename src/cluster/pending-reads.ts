@@ -98,7 +98,11 @@ export class PendingReads {
     const gate = read.isOnLease ? gateAfterLease() : read.gate;
     if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
     else if (gate.state === "failed") read.waiter.resolve(read.tag, LEADER_LOST);
-    else gate.evaluated.push({ ...read, result });
+    else {
+      // The bytes of a reply `values` are only lent.
+      const kept = result.kind === "bytes" ? { ...result, bytes: result.bytes.slice() } : result;
+      gate.evaluated.push({ ...read, result: kept });
+    }
   }
 
   confirmed(context: number): void {

@@ -10,7 +10,7 @@ import { createRingPair, MainRingPort } from "../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest } from "../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import type { CompactorEnd, WorkerData, WorkerShard } from "../bridge/worker-data.ts";
-import { ringFill } from "../bridge/ring.ts";
+import { NOT_KEPT, ringFill } from "../bridge/ring.ts";
 import type { NodeEvent, RingFigures } from "../core/node-figures.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/byte-reader.ts";
@@ -53,7 +53,7 @@ export class ShardWorker {
     this.#onReplies = onReplies;
   }
 
-  /** Adds a shard before the start. Its replies go to `onReply`, which may keep their bytes. */
+  /** Adds a shard before the start. Its replies go to `onReply`, which may keep their bytes, except those of `values`. */
   add(shard: WorkerShard<unknown>, onReply: (reply: ShardReply) => void): RingLink {
     assert(this.#worker === null, "shards are added before the worker starts");
     this.#shards.push(shard);
@@ -100,7 +100,9 @@ export class ShardWorker {
       const shard = decodeShard(reader);
       const listener = this.#listeners.get(shard);
       assert(listener !== undefined, "a worker speaks of its own shards only");
-      listener(decodeReply(reader));
+      const reply = decodeReply(reader);
+      listener(reply);
+      return reply.type === "values" || reply.type === "persisted" ? NOT_KEPT : undefined;
     });
   }
 

@@ -7,8 +7,6 @@ import { encodeOtherAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/g
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
-import { unclearedBytes } from "../core/slab-bytes.ts";
 import type { Clock } from "../env/clock.ts";
 import { NIL, type Result, stampedResult } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
@@ -17,7 +15,7 @@ import type { VersionStore } from "./version-store.ts";
 
 /** A part ends with the value that reaches this size. */
 const PART_BYTES = 32 * 1024;
-const COPIED_BYTES_MAX = 8 * PART_BYTES;
+const KEPT_BYTES_MAX = 8 * PART_BYTES;
 /** A longer search has probably waited for the disk. A wrong guess costs the next one a system call for each key. */
 const WARM_REQUEST_MS = 0.05;
 const WARM_KEY_MS = 0.01;
@@ -26,7 +24,7 @@ export class Gets {
   readonly #clock: Clock;
   readonly #failure: (cause: unknown) => Result;
   readonly #reader = new ByteReader("PROTOCOL", "the main thread");
-  #writer = new ByteWriter();
+  readonly #writer = new ByteWriter();
   readonly #batch = new LookUpBatch();
   readonly #wanted = Array.from({ length: GETS_MAX }, () => new WantedKey());
   readonly #hashes = new Uint32Array(GETS_MAX);
@@ -57,7 +55,9 @@ export class Gets {
       } catch (cause) {
         encodeOtherAnswer(this.#failure(cause), this.#writer);
       }
-      if (i === count - 1 || this.#writer.length >= PART_BYTES) send(this.#takePart(), i === count - 1);
+      if (i < count - 1 && this.#writer.length < PART_BYTES) continue;
+      send(this.#writer.written(), i === count - 1);
+      this.#writer.reset(KEPT_BYTES_MAX);
     }
   }
 
@@ -95,18 +95,5 @@ export class Gets {
     if (!metadataOnly) return encodeValue(found, this.#writer);
     const valueBytes = found.valueEnd - found.valueStart;
     encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);
-  }
-
-  /** The receiver owns the bytes. A large part takes the writer's memory with it instead of being copied. */
-  #takePart(): Uint8Array {
-    const writer = this.#writer;
-    if (writer.length > COPIED_BYTES_MAX) {
-      this.#writer = new ByteWriter();
-      return writer.written();
-    }
-    const part = unclearedBytes(writer.length);
-    copyBytes(writer.bytes, 0, writer.length, part, 0);
-    writer.reset();
-    return part;
   }
 }

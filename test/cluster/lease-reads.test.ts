@@ -161,7 +161,9 @@ test("reads share a request only with the same proof, and each part of its answe
     const part = new ByteWriter();
     part.u32(first);
     encodeOtherAnswer(NIL, part);
-    leading.say({ type: "values", requestId, isLast, bytes: part.copy() });
+    leading.say({ type: "values", requestId, isLast, bytes: part.written() });
+    // The bytes were only lent.
+    part.bytes.fill(0xff);
   };
   answer(leased, 0, false);
   answer(confirmed, 0, true);
