@@ -192,6 +192,8 @@ export class ShardGroup extends GroupState {
       disk.send(ready, wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.snapshots?.carryOut(ready);
+      // Entries that stay longer are freed only by a full collection.
+      raft.evictReleased();
       beginAnswers("round", nowMs);
       for (const state of ready.readStates) reader.confirmed(state.context);
       for (const context of ready.readFailures) reader.failed(context);

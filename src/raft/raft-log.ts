@@ -226,7 +226,6 @@ export class RaftLog {
     if (this.#writingIndex >= index) this.#mustDrain = true;
   }
 
-  /** Every member has the entries below this index. Dropped at once, they never reach the old generation of the heap. */
   evictBelow(index: LogIndex): void {
     const evictable = Math.min(this.commitIndex, this.persistedIndex, index - 1);
     while (this.#tail.firstIndex <= evictable) this.#tail.dropFirst();

@@ -137,6 +137,11 @@ export class Raft {
     return this.#leadership?.releaseIndex ?? this.#following.releaseIndex;
   }
 
+  /** Drops the entries below `releaseIndex` from memory. A member that is added later gets them from disk. */
+  evictReleased(): void {
+    this.#log.evictBelow(this.releaseIndex);
+  }
+
   termAt(index: LogIndex): Term | undefined {
     return this.#log.termAt(index);
   }
@@ -354,7 +359,6 @@ export class Raft {
     const hasChanged = hardState !== null || entries.length > 0 || commitIndex !== this.#reportedCommit || roleChanged;
     if (!hasChanged && gathered === NOTHING_GATHERED) return null;
     this.#reportedCommit = commitIndex;
-    this.#log.evictBelow(this.releaseIndex);
     const { messages, readStates, readFailures, reads, snapshotsWanted, install } = gathered;
     return {
       hardState,

@@ -3,7 +3,7 @@
  */
 import { expect, test } from "bun:test";
 import { MainRingPort, WorkerRingPort, createRingPair } from "../../src/bridge/ring-port.ts";
-import { RingConsumer, RingProducer, createRing } from "../../src/bridge/ring.ts";
+import { createRing, NOT_KEPT, RingConsumer, RingProducer } from "../../src/bridge/ring.ts";
 import { Random } from "../../src/core/random.ts";
 
 const RING_BYTES = 1024;
@@ -222,4 +222,26 @@ test("a listener is woken for what had come before it listened, and for what com
   }
   expect(got).toEqual(Array.from({ length: 20 }, (_, i) => i + 1));
   main.stopListening();
+});
+
+test("the memory of a batch is used again only if none of its messages was kept", () => {
+  const ring = createRing(RING_BYTES);
+  const [producer, consumer] = [new RingProducer(ring, QUEUE_BYTES_MAX), new RingConsumer(ring)];
+  const random = new Random(1);
+  const kept = [];
+  const lent = [];
+  const sent = [];
+  for (let round = 0; round < 500; round++) {
+    for (let i = random.below(3); i >= 0; i--)
+      write(producer, sent[sent.push(patterned(random.below(500), round)) - 1]);
+    producer.flush();
+    consumer.drain((bytes, start, end) => {
+      const [message, original] = [bytes.subarray(start, end), sent.shift()];
+      expect(message).toEqual(original);
+      const list = random.below(5) === 0 ? kept : lent;
+      list.push(() => Bun.deepEquals(message, original));
+      return list === lent ? NOT_KEPT : undefined;
+    });
+  }
+  expect([kept, lent].map((list) => list.every((isIntact) => isIntact()))).toEqual([true, false]);
 });
