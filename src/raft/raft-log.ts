@@ -226,6 +226,7 @@ export class RaftLog {
     if (this.#writingIndex >= index) this.#mustDrain = true;
   }
 
+  /** Drops entries below this index from memory, as far as they are committed and on disk. */
   evictBelow(index: LogIndex): void {
     const evictable = Math.min(this.commitIndex, this.persistedIndex, index - 1);
     while (this.#tail.firstIndex <= evictable) this.#tail.dropFirst();

@@ -122,6 +122,7 @@ function pickLevel0(layout: Layout, options: TreeOptions, claims: Claims, target
   const level = levelBelow(layout, 0, targets);
   // So much data would have to leave an empty base level again at once.
   const passes =
+    options.level0TablesMax !== undefined &&
     level < LAST_LEVEL &&
     claims.count === 0 &&
     at(layout.levelBytes, level) === 0 &&

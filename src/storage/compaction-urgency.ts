@@ -13,6 +13,9 @@ export const LOOK_UPS_MIN = 4096;
 /** A scan has to enter every run, so it counts as this many look-ups. */
 export const SCAN_LOOK_UPS = 64;
 
+/** Large compactions need this many times the bytes of level 0 free: three for their output, the rest for other shards. */
+const ROOM_FACTOR = 8;
+
 export class CompactionUrgency {
   /** The tree's options, with the `level0Tables` that holds now. */
   options: TreeOptions;
@@ -25,6 +28,7 @@ export class CompactionUrgency {
   readonly #configured: TreeOptions;
   #lookUpCount = 0;
   #wasRead = false;
+  #hasRoom = true;
   /** Runs that have gathered on purpose. They must not slow down writers when reads begin. */
   #permittedRuns = 0;
 
@@ -45,8 +49,16 @@ export class CompactionUrgency {
     this.#lookUpCount = 0;
   }
 
+  /** Call this before a pick. On a disk with little room nothing is deferred, and jobs stay small. */
+  lookAtRoom(layout: Layout, freeBytes: () => number): void {
+    const { level0Tables, level0TablesMax } = this.#configured;
+    if (level0TablesMax === undefined || at(layout.levels, 0).length < level0Tables) return;
+    this.#hasRoom = freeBytes() >= ROOM_FACTOR * at(layout.levelBytes, 0);
+    this.measure(layout);
+  }
+
   measure(layout: Layout): void {
-    const configured = this.#configured;
+    const configured = this.#hasRoom ? this.#configured : { ...this.#configured, level0TablesMax: undefined };
     const isRead = this.#wasRead || this.#lookUpCount >= LOOK_UPS_MIN;
     const mayWait = !isRead && configured.compaction === "leveled";
     const level0Tables = mayWait ? unreadLevel0Tables(layout, configured) : configured.level0Tables;

@@ -25,8 +25,8 @@ export interface TreeOptions {
   readonly levelBytesBase: number;
   /** Number of runs in level 0 at which a compaction becomes due; tiered: twice as many in the whole tree. */
   readonly level0Tables: number;
-  /** Leveled: the same number while the tables are hardly read. Absent: `level0Tables`. */
-  readonly level0TablesMax?: number;
+  /** Leveled: the same number while the tables are hardly read. Absent: no large compactions of level 0. */
+  readonly level0TablesMax?: number | undefined;
   /** A table ends at the first key after this size. A job that writes one needs as much memory. */
   readonly tableBytesMax: number;
   /** Replaced files of at least this size are removed one per step, others at once. Absent: 1 MiB. */

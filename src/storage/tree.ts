@@ -371,6 +371,7 @@ export class Tree {
   nextCompaction(drop: DropRule): RewriteJob | null {
     if (!this.#mayBeDue) return null;
     this.#remains.look(this.#layout);
+    this.#urgency.lookAtRoom(this.#layout, () => this.#home.disk.freeBytes(this.#home.directory));
     const pick = pickCompaction(
       {
         layout: this.#layout,

@@ -1,12 +1,13 @@
 /** Level 0 gathers more runs during a burst of writes, and is compacted as usual when reads begin or the writes pause. */
 import { expect, test } from "bun:test";
+import { RealDisk } from "../../src/env/real-disk.ts";
 import { KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
 
 const KEY_COUNT = 2000;
 
-function filled(level0TablesMax = 6, keyCount = KEY_COUNT) {
+function filled(level0TablesMax = 6, keyCount = KEY_COUNT, disk = new RealDisk()) {
   const tree = { ...testOptions("").tree, level0TablesMax, levelBytesBase: 128 * KIB };
-  const harness = new ShardHarness({ options: { tree }, memtableBytes: 1024 * KIB });
+  const harness = new ShardHarness({ disk, options: { tree }, memtableBytes: 1024 * KIB });
   harness.run(...Array.from({ length: keyCount }, (_, i) => put(`key${i}`, "v".repeat(100))));
   harness.maintain("compact");
   return harness;
@@ -42,6 +43,13 @@ test("unread tables gather runs up to the limit, which saves more than half of t
 test("the gathered runs do not outgrow the data below them", () => {
   using harness = filled(6, 500);
   expect(flush(harness, 3)).toEqual([1, 2, 0]);
+});
+
+test("on a disk with little room the runs are compacted earlier", () => {
+  const disk = new RealDisk();
+  using harness = filled(6, KEY_COUNT, disk);
+  disk.freeBytes = () => 600 * KIB;
+  expect(flush(harness, 4)).toEqual([1, 2, 3, 0]);
 });
 
 test("reads make the compaction due, without slowing down writers", () => {
