@@ -1791,14 +1791,13 @@ function text(bytes) {
   return DECODER.decode(bytes);
 }
 function plainBytes(bytes) {
-  const { buffer, byteOffset, byteLength } = bytes;
-  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(buffer, byteOffset, byteLength);
+  return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 function viewOf(bytes) {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 function setU64(view, offset, value) {
-  view.setUint32(offset, value % TWO_32, true);
+  view.setUint32(offset, value >>> 0, true);
   view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
 }
 function compareBytes(a, b) {
@@ -2748,7 +2747,7 @@ function impatienceError(patience, inDoubt, last) {
 }
 
 // src/core/murmur3.ts
-var C1 = 3432918353;
+var C1 = 3432918353 | 0;
 var C2 = 461845907;
 function murmur3(bytes, start, end, seed) {
   let hash = seed | 0;
@@ -2759,7 +2758,7 @@ function murmur3(bytes, start, end, seed) {
     block = block << 15 | block >>> 17;
     hash ^= Math.imul(block, C2);
     hash = hash << 13 | hash >>> 19;
-    hash = Math.imul(hash, 5) + 3864292196 | 0;
+    hash = Math.imul(hash, 5) + (3864292196 | 0) | 0;
   }
   const tail = end - start & 3;
   if (tail > 0) {
@@ -4621,7 +4620,7 @@ class TypedBucket {
         if (keysOnly === true)
           yield keyEntry(entry);
         else {
-          const value = this.values.decode(entry.value);
+          const value = this.values.decode(entry.value, entry.isOwned);
           yield valueEntry(entry, value instanceof Promise ? await value : value);
         }
       }
@@ -5463,12 +5462,12 @@ class Values {
   encodeUnchecked(value) {
     return checkedBytes(this.#codec.encode(value));
   }
-  decode(stored) {
-    const value = this.#codec.decode(stored);
+  decode(stored, isOwned = false) {
+    const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
     return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
   }
-  decodeSync(stored) {
-    const value = this.decode(stored);
+  decodeSync(owned) {
+    const value = this.decode(owned, true);
     if (!(value instanceof Promise))
       return value;
     value.catch(() => {
