@@ -26,6 +26,8 @@ import type { ReadRequests } from "./read-requests.ts";
 
 /** Time without a write after which a burst of writes has ended. */
 const PAUSE_MS = 1000;
+/** Each request may wait for a step, so steps are short while requests arrive. The pace adds what their writes require. */
+const BUSY_STEP_BYTES = 32 * 1024;
 
 /** The parts of a shard that outlive its generations. */
 export interface GenerationHost {
@@ -88,6 +90,12 @@ export class Generation {
       this.maintenance.dueInMs,
       this.#untilPauseMs,
     );
+  }
+
+  /** The size of a background step just now. */
+  get stepBytes(): number {
+    const { stepBytes } = this.#host.options;
+    return this.commit.busyMs > 0 ? Math.min(stepBytes, BUSY_STEP_BYTES) : stepBytes;
   }
 
   /** Until deferred compactions become due; infinite if there are none. */

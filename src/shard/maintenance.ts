@@ -77,6 +77,7 @@ export class Maintenance {
   readonly #fences: Fences;
   readonly #clock: Clock;
   readonly #log: Logger;
+  readonly #garbage: ShardEnvironment["garbage"];
   readonly #compactors: Compactors | null;
   readonly #events: MaintenanceEvents;
   readonly #ageMs: number;
@@ -121,6 +122,7 @@ export class Maintenance {
     this.#fences = fences;
     this.#clock = env.clock;
     this.#log = env.log;
+    this.#garbage = env.garbage;
     this.#compactors = env.compactors ?? null;
     this.#compactions = new Compactions(store.tree, this.#compactors);
     this.#ageMs = limits.memtableAgeMs;
@@ -241,17 +243,19 @@ export class Maintenance {
     this.#activeFrom = this.#logPosition;
   }
 
-  /** One bounded step; true: there may be more to do. */
-  step(): boolean {
+  /** One bounded step: of `stepBytes`, or more if the writes require it. True: there may be more to do. */
+  step(stepBytes: number = this.#stepBytes): boolean {
     const isClearing = this.#tree.clearStep();
     if (this.isDiskFull) return isClearing;
     const isMore = this.#guarded(() => {
       this.#freezeWhatIsDue();
-      const flushing = this.#stepFlush(Math.max(this.#stepBytes, this.#flushWork.next(this.#flushRatio)));
+      const pacedFlush = this.#flushWork.next(this.#flushRatio);
+      const flushing = this.#stepFlush(Math.max(stepBytes, pacedFlush));
       if (this.#answerFlushes()) return true;
       const isFree = flushing === "idle" || flushing === "waiting";
       const paced = this.#compactionWork.next(this.#compactionRatio);
-      const compaction = isFree ? Math.max(this.#stepBytes, paced) : paced;
+      this.#garbage?.noteStored(pacedFlush + paced);
+      const compaction = isFree ? Math.max(stepBytes, paced) : paced;
       return this.#stepCompaction(compaction) || !isFree;
     });
     this.#publishPressure();

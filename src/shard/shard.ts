@@ -152,8 +152,8 @@ export class Shard {
     this.#owesSteps = false;
     this.#guarded(this.#stepEverything);
     if (this.#isTurnAsked) this.turn();
-    const { env, options } = this.#host;
-    if (this.#owesSteps) env.garbage?.noteStored(options.stepBytes);
+    const { env } = this.#host;
+    if (this.#owesSteps) env.garbage?.noteStored(this.#data.stepBytes);
     env.garbage?.collectIfDue();
     return this.#owesSteps && !this.#isStopped;
   }
@@ -167,7 +167,7 @@ export class Shard {
     const applied = this.#data.machine.appliedIndex;
     this.#apply();
     const isPreparing = this.#data.stepLog();
-    const isMaintaining = this.#data.maintenance.step();
+    const isMaintaining = this.#data.maintenance.step(this.#data.stepBytes);
     const isClearing = this.#host.clearing.step();
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();

@@ -72,3 +72,18 @@ test("a pause of the writes makes it due, and the shard wakes up for that", () =
   harness.clock.nowMs += 10;
   expect(level0Runs(harness)).toBe(0);
 });
+
+test("background steps are shorter while requests arrive", () => {
+  const [busy, idle] = [0, 100].map((pauseMs) => {
+    using harness = new ShardHarness({ options: { stepBytes: 256 * KIB }, memtableBytes: 4096 * KIB });
+    harness.run(...Array.from({ length: 1000 }, (_, i) => put(`key${i}`, "v".repeat(1000))));
+    harness.settle();
+    harness.send({ type: "flush", requestId: 1 });
+    harness.shard.turn();
+    harness.clock.nowMs += pauseMs;
+    let stepCount = 0;
+    for (; stepCount < 1000 && harness.ofType("done").length === 0; stepCount++) harness.shard.backgroundStep();
+    return stepCount;
+  });
+  expect(busy).toBeWithin(4 * idle, 8 * idle);
+});
