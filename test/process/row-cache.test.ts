@@ -11,8 +11,8 @@ test.each([1, 3])(
     const cluster = await TestCluster.start({ nodes, shards: 1, workers: 1 });
     const clients = cluster.clientPorts.map((port) => new Bun.RedisClient(`redis://127.0.0.1:${port}`));
     await using ending = new AsyncDisposableStack();
-  ending.defer(() => cluster.stop());
-  for (const one of clients) ending.defer(() => one.close());
+    ending.defer(() => cluster.stop());
+    for (const one of clients) ending.defer(() => one.close());
     const [client] = clients;
     const model = new Map();
     const random = new Random(nodes);
