@@ -78,7 +78,6 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly compressionLevel?: number;
     /** Cache for unpacked blocks, and for all blocks with `tableIo: "direct"`; 0: none (default: 64 MiB). */
     readonly blockCacheBytes?: number;
-    readonly rowCacheBytes?: number;
     /** When the checksum of a block is verified (default: "first"). */
     readonly blockChecks?: "always" | "first" | "never";
     /** How tables are read: mapped, or past the page cache if the file system supports that (default: "mmap"). */

@@ -39,7 +39,6 @@ const OPEN_SETTINGS = [
   "compression",
   "compressionLevel",
   "blockCacheBytes",
-  "rowCacheBytes",
   "blockChecks",
   "tableIo",
   "compaction",
