@@ -8,7 +8,7 @@ import type { Layout } from "./layout.ts";
 import type { TreeOptions } from "./tree-options.ts";
 import { at } from "../core/assert.ts";
 
-/** Look-ups since the last flush from which on the tables count as read. Sessions and the catalog cause fewer. */
+/** Look-ups since the last flush from which on the tables count as read. */
 export const LOOK_UPS_MIN = 4096;
 /** A scan has to enter every run, so it counts as this many look-ups. */
 export const SCAN_LOOK_UPS = 64;

@@ -106,7 +106,7 @@ export class FrameReader {
 
   /** Calls `visit` for every complete frame. */
   push(chunk: Uint8Array, visit: (frame: Frame) => void): void {
-    // Sockets deliver Buffers, whose `slice` would not copy.
+    // TLS sockets deliver Buffers, whose `slice` would not copy.
     let rest = plainBytes(chunk);
     if (this.#partialBytes > 0) {
       rest = this.#complete(rest, visit);
