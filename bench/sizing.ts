@@ -75,5 +75,5 @@ function filesUnder(directory: string): string[] {
 }
 
 function sizeOf(paths: readonly string[]): number {
-  return paths.reduce((sum, path) => sum + statSync(path).blocks * BLOCK_BYTES, 0);
+  return paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * BLOCK_BYTES, 0);
 }

@@ -18,7 +18,6 @@ import { reasonOf } from "./system-error.ts";
 import { THREAD_GARBAGE } from "./thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "./unfaked-timer.ts";
 
-const SHORT_TRANSFER_BYTES = 4096;
 const LINGER_MS = 5000;
 /** After so much silence the system probes the other side, and closes the connection if there is no answer. */
 const KEEPALIVE_MS = 300_000;
@@ -41,11 +40,6 @@ class Traffic {
 }
 
 const TRAFFIC = new Traffic();
-
-/** A long transfer usually consists of long values, which leave few objects for their bytes. */
-function garbageWeight(byteCount: number): number {
-  return Math.min(byteCount, SHORT_TRANSFER_BYTES + (byteCount >>> 2));
-}
 
 type State = "open" | "finishing" | "closed";
 
@@ -75,7 +69,7 @@ export class RealConnection implements Connection {
   write(bytes: Uint8Array, start: number, byteCount: number): number {
     if (this.#state !== "open") return -1;
     if (byteCount === 0) return 0;
-    TRAFFIC.note(garbageWeight(byteCount));
+    TRAFFIC.note(byteCount);
     return this.#socket.write(bytes, start, byteCount);
   }
 
@@ -102,7 +96,7 @@ export class RealConnection implements Connection {
   }
 
   received(bytes: Uint8Array): void {
-    TRAFFIC.note(garbageWeight(bytes.length));
+    TRAFFIC.note(bytes.length);
     if (this.#state === "open") this.#handler?.onData(bytes);
   }
 

@@ -21,7 +21,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
       port.open();
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer);
-      env.garbage?.noteStored(port.writer.length - start);
+      env.garbage?.note(port.writer.length - start);
       port.close();
       // Main sends these answers while this thread searches the next keys.
       if (reply.type === "values") port.flush();
@@ -34,7 +34,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      env.garbage?.noteStored(end - start);
+      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
       shard.handle(decodeRequest(reader));
