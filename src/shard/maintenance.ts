@@ -6,8 +6,8 @@
  * Jobs drop versions by the stamp and fences of the flushed position, not of the last applied entry. After a crash the log is
  * replayed from there, and each command must find the same state as the first time.
  *
- * A full disk aborts a job, which is tried again later. A damaged table aborts the compaction that reads it, and later ones skip
- * it. Any other failure ends the shard. Shard thread.
+ * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts the
+ * compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
  *
  * Length: the order of all jobs is decided in one place; the jobs have their own files.
  */
@@ -124,7 +124,7 @@ export class Maintenance {
     this.#log = env.log;
     this.#garbage = env.garbage;
     this.#compactors = env.compactors ?? null;
-    this.#compactions = new Compactions(store.tree, this.#compactors);
+    this.#compactions = new Compactions(store.tree, env);
     this.#ageMs = limits.memtableAgeMs;
     this.#replayBytesMax = limits.replayBytesMax;
     this.#stepBytes = limits.stepBytes;
@@ -135,7 +135,7 @@ export class Maintenance {
     this.#events = events;
   }
 
-  /** Whether a job was stopped by a full disk and waits. */
+  /** Whether a flush was stopped by a full disk and waits. */
   get isDiskFull(): boolean {
     return this.#retryAtMs > 0 && this.#retryAtMs > this.#clock.monotonicMs();
   }
@@ -167,7 +167,8 @@ export class Maintenance {
   get dueInMs(): number {
     if (this.#flush?.isElsewhere === true || this.#compactions.isElsewhere) return ELSEWHERE_POLL_MS;
     const nowMs = this.#clock.monotonicMs();
-    return this.#retryAtMs > nowMs ? this.#retryAtMs - nowMs : Math.max(0, this.#ageAtMs - nowMs);
+    if (this.#retryAtMs > nowMs) return this.#retryAtMs - nowMs;
+    return Math.min(Math.max(0, this.#ageAtMs - nowMs), this.#compactions.dueInMs);
   }
 
   /** When the active memtable is due by age: never while it is empty, or when age does not count. */
@@ -399,7 +400,7 @@ export class Maintenance {
     if (this.#refuseCompactions()) return true;
     this.#noteFences();
     const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
-    let progress: boolean | "all";
+    let progress: boolean | Result;
     try {
       progress = this.#compactions.step(budgetBytes, () => this.#ruleOfTables(), request !== undefined);
     } catch (cause) {
@@ -407,9 +408,9 @@ export class Maintenance {
       this.#compactions.abort();
       return true;
     }
-    if (progress === "all" && request !== undefined) {
+    if (typeof progress === "object" && request !== undefined) {
       this.#requests.splice(this.#requests.indexOf(request), 1);
-      request.done(OK);
+      request.done(progress);
     }
     return progress !== false;
   }
@@ -417,7 +418,10 @@ export class Maintenance {
   #noteFences(): void {
     const unnoted = this.#unnotedFences;
     for (const bucket of this.#fences.takeFlushed()) unnoted.push(bucket);
-    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0]!)) this.#tree.noteFence(unnoted.shift()!);
+    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0]!)) {
+      this.#tree.noteFence(unnoted.shift()!);
+      this.#compactions.resume();
+    }
   }
 
   /** Refuses a request to compact everything while a table is quarantined. True if there was one. */
@@ -445,8 +449,9 @@ export class Maintenance {
       return run();
     } catch (cause) {
       if (!isDiskFull(cause)) throw cause;
+      this.#abandonFlush();
+      if (this.#compactions.yieldRoom(cause)) return true;
       this.#log.warn("no room for tables; trying again", { error: cause.message, retryMs: DISK_FULL_RETRY_MS });
-      this.abort();
       this.#retryAtMs = this.#clock.monotonicMs() + DISK_FULL_RETRY_MS;
       return false;
     }
