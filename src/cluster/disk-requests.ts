@@ -11,7 +11,7 @@ export class DiskRequests {
   readonly #link: ShardLink;
   readonly #retainedBytes: number;
   /** The shard knows that it may apply all entries up to this one. */
-  #sentCommit: number;
+  sentCommit: number;
   /** Below any index, so that the first release is sent. */
   #sentRelease = -1;
 
@@ -22,7 +22,7 @@ export class DiskRequests {
   constructor(link: ShardLink, knownCommit: LogIndex, retainedBytes: number) {
     this.#retainedBytes = retainedBytes;
     this.#link = link;
-    this.#sentCommit = knownCommit;
+    this.sentCommit = knownCommit;
   }
 
   /**
@@ -43,9 +43,9 @@ export class DiskRequests {
         applyThrough,
         wantResults,
       });
-      this.#sentCommit = applyThrough;
-    } else if (commitIndex > this.#sentCommit) {
-      this.#sentCommit = commitIndex;
+      this.sentCommit = applyThrough;
+    } else if (commitIndex > this.sentCommit) {
+      this.sentCommit = commitIndex;
       link.send({ type: "commit", commitIndex });
     }
     for (const read of ready.reads) link.send({ type: "readEntries", from: read.from, bytesMax: read.bytesMax });
@@ -53,7 +53,7 @@ export class DiskRequests {
 
   /** The shard's data has been replaced; the committed index of the new data. */
   restart(knownCommit: LogIndex): void {
-    this.#sentCommit = knownCommit;
+    this.sentCommit = knownCommit;
     this.#sentRelease = -1;
   }
 

@@ -162,7 +162,7 @@ export class ForwardServer {
   }
 
   #sourceOf({ connection }: Forwarded): number {
-    return connection === 0 ? 0 : this.peer * 2 ** 32 + connection;
+    return connection === 0 ? 0 : sourceAt(this.peer, connection);
   }
 
   #park({ round, followedTerm, operation }: WaitingOperation): void {
@@ -194,10 +194,12 @@ export class ForwardServer {
     this.#lastWriteIndex = index;
   }
 
-  #termsOf({ afterOwnWrite, proof }: Forwarded, followedTerm: number): ReadTerms {
+  #termsOf({ afterOwnWrite, proof, connection }: Forwarded, followedTerm: number): ReadTerms {
     // A peer that knows the leader only from gossip cannot confirm it.
     const asker = followedTerm === this.#group.term ? this.peer : NO_NODE;
-    return { minIndex: this.#ownWriteIndex(afterOwnWrite), asker, proof };
+    // Unnamed connections of a peer count as one.
+    const source = sourceAt(this.peer, connection);
+    return { minIndex: this.#ownWriteIndex(afterOwnWrite), asker, proof, source };
   }
 
   #ownWriteIndex(afterOwnWrite: boolean): number {
@@ -211,4 +213,9 @@ export class ForwardServer {
     if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.flush();
     this.#wake();
   }
+}
+
+/** Tells a connection of a peer from all others, and from those of this node. */
+function sourceAt(peer: NodeId, connection: number): number {
+  return peer * 2 ** 32 + connection;
 }

@@ -46,7 +46,7 @@ export function openGroupCore(context: GroupContext, boot: ShardBoot, port: Shar
   const pace = new WritePace(port.state, clock, events.wake);
   const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs);
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
-  const reader = new LocalReader(raft, port, clock, proposer);
   const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);
+  const reader = new LocalReader(raft, port, clock, proposer, disk);
   return { raft, proposer, reader, disk };
 }

@@ -194,7 +194,7 @@ export class Lane {
     const outcome =
       work.kind === "write"
         ? admission.write(work, waiter, 0)
-        : admission.read(work, { minIndex, asker, proof: PROOF_OF[readMode] }, waiter, 0);
+        : admission.read(work, { minIndex, asker, proof: PROOF_OF[readMode], source: ordering?.id ?? 0 }, waiter, 0);
     if (typeof outcome === "number") ordering?.wrote(shard, outcome, term);
     else if (outcome !== null) this.#answer(operation, outcome);
   }

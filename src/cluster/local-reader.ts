@@ -20,18 +20,21 @@ import type { Raft } from "../raft/raft.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import type { Waiter } from "./coordinator.ts";
+import type { DiskRequests } from "./disk-requests.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
 import type { Proposer } from "./proposer.ts";
 import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { ReadOrder } from "./read-order.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
 import type { ShardPort } from "./shard-port.ts";
 
-type Asked = Pick<GatheredRead, "minIndex" | "waiter" | "tag">;
+type Asked = Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag">;
 
 /** Reads that memory could not answer, and their common terms. */
 interface Misses {
   readonly gets: ShardGets;
+  readonly requestId: number;
   readonly minIndex: number;
   readonly gate: ReadGate | null;
   readonly onLease: boolean;
@@ -46,7 +49,9 @@ export class LocalReader {
   readonly #port: ShardPort;
   readonly #clock: Clock;
   readonly #proposer: Pick<Proposer, "awaitedIndex" | "clock">;
+  readonly #disk: Pick<DiskRequests, "sentCommit">;
   readonly #reads = new PendingReads();
+  readonly #order = new ReadOrder(this.#reads);
   readonly #rows: RowCache;
   /** Statistics: reads of single keys answered from memory, and by the shard. */
   memoryCount = 0;
@@ -61,12 +66,19 @@ export class LocalReader {
   /** What a read that began on a lease still waits for: nothing, if the lease holds until the end. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
 
-  constructor(raft: Raft, port: ShardPort, clock: Clock, proposer: Pick<Proposer, "awaitedIndex" | "clock">) {
+  constructor(
+    raft: Raft,
+    port: ShardPort,
+    clock: Clock,
+    proposer: Pick<Proposer, "awaitedIndex" | "clock">,
+    disk: Pick<DiskRequests, "sentCommit">,
+  ) {
     this.#raft = raft;
     this.#port = port;
     this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
     this.#clock = clock;
     this.#proposer = proposer;
+    this.#disk = disk;
   }
 
   get pendingCount(): number {
@@ -109,10 +121,10 @@ export class LocalReader {
   }
 
   /** Any other read; the request owns its bytes. */
-  read(request: ReadRequest, { minIndex, asker, proof }: ReadTerms, waiter: Waiter, tag: number): void {
+  read(request: ReadRequest, { minIndex, asker, proof, source = 0 }: ReadTerms, waiter: Waiter, tag: number): void {
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
-    this.#ask(request, { minIndex: this.#minIndex(minIndex), waiter, tag }, gate, onLease);
+    this.#ask(request, { minIndex: this.#minIndex(minIndex), source, waiter, tag }, gate, onLease);
   }
 
   /** For a leader: the index from which on a replica shows everything acknowledged until now, at least `minIndex`. */
@@ -160,7 +172,7 @@ export class LocalReader {
     const onLease = !isProven && this.#isOnLease(proof);
     let gate = isProven || onLease ? null : this.#roundGate();
     const { state, memtables } = this.#port;
-    if (state.readable(read.minIndex)) {
+    if (state.readable(this.#order.indexFor(read.source, read.minIndex))) {
       const found = memtables.find(bucket, key.bytes, key.start, key.end, hash);
       const row = found !== null || read.isStamped ? null : this.#rows.find(read, hash);
       if (found !== null || row !== null || state.missIsFinal) {
@@ -172,7 +184,7 @@ export class LocalReader {
       }
     }
     this.shardCount += 1;
-    read.waiter = this.#rows.missed(read, hash, this.#raft.lastIndex, read.waiter);
+    read.waiter = this.#rows.missed(read, hash, read.waiter);
     if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
     else
       this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
@@ -184,21 +196,30 @@ export class LocalReader {
     const open = this.#misses;
     const fits = open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease;
     if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
-    this.#misses ??= { gets: new ShardGets(), minIndex, gate, onLease };
+    if (this.#misses === null) {
+      const gets = new ShardGets();
+      const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
+      this.#misses = { gets, requestId, minIndex, gate, onLease };
+    }
+    this.#noteSent(read, this.#misses.requestId);
     this.#misses.gets.add(read.waiter, read.tag);
     WantedKey.encode(hash, read, this.#missedKeys);
   }
 
   #sendMisses(): void {
     if (this.#misses === null) return;
-    const { gets, minIndex, gate, onLease } = this.#misses;
+    const { requestId, minIndex } = this.#misses;
     const keys = slabCopy(this.#missedKeys.written());
     this.#misses = null;
     this.#missedKeys.reset(KEPT_KEY_BYTES);
-    const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs: this.#clock.wallMs(), keys });
     // A worker searches these keys while this thread gathers the next ones.
     if (this.#port.steps === null) this.#port.link.flush();
+  }
+
+  #noteSent({ source, minIndex }: Asked, requestId: number): void {
+    const { sentCommit } = this.#disk;
+    if (source !== 0 && sentCommit > minIndex) this.#order.noteSent(source, requestId, sentCommit);
   }
 
   #minIndex(ownWriteIndex: number): number {
@@ -266,9 +287,11 @@ export class LocalReader {
   }
 
   #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
+    this.#sendMisses();
     const { waiter, tag } = asked;
     const minIndex = logIndex(asked.minIndex);
     const requestId = this.#reads.ask(waiter, tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
+    this.#noteSent(asked, requestId);
     this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#clock.wallMs(), read });
   }
 }

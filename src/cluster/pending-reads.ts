@@ -90,6 +90,11 @@ export class PendingReads {
     return requestId;
   }
 
+  /** Whether the shard still has to answer this request. */
+  isAsked(requestId: number): boolean {
+    return this.#asked.has(requestId);
+  }
+
   /** `gateAfterLease`: the gate for a read whose lease has ended meanwhile. Only `gets` have several answers. */
   answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null, isLast = true): void {
     const read = this.#asked.get(requestId);

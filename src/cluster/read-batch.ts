@@ -30,6 +30,8 @@ export interface ReadTerms {
   /** The voter that has forwarded the read to this leader, or this node. */
   asker: NodeId;
   proof: Proof;
+  /** The connection, whose reads keep their order (read-order.ts). 0 stands for none. */
+  source?: number;
 }
 
 export class GatheredRead implements KeyRead, ReadTerms {
@@ -40,6 +42,7 @@ export class GatheredRead implements KeyRead, ReadTerms {
   minIndex = 0;
   asker = NO_NODE;
   proof: Proof = "round";
+  source = 0;
   waiter = NO_WAITER;
   tag = 0;
 }
@@ -73,6 +76,7 @@ export class ReadBatch {
     read.minIndex = terms.minIndex;
     read.asker = terms.asker;
     read.proof = terms.proof;
+    read.source = terms.source ?? 0;
     read.waiter = waiter;
     read.tag = tag;
     this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);

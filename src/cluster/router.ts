@@ -35,7 +35,7 @@ export class Router {
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false };
-  readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round" };
+  readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
 
   constructor(node: RoutingParts, keyUse: KeyUse) {
     this.keyUse = keyUse;
@@ -107,6 +107,7 @@ export class Router {
     terms.minIndex = ordering.ownWriteIndex(shard, admission.term);
     terms.asker = self;
     terms.proof = ordering.proof;
+    terms.source = ordering.id;
     return admission.get(read, terms, waiter, tag) === null;
   }
 

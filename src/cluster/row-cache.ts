@@ -5,11 +5,8 @@
  * reads that arena. Everything is dropped when that may stop being true (`MemtableSet.epoch`), and when the memory is full. A key
  * gets a row at its second miss, so reads that never repeat copy nothing.
  *
- *   set, one cache line    awaited index · next way to replace · 7 hashes · 7 rows (word offsets; 0: only seen)
+ *   set, one cache line    next way to replace · unused · 7 hashes · 7 rows (word offsets; 0: only seen)
  *   row                    bucket · key bytes · value bytes · expiry low, high · key, value, padded to a word
- *
- * An earlier read of the same connection may still be on its way to the shard, and see any entry that was in the log when it
- * left. So a set answers only when those entries are applied: a later read must not show an older value.
  */
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyOf } from "../record/command-format.ts";
@@ -19,8 +16,7 @@ import type { KeyRead } from "./read-batch.ts";
 import type { ShardPort } from "./shard-port.ts";
 
 const SET_WORDS = 16;
-const SET_AWAITED = 0;
-const SET_HAND = 1;
+const SET_HAND = 0;
 const SET_HASHES = 2;
 const WAYS = 7;
 /** The sets take up to a sixteenth of the memory. */
@@ -74,17 +70,13 @@ export class RowCache {
       return null;
     let at = (row + ROW_KEY) << 2;
     for (let i = key.start; i < key.end; i++) if (this.#bytes[at++] !== key.bytes[i]) return null;
-
-    const { state, memtables } = this.#port;
-    if (!state.readable(words[this.#setOf(hash) + SET_AWAITED]!) || memtables.epoch !== this.#epoch) return null;
-    // The worker may have applied the awaited entry since the caller's search.
-    if (memtables.find(bucket, key.bytes, key.start, key.end, hash) !== null) return null;
+    if (this.#port.memtables.epoch !== this.#epoch) return null;
     const expiryMs = words[row + ROW_EXPIRY + 1]! * TWO_32 + (words[row + ROW_EXPIRY]! >>> 0);
     return new ValueInPlace(this.#bytes, at, at + words[row + ROW_VALUE_BYTES]!, expiryMs);
   }
 
-  /** A read goes to the shard, whose log ends at `lastIndex`. Returns the waiter for it, which may keep the value on its way. */
-  missed(read: KeyRead, hash: number, lastIndex: number, waiter: Waiter): Waiter {
+  /** A read goes to the shard. Returns the waiter for it, which may keep the value on its way. */
+  missed(read: KeyRead, hash: number, waiter: Waiter): Waiter {
     const { state, memtables } = this.#port;
     const { epoch } = memtables;
     if (this.#bytesMax < BYTES_PER_SET || state.missIsFinal || state.quarantinedCount > 0) return waiter;
@@ -92,7 +84,6 @@ export class RowCache {
 
     const words = this.#words;
     const set = this.#setOf(hash);
-    words[set + SET_AWAITED] = lastIndex;
     if (read.metadataOnly || read.isStamped === true) return waiter;
     if (this.#wayOf(hash) !== 0) return this.#rowOf(hash) === 0 ? this.#keeping(read, hash, waiter) : waiter;
 

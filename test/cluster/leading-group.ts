@@ -1,4 +1,4 @@
-/** A group of three voters, made to lead, over a shard that says what a test lets it say; and a router over such groups. */
+/** A group of three voters or one, made to lead, over a shard that says what a test lets it say; and a router over such groups. */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { MemtableSet } from "../../src/bridge/memtable-set.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
@@ -133,7 +133,11 @@ export class LeadingGroup {
       type: "opened",
       boot: { ...none, ...terms, stampHigh: 0, stampLow: 0, configurations: [], lostEnd: null, system: [] },
     });
-    this.lead();
+    if (context.options.firstMembers.voters.length > 1) this.lead();
+    else {
+      for (let i = 0; i < 20 && !this.group.accepting; i++) this.tick();
+      this.applyCommitted();
+    }
   }
 
   /** Is elected, and its first entry committed, by node 2. */

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { ArenaPool } from "../../src/bridge/arena-pool.ts";
 import { MemtableSet } from "../../src/bridge/memtable-set.ts";
-import { NewVersion } from "../../src/bridge/new-version.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { RowCache } from "../../src/cluster/row-cache.ts";
@@ -23,22 +22,15 @@ function shard(bytesMax = 64 * 1024) {
   // Few hashes, so that different keys share them.
   const hashOf = (key) => murmur3(utf8(key), 0, key.length, 1) & 0x8000_003f;
   /** Returns the function by which the shard answers. */
-  const miss = (key, lastIndex = 0) => {
-    const waiter = cache.missed(readOf(key), hashOf(key), lastIndex, { resolve() {} });
+  const miss = (key) => {
+    const waiter = cache.missed(readOf(key), hashOf(key), { resolve() {} });
     return (value, expiryMs = 0) => waiter.resolve(0, new ValueInPlace(utf8(value), 0, value.length, expiryMs));
   };
   const find = (key, bucket = 1) => {
     const row = cache.find(readOf(key, bucket), hashOf(key));
     return row && [text(row.value), row.expiryMs];
   };
-  const write = (key) =>
-    pool.active.insert(
-      new NewVersion()
-        .setKey(1, utf8(key), 0, key.length, hashOf(key))
-        .setStamp(0, 1, 1)
-        .setValue(utf8("new"), 0, 3, 0),
-    );
-  return { state, pool, memtables, miss, find, write };
+  return { state, pool, memtables, miss, find };
 }
 
 test("a key is kept at its second miss, with its expiry, for its own bucket", () => {
@@ -74,16 +66,6 @@ test("nothing is kept beside damage, or without memory", () => {
     for (let i = 0; i < 3; i++) miss("a")("one");
     expect(find("a")).toBeNull();
   }
-});
-
-test("a row does not overtake an earlier read that may see a later entry", () => {
-  const { state, miss, find, write } = shard();
-  for (const key of ["a", "a", "b", "b"]) miss(key)("old");
-  for (const key of ["a", "b"]) miss(key, 7);
-  expect([find("a"), find("b")]).toEqual([null, null]);
-  write("b");
-  state.publishApplied(7);
-  expect([find("a"), find("b")]).toEqual([["old", 0], null]);
 });
 
 test.each([1024, 1500.5, 8192])("%p bytes that overflow again and again never give another key's value", (bytesMax) => {

@@ -3,9 +3,10 @@ import { expect, test } from "bun:test";
 import { SYSTEM_BUCKET } from "../../src/core/ids.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { SimDisk } from "../../src/sim/sim-disk.ts";
-import { BUCKET, command, KIB, put, ShardHarness, testOptions, u32 } from "./shard-harness.ts";
+import { command, KIB, put, ShardHarness, testOptions, u32 } from "./shard-harness.ts";
 
 const KEY_COUNT = 3000;
+const SMALL_BUCKET = 2;
 const VALUE = "v".repeat(1000);
 
 /** 3 MB in one level, and 1.5 MB free. */
@@ -16,6 +17,7 @@ function crowded() {
   for (let i = 0; i < KEY_COUNT; i += 100) {
     harness.run(...Array.from({ length: 100 }, (_, j) => put(`key${i + j}`, VALUE)));
   }
+  harness.run(...Array.from({ length: 200 }, (_, i) => put(`key${i}`, VALUE, { bucket: SMALL_BUCKET })));
   harness.maintain("compact");
   harness.settle();
   disk.leaveRoom(1500 * KIB);
@@ -59,12 +61,12 @@ test("the pauses between attempts double up to a limit, and the shard wakes up a
   }
 });
 
-test("an emptied bucket gives its room back during a pause", () => {
+test("an emptied bucket gives its room back at once, beside a compaction that still does not fit", () => {
   const { harness, disk } = stuck();
-  harness.run(command(CommandType.fence, `fence/${BUCKET}`, { bucket: SYSTEM_BUCKET, value: u32(BUCKET) }));
+  harness.run(command(CommandType.fence, `fence/${SMALL_BUCKET}`, { bucket: SYSTEM_BUCKET, value: u32(SMALL_BUCKET) }));
   harness.maintain("flush");
   harness.settle();
-  expect(disk.freeBytes("")).toBeGreaterThan(4000 * KIB);
+  expect(disk.freeBytes("")).toBeGreaterThan(1650 * KIB);
 });
 
 test("a flush takes the room of a running compaction", () => {
