@@ -23,8 +23,8 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
       encodeReply(shard, reply, port.writer);
       env.garbage?.note(port.writer.length - start);
       port.close();
-      // Main sends these answers while this thread searches the next keys.
-      if (reply.type === "values") port.flush();
+      // Main sends these answers while this thread searches the next keys or waits for a sync.
+      if (reply.type === "values" || reply.type === "readResult") port.flush();
     });
     shards.set(shard, opened);
     port.flush();
