@@ -58,6 +58,7 @@ class FakeGroup {
   readonly readIndexes: number[] = [];
   readonly readModes: ReadMode[] = [];
   readonly askers: number[] = [];
+  readonly sources: number[] = [];
   readonly #unanswered: (() => void)[] = [];
 
   fence: "none" | "underway" | "applied" = "none";
@@ -76,10 +77,11 @@ class FakeGroup {
     return false;
   }
 
-  read(work, { minIndex, asker, proof }, waiter: Waiter, tag: number) {
+  read(work, { minIndex, asker, proof, source }, waiter: Waiter, tag: number) {
     if (this.fence !== "none") return FENCED;
     this.readIndexes.push(minIndex);
     this.askers.push(asker);
+    this.sources.push(source);
     if (work.kind === "read") this.readModes.push(proof === "lease" ? "lease" : "linearizable");
     waiter.resolve(tag, work.kind === "index" ? { kind: "integer", value: 7n } : NIL);
     return null;
@@ -456,6 +458,15 @@ test("only who follows the leader in its term confirms it by asking", () => {
     deliver();
   }
   expect(group.askers).toEqual([ASKER, ASKER, NO_NODE, NO_NODE, NO_NODE, NO_NODE]);
+});
+
+test("reads of unnamed connections keep their order as one connection, which is none of the leader's", () => {
+  const { waiter, group, forwarder, deliver } = setUp();
+  for (let i = 0; i < 2; i++) forwarder.hold(read(waiter));
+  forwarder.pump(LEADER, false);
+  deliver();
+  expect(group.sources[0]).toBeGreaterThan(0xffff_ffff);
+  expect(group.sources[1]).toBe(group.sources[0]);
 });
 
 test("an index asked for covers the writes that an earlier read has waited for", () => {
