@@ -11,8 +11,8 @@ test("the check value of CRC-32/ISO-HDLC", () => {
 
 test("a range has the checksum of its bytes, whatever its length, place and seed", () => {
   const random = new Random(3);
-  const bytes = Uint8Array.from({ length: 600 }, () => random.below(256));
-  for (let length = 0; length <= 300; length++) {
+  const bytes = Uint8Array.from({ length: 2200 }, () => random.below(256));
+  for (let length = 0; length <= 1100; length++) {
     const start = random.below(bytes.length - length);
     const seed = random.u32();
     expect(crc32Range(bytes, start, start + length, seed)).toBe(crc32(bytes.slice(start, start + length), seed));
