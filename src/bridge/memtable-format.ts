@@ -3,7 +3,9 @@
  * are word offsets (4 bytes) from the arena's start. Word 0 is never a target, so 0 means "none".
  *
  *     word  words
- *        0     16  unused
+ *        0      1  unused
+ *        1      1  1 if the arena has a key: a search of an empty one skips the directory   atomic
+ *        2     14  unused
  *       16     18  the head: a node without a key, its tower MAX_HEIGHT high
  *       34      D  hash directory: D slots, a power of two, about 1/16 of the arena
  *   34 + D         nodes and versions in the order of their insertion, up to the end of the arena
@@ -52,6 +54,7 @@ export const VERSION_EXPIRY = 4;
 export const VERSION_VALUE_BYTES = 6;
 export const VERSION_VALUE = 7;
 
+export const HAS_KEYS = 1;
 export const HEAD = 16;
 export const DIRECTORY = 34;
 

@@ -9,6 +9,7 @@ import {
   arenaShape,
   compareVersionAge,
   DIRECTORY,
+  HAS_KEYS,
   isNodeOf,
   NODE_VERSIONS,
   VERSION_OLDER,
@@ -78,6 +79,7 @@ export class MemtableReader {
 
   #nodeOf(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): number {
     const words = this.#words;
+    if (Atomics.load(words, HAS_KEYS) === 0) return 0;
     const { slotMask, nodeMask } = this.#shape;
     const tag = keyHash & ~nodeMask;
     for (let index = keyHash & slotMask; ; index = (index + 1) & slotMask) {
@@ -95,6 +97,7 @@ export class MemtableReader {
    */
   warm(hashes: Int32Array, count: number, nodes: Int32Array): number {
     const words = this.#words;
+    if (words[HAS_KEYS] === 0) return count;
     const { slotMask, nodeMask } = this.#shape;
     for (let i = 0; i < count; i++) nodes[i] = words[DIRECTORY + (hashes[i]! & slotMask)]!;
     let missCount = 0;

@@ -20,6 +20,7 @@ import {
   arenaShape,
   compareVersionAge,
   DIRECTORY,
+  HAS_KEYS,
   isNodeOf,
   MAX_HEIGHT,
   NODE_ALONE,
@@ -163,6 +164,7 @@ export class MemtableWriter {
     this.#write(version, 0, added);
     words[node + NODE_VERSIONS] = version;
     words[node + NODE_ALONE] = versionSize;
+    if (this.keyCount === 0) Atomics.store(words, HAS_KEYS, 1);
     Atomics.store(words, slot, (keyHash & ~this.#shape.nodeMask) | (node >>> 1));
     this.keyCount += 1;
     this.#list.add(node);

@@ -19,6 +19,8 @@ import {
 const CACHE_LINE_BYTES = 64;
 /** Bytes touched in advance after a restart: most of sixteen average entries. */
 const WARM_BYTES_MAX = 1536;
+/** A single look-up touches all of a block up to this length: one of the default size with short entries. */
+const WHOLE_BYTES_MAX = 4608;
 /** Prevents the optimizer from removing the reads in advance. */
 const WARMTH = new Int32Array(1);
 
@@ -35,17 +37,23 @@ export function findInBlock(
   targetBytes: number,
   asOf: Stamp,
 ): boolean {
+  // One wait for a whole block is shorter than three in a row: for its end, its restarts and its entries.
+  const isShort = end - start <= WHOLE_BYTES_MAX;
+  if (isShort) WARMTH[0] = bytes[end - 1]! ^ warmRange(bytes, start, end);
   const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes);
-  WARMTH[0] = warmRestart(bytes, start, end, restart);
+  if (!isShort) WARMTH[0] = warmRestart(bytes, start, end, restart);
   return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
 }
 
 /** Loads the entries after a restart at once. A search learns the place of each only from the one before. */
 export function warmRestart(bytes: Uint8Array, start: number, end: number, restart: number): number {
   const first = restartOffset(bytes, start, end, restart);
-  const last = Math.min(end, first + WARM_BYTES_MAX);
+  return warmRange(bytes, first, Math.min(end, first + WARM_BYTES_MAX));
+}
+
+function warmRange(bytes: Uint8Array, start: number, end: number): number {
   let sum = 0;
-  for (let offset = first; offset < last; offset += CACHE_LINE_BYTES) sum ^= bytes[offset]!;
+  for (let offset = start; offset < end; offset += CACHE_LINE_BYTES) sum ^= bytes[offset]!;
   return sum;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Looks up one key in the tables of a layout: searches the runs in order until the rest cannot have a newer version. Allocates
- * nothing. One thread.
+ * Looks up one key in the tables of a layout: searches the runs in order, and skips tables that cannot have a newer version.
+ * Allocates nothing. One thread.
  */
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 import type { FoundVersion } from "../record/version.ts";
@@ -18,6 +18,10 @@ export class LookUp {
   /** Receives the version of the next table. */
   candidate = new FoundEntry();
   #other = new FoundEntry();
+  /** During a search: for each run, the table whose range contains the key. */
+  readonly #tables: (Table | null)[] = [];
+  /** Prevents the optimizer from removing the reads in advance. */
+  readonly #warmth = new Int32Array(1);
 
   /** Begins a look-up. `keyHash` is the murmur3 of the key with the bucket as seed. */
   begin(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): void {
@@ -29,10 +33,18 @@ export class LookUp {
   }
 
   /** The newest version not above `asOf`, or null. Throws CORRUPTION. */
-  search(layout: Layout, asOf: Stamp): FoundEntry | null {
-    for (let run = 0; run < layout.searches.length; run++) {
-      const table = this.tableIn(layout, run);
-      if (table?.find(this.target, this.targetBytes, this.keyHash, asOf, this.candidate)) this.takeCandidate();
+  search({ searches }: Layout, asOf: Stamp): FoundEntry | null {
+    const { target, targetBytes, keyHash } = this;
+    const tables = this.#tables;
+    const count = searches.length;
+    for (let run = 0; run < count; run++) tables[run] = searches[run]!.tableFor(target, targetBytes);
+    // A loop of its own, so that the waits for the filters overlap.
+    let sum = 0;
+    for (let run = 0; run < count; run++) sum ^= tables[run]?.warmFilter(keyHash) ?? 0;
+    this.#warmth[0] = sum;
+    for (let run = 0; run < count; run++) {
+      const table = this.#ifNewer(tables[run]!);
+      if (table?.find(target, targetBytes, keyHash, asOf, this.candidate)) this.takeCandidate();
     }
     return this.found;
   }
@@ -41,7 +53,11 @@ export class LookUp {
   tableIn({ searches, maxStampFrom }: Layout, run: number): Table | null {
     const { found } = this;
     if (found !== null && isAbove(found, maxStampFrom[run]!)) return null;
-    const table = searches[run]!.tableFor(this.target, this.targetBytes);
+    return this.#ifNewer(searches[run]!.tableFor(this.target, this.targetBytes));
+  }
+
+  #ifNewer(table: Table | null): Table | null {
+    const { found } = this;
     return table === null || (found !== null && isAbove(found, table.footer.maxStamp)) ? null : table;
   }
 

@@ -42,6 +42,8 @@ import type { ValueFile } from "./value-file.ts";
 
 const CHECKED_ONCE: TableReading = { checks: "first", cache: null, direct: null, access: "scattered" };
 const HEADS_STRIDE = 16;
+/** Prevents the optimizer from removing the reads in advance. */
+const WARMTH = new Int32Array(1);
 
 const NO_HEADER: TableHeader = {
   region: EMPTY_BYTES,
@@ -275,7 +277,9 @@ export class Table {
 
   /** The only block that may contain a key between smallest and largest. */
   findBlock(target: Uint8Array, targetBytes: number): number {
-    return this.findBlockFrom(this.findStride(target, targetBytes), target, targetBytes);
+    const from = this.findStride(target, targetBytes);
+    WARMTH[0] = this.warmStride(from);
+    return this.findBlockFrom(from, target, targetBytes);
   }
 
   /** The first part of `findBlock`, which rarely waits for memory: a block shortly before the key's. */
