@@ -19,6 +19,8 @@ import { THREAD_GARBAGE } from "./thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "./unfaked-timer.ts";
 
 const LINGER_MS = 5000;
+/** Sent bytes come from reused buffers, and are mostly copied values. So they leave less garbage than received ones. */
+const SENT_SHARE = 1 / 4;
 /** After so much silence the system probes the other side, and closes the connection if there is no answer. */
 const KEEPALIVE_MS = 300_000;
 
@@ -69,7 +71,7 @@ export class RealConnection implements Connection {
   write(bytes: Uint8Array, start: number, byteCount: number): number {
     if (this.#state !== "open") return -1;
     if (byteCount === 0) return 0;
-    TRAFFIC.note(byteCount);
+    TRAFFIC.note(byteCount * SENT_SHARE);
     return this.#socket.write(bytes, start, byteCount);
   }
 

@@ -13,6 +13,9 @@ import { type HostedShard, openShard } from "./open-shard.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
+/** Entries and values are only copied, so a message of them counts as at most this much work that leaves garbage. */
+const ENVELOPE_BYTES = 1024;
+
 export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>): void {
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
   const shards = new Map<ShardId, HostedShard>();
@@ -21,7 +24,8 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
       port.open();
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer);
-      env.garbage?.note(port.writer.length - start);
+      const byteCount = port.writer.length - start;
+      env.garbage?.note(reply.type === "values" ? Math.min(byteCount, ENVELOPE_BYTES) : byteCount);
       port.close();
       // Main sends these answers while this thread searches the next keys or waits for a sync.
       if (reply.type === "values" || reply.type === "readResult") port.flush();
@@ -34,10 +38,11 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
-      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
-      shard.handle(decodeRequest(reader));
+      const request = decodeRequest(reader);
+      env.garbage?.note(request.type === "append" ? Math.min(end - start, ENVELOPE_BYTES) : end - start);
+      shard.handle(request);
     });
     for (const shard of all) shard.takeAndWrite();
     port.flush();
