@@ -25,7 +25,10 @@ import {
   versionExpiry,
   warmNode,
 } from "./memtable-format.ts";
+import { beginsSpan, warmSpan } from "./span-warming.ts";
 
+/** From this many nodes on, a walk will probably go on, as a flush does. */
+const LONG_WALK_NODES = 256;
 /** Prevents the optimizer from removing the loads in advance. */
 const WARMTH = new Int32Array(1);
 
@@ -37,6 +40,8 @@ export class MemtableCursor implements TwoWayCursor {
   /** A copy of `#keyNode`'s key, which costs less than a view. Keys of one length share the array. */
   #key: Uint8Array = EMPTY_BYTES;
   #keyNode = 0;
+  /** Nodes that `next` has entered. */
+  #walkedCount = 0;
 
   constructor(words: Int32Array, bytes: Uint8Array) {
     this.#words = words;
@@ -103,7 +108,7 @@ export class MemtableCursor implements TwoWayCursor {
     assert(this.#version !== 0, "a cursor moves on from a version");
     const older = Atomics.load(this.#words, this.#version + VERSION_OLDER);
     if (older !== 0) this.#version = older;
-    else this.#enter(Atomics.load(this.#words, this.#node + NODE_TOWER));
+    else this.#walkTo(Atomics.load(this.#words, this.#node + NODE_TOWER));
   }
 
   seekBefore(bucket: number, key: Uint8Array): void {
@@ -152,6 +157,12 @@ export class MemtableCursor implements TwoWayCursor {
     const words = this.#words;
     for (let older = this.#version; older !== 0; older = Atomics.load(words, older + VERSION_OLDER))
       this.#version = older;
+  }
+
+  #walkTo(node: number): void {
+    this.#walkedCount += 1;
+    if (this.#walkedCount > LONG_WALK_NODES && beginsSpan(this.#words, node)) WARMTH[0] = warmSpan(this.#words, node);
+    this.#enter(node);
   }
 
   #enter(node: number): void {

@@ -46,6 +46,8 @@ export const NODE_SHAPE = 3;
 export const NODE_VERSIONS = 4;
 export const NODE_ALONE = 5;
 export const NODE_TOWER = 6;
+/** Offset into a node that is on its key's cache line. A node with its first version is longer. */
+export const WARM_WORDS = 12;
 
 export const VERSION_OLDER = 0;
 export const VERSION_STAMP = 1;

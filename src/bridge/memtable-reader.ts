@@ -18,10 +18,9 @@ import {
   VERSION_VALUE,
   VERSION_VALUE_BYTES,
   versionExpiry,
+  WARM_WORDS,
 } from "./memtable-format.ts";
 
-/** Offset into a node that is on its key's cache line. A node with its first version is longer. */
-const WARM_WORDS = 12;
 /** Words of a cache line. */
 const LINE_WORDS = 16;
 const ORIGIN_MAX = 0xffff;

@@ -36,6 +36,7 @@ import {
   VERSION_STAMP,
   VERSION_VALUE,
   VERSION_VALUE_BYTES,
+  WARM_WORDS,
 } from "./memtable-format.ts";
 import type { NewVersion } from "./new-version.ts";
 import { NodeList } from "./node-list.ts";
@@ -43,8 +44,6 @@ import { VersionBlocks } from "./version-blocks.ts";
 
 const HEIGHT_SEED = 0x9e37_79b9;
 const TWO_32 = 0x1_0000_0000;
-/** Offset into a node that is on its key's cache line. A node with its first version is longer. */
-const WARM_WORDS = 10;
 
 /** The only writer of an arena. The arena must be all zeros, or `reset` be called first. */
 export class MemtableWriter {

@@ -3,7 +3,7 @@
  * beside its node, so that most passes do not touch the arena. Bits that all keys of a range share are skipped. The lowest range
  * is always sorted first, so the sorted part grows from the start. The writer's thread only.
  */
-import { compareNodes, NODE_BUCKET, nodeKeyBytes, nodeKeyStart, prefixWord } from "./memtable-format.ts";
+import { compareNodes, NODE_BUCKET, nodeKeyBytes, nodeKeyStart, prefixWord, WARM_WORDS } from "./memtable-format.ts";
 
 /** A range of at most this many nodes is sorted by insertion. */
 const INSERTION_MAX = 32;
@@ -15,6 +15,8 @@ const DIGIT_BITS = 8;
 const DIGIT_MASK = (1 << DIGIT_BITS) - 1;
 /** Temporary memory of one pass. */
 const OFFSETS = new Int32Array(DIGIT_MASK + 1);
+/** Prevents the optimizer from removing the loads in advance. */
+const WARMTH = new Int32Array(1);
 
 export class NodeSort {
   readonly nodes: Int32Array;
@@ -48,10 +50,27 @@ export class NodeSort {
     if (end - start <= INSERTION_MAX) this.#insertionSort(start, end);
     else {
       const differing = differingBits(heads, start, end);
-      if (differing === 0) this.#loadHeads(start, end, depth + WORD_BYTES);
+      if (differing === 0) this.#loadHeads(start, end, this.#firstDifference(start, end, depth + WORD_BYTES));
       else this.#distribute(start, end, depth, Math.max(0, 32 - DIGIT_BITS - Math.clz32(differing)));
     }
     return end - start;
+  }
+
+  /** The depth from `from` on at which the keys of a range may differ. One pass skips a common prefix of any length. */
+  #firstDifference(start: number, end: number, from: number): number {
+    const [words, bytes, nodes] = [this.#words, this.#bytes, this.nodes];
+    const first = nodes[start]!;
+    const firstStart = nodeKeyStart(words, first);
+    const known = Math.max(0, from);
+    let common = nodeKeyBytes(words, first);
+    for (let i = start + 1; i < end && (common > known || from === BUCKET_DEPTH); i++) {
+      const node = nodes[i]!;
+      if (words[node + NODE_BUCKET] !== words[first + NODE_BUCKET]) return BUCKET_DEPTH;
+      const keyStart = nodeKeyStart(words, node);
+      const limit = Math.min(common, nodeKeyBytes(words, node));
+      for (common = known; common < limit && bytes[keyStart + common] === bytes[firstStart + common]; ) common++;
+    }
+    return Math.max(known, common);
   }
 
   #loadHeads(start: number, end: number, depth: number): void {
@@ -94,6 +113,10 @@ export class NodeSort {
   #insertionSort(start: number, end: number): void {
     const nodes = this.nodes;
     const heads = this.#heads;
+    // Equal heads need the keys, and linking needs the towers next. In a loop of its own the waits for them overlap.
+    let sum = 0;
+    for (let i = start; i < end; i++) sum ^= this.#words[nodes[i]!]! ^ this.#words[nodes[i]! + WARM_WORDS]!;
+    WARMTH[0] = sum;
     for (let i = start + 1; i < end; i++) {
       const node = nodes[i]!;
       const head = heads[i]!;

@@ -5,6 +5,8 @@ import { MemtableWriter } from "../../src/bridge/memtable.ts";
 import { NewVersion } from "../../src/bridge/new-version.ts";
 import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
 import { WAITING_NODES_MAX } from "../../src/bridge/node-list.ts";
+import { HEAD, NODE_TOWER, warmNode } from "../../src/bridge/memtable-format.ts";
+import { beginsSpan, warmSpan } from "../../src/bridge/span-warming.ts";
 import { compareBytes, utf8 } from "../../src/core/bytes.ts";
 import { murmur3 } from "../../src/core/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
@@ -69,6 +71,41 @@ test("so they are where a level has many nodes for each that is linked, and wher
     const oneByOne = arenaOf(puts, 1);
     expect(sameBytes(arenaOf(puts, 900, 1), oneByOne)).toBe(true);
     for (const linkEvery of [3, 100, puts.length]) expect(sameBytes(arenaOf(puts, linkEvery), oneByOne)).toBe(true);
+  }
+});
+
+test("so they are for keys behind a common prefix of any length, in one bucket or several", () => {
+  const prefix = fc.string({ maxLength: 21, unit: fc.constantFrom("p", "\u0000") });
+  const cut = fc.option(fc.nat(21), { freq: 2 });
+  const puts = fc.array(put, { minLength: 100, maxLength: 300 });
+  fc.assert(
+    fc.property(prefix, cut, puts, fc.boolean(), (text, cutAt, rests, isOneBucket) => {
+      const all = rests.map(({ bucket, key }) => ({
+        bucket: isOneBucket ? 1 : bucket,
+        key: Buffer.concat([utf8(text), key]),
+      }));
+      // One key ends within the prefix, or leaves it.
+      if (cutAt !== null)
+        all.splice(cutAt * 4, 0, { bucket: 1, key: utf8(text.slice(0, cutAt) + "q".repeat(cutAt % 2)) });
+      expect(sameBytes(arenaOf(all, all.length), arenaOf(all, 1))).toBe(true);
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test("warming a span loads each of its nodes once", () => {
+  const random = new Random(5);
+  const puts = Array.from({ length: 4000 }, () => ({ bucket: 1, key: utf8(`key ${random.below(1e9)}`) }));
+  const words = new Int32Array(arenaOf(puts, puts.length));
+  const spans: number[][] = [];
+  for (let node = words[HEAD + NODE_TOWER]; node !== 0; node = words[node + NODE_TOWER]) {
+    if (beginsSpan(words, node)) spans.push([]);
+    spans.at(-1)?.push(node);
+  }
+  const whole = spans.filter((nodes) => nodes.length <= 1024);
+  expect(whole.length).toBeGreaterThan(5);
+  for (const nodes of whole) {
+    expect(warmSpan(words, nodes[0])).toBe(nodes.reduce((sum, node) => sum ^ warmNode(words, node), 0));
   }
 });
 
