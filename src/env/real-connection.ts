@@ -19,8 +19,9 @@ import { THREAD_GARBAGE } from "./thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "./unfaked-timer.ts";
 
 const LINGER_MS = 5000;
-/** Sent bytes come from reused buffers, and are mostly copied values. So they leave less garbage than received ones. */
-const SENT_SHARE = 1 / 4;
+/** A long write is mostly values that were copied to a reused buffer, so only a part of it counts as work that leaves garbage. */
+const LONG_WRITE_SHARE = 1 / 4;
+const SHORT_WRITE_BYTES = 512;
 /** After so much silence the system probes the other side, and closes the connection if there is no answer. */
 const KEEPALIVE_MS = 300_000;
 
@@ -71,7 +72,7 @@ export class RealConnection implements Connection {
   write(bytes: Uint8Array, start: number, byteCount: number): number {
     if (this.#state !== "open") return -1;
     if (byteCount === 0) return 0;
-    TRAFFIC.note(byteCount * SENT_SHARE);
+    TRAFFIC.note(Math.max(Math.min(byteCount, SHORT_WRITE_BYTES), byteCount * LONG_WRITE_SHARE));
     return this.#socket.write(bytes, start, byteCount);
   }
 

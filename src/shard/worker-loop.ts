@@ -13,8 +13,8 @@ import { type HostedShard, openShard } from "./open-shard.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
-/** Entries and values are only copied, so a message of them counts as at most this much work that leaves garbage. */
-const ENVELOPE_BYTES = 1024;
+/** Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves garbage. */
+const VALUES_WORK_BYTES = 1024;
 
 export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>): void {
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
@@ -25,7 +25,7 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
       const start = port.writer.length;
       encodeReply(shard, reply, port.writer);
       const byteCount = port.writer.length - start;
-      env.garbage?.note(reply.type === "values" ? Math.min(byteCount, ENVELOPE_BYTES) : byteCount);
+      env.garbage?.note(reply.type === "values" ? Math.min(byteCount, VALUES_WORK_BYTES) : byteCount);
       port.close();
       // Main sends these answers while this thread searches the next keys or waits for a sync.
       if (reply.type === "values" || reply.type === "readResult") port.flush();
@@ -38,11 +38,10 @@ export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>)
   while (all.some((shard) => !shard.stopped)) {
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
+      env.garbage?.note(end - start);
       const shard = shards.get(decodeShard(reader));
       assert(shard !== undefined, "main speaks to the shards of this worker only");
-      const request = decodeRequest(reader);
-      env.garbage?.note(request.type === "append" ? Math.min(end - start, ENVELOPE_BYTES) : end - start);
-      shard.handle(request);
+      shard.handle(decodeRequest(reader));
     });
     for (const shard of all) shard.takeAndWrite();
     port.flush();
