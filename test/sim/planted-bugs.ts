@@ -138,7 +138,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         replacement: "[...this.#held, ...operations]",
       },
     ],
-    seedCount: 100,
+    seedCount: 200,
     weather: "renewals",
   },
   "operations under a bucket's new id overtake those under the old one": {
