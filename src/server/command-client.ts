@@ -135,6 +135,8 @@ export interface QueuedCommands {
   /** A command could not be queued, so EXEC must do nothing. */
   readonly isSpoiled: boolean;
   readonly requests: readonly RequestArguments[];
+  /** Bytes of memory that they take. */
+  readonly heldBytes: number;
 }
 
 /** A connection as CLIENT LIST shows it, whichever protocol it speaks. */

@@ -20,13 +20,18 @@ export class ReadEstimate {
   #openCount = 0;
   #bytesEach = BYTES_AT_FIRST;
 
-  opened(): void {
-    this.#openCount += 1;
-    this.bytes += this.#bytesEach;
+  get openCount(): number {
+    return this.#openCount;
   }
 
-  answered(byteCount: number): void {
-    this.#openCount -= 1;
+  opened(count = 1): void {
+    this.#openCount += count;
+    this.bytes += count * this.#bytesEach;
+  }
+
+  /** `count` reads have brought `byteCount` each. */
+  answered(byteCount: number, count = 1): void {
+    this.#openCount -= count;
     if (byteCount >= this.#bytesEach) this.#bytesEach = byteCount;
     else this.#bytesEach -= (this.#bytesEach - byteCount) >> 3;
     this.bytes = this.#openCount * this.#bytesEach;

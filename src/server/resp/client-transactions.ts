@@ -1,10 +1,9 @@
 /**
- * The transactions of one connection: what it watches, what it has queued since MULTI, the one that EXEC has under way, and the
- * interactive one since BEGIN. Main thread only.
+ * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way, and
+ * the interactive one since BEGIN. Main thread only.
  */
 import type { Waiter } from "../../cluster/coordinator.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
-import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
@@ -18,6 +17,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command-client.ts";
+import { ReadEstimate } from "../read-estimate.ts";
 import { CommandQueue, selectsBucket } from "./command-queue.ts";
 import { queueSelection } from "./queued-selection.ts";
 import type { CommandInfo } from "../command-info.ts";
@@ -44,21 +44,39 @@ export class ClientTransactions implements TransactionState {
   /** While handlers of queued commands run: where what they read, write and reply goes. */
   gathering: TransactionRun | null = null;
   readonly #client: ConnectedClient;
-  readonly #newReplies: () => ReplyStream;
+  readonly #newReplies: (firstTag: number) => ReplyStream;
   #queue: CommandQueue | null = null;
-  /** EXEC is exclusive, so there is one at a time. */
-  #run: TransactionRun | null = null;
-  /** Reused by all transactions. Tags keep counting, so a late reply finds no open slot. */
-  #replies: ReplyStream | null = null;
+  /** Those without a reply, oldest first. */
+  readonly #runs: TransactionRun[] = [];
+  /** Memory of their commands. */
+  #runBytes = 0;
+  readonly #reads = new ReadEstimate();
+  /** The tags of replies keep counting through all runs, so a tag names its run, and a late reply finds none. */
+  #nextTag = 0;
 
-  constructor(client: ConnectedClient, newReplies: () => ReplyStream) {
+  constructor(client: ConnectedClient, newReplies: (firstTag: number) => ReplyStream) {
     this.#client = client;
     this.#newReplies = newReplies;
   }
 
-  /** Bytes of memory that what is queued and what is watched takes. */
+  /** Bytes of memory that what is queued, watched and under way takes. */
   get heldBytes(): number {
-    return (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0) + (this.last?.heldBytes ?? 0);
+    const waitingBytes = (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0);
+    return waitingBytes + this.#runBytes + (this.last?.heldBytes ?? 0);
+  }
+
+  /** Memory of the transactions under way, and what their reads are expected to bring. */
+  get expectedBytes(): number {
+    return this.#runBytes + this.#reads.bytes;
+  }
+
+  /**
+   * Whether EXEC would only read and write keys. The coordinator keeps such a transaction in the order of its
+   * connection, as it keeps an MSET, so EXEC need not be exclusive. Watches need their answers first, and other
+   * commands have effects outside the coordinator.
+   */
+  get isPlain(): boolean {
+    return this.#queue?.isOnKeys === true && this.watches === null;
   }
 
   get isGathering(): boolean {
@@ -124,24 +142,31 @@ export class ClientTransactions implements TransactionState {
   }
 
   /** Carries out what was queued under these conditions, and answers EXEC. */
-  run({ requests }: QueuedCommands, conditions: readonly Condition[]): void {
+  run({ requests, heldBytes }: QueuedCommands, conditions: readonly Condition[]): void {
     const client = this.#client;
     const { coordinator, session } = client;
-    assert(this.#run === null, "transactions of a connection come one after the other");
     const slot = client.defer();
-    this.#replies ??= this.#newReplies();
-    const run = new TransactionRun(this.#replies, (write) => {
-      this.#run = null;
+    const replies = this.#newReplies(this.#nextTag);
+    const run = new TransactionRun(replies, (write) => {
+      if (client.isGone) return;
+      this.#runs.splice(this.#runs.indexOf(run), 1);
+      this.#runBytes -= runBytes;
+      if (readCount > 0) this.#reads.answered(Math.ceil(replies.unsentBytes / readCount), readCount);
       client.answer(slot, write);
     });
-    this.#run = run;
+    this.#runs.push(run);
     const first = session.bucket;
     this.gathering = run;
     // Commands such as COMMAND DOCS reply at once, and with much more than they ask.
     const { outputBytesMax } = client.limits;
-    const isTooLarge = (): boolean => run.replies.unsentBytes > outputBytesMax;
+    const isTooLarge = (): boolean => replies.unsentBytes > outputBytesMax;
     for (const request of requests) if (!isTooLarge()) this.#gather(run, request);
     this.gathering = null;
+    this.#nextTag = replies.lastTag + 1;
+    const readCount = replies.openReadCount;
+    const runBytes = heldBytes + replies.heldBytes;
+    this.#reads.opened(readCount);
+    this.#runBytes += runBytes;
     const last = session.bucket;
     if (last !== first) {
       // A queued SELECT lasts only if the transaction commits.
@@ -216,14 +241,19 @@ export class ClientTransactions implements TransactionState {
     run?.finishIfDone();
   }
 
-  /** The connection is gone, or as new. */
+  /** The connection is as new. Transactions under way are still answered. */
   drop(): void {
     this.open?.rollBack("has lost its client");
     this.open = null;
     this.last = null;
     this.watches = null;
     this.#queue = null;
-    this.#replies?.abandon();
+  }
+
+  /** The connection is gone. */
+  end(): void {
+    this.drop();
+    for (const { replies } of this.#runs.splice(0)) replies.abandon();
   }
 
   /** Runs the handler of a queued command. One that replies nothing has a null in its place. */
@@ -238,7 +268,7 @@ export class ClientTransactions implements TransactionState {
   }
 
   #runOf(tag: number): TransactionRun | null {
-    return this.#run?.replies.isOpen(tag - WITHIN_TRANSACTION) === true ? this.#run : null;
+    return this.#runs.find(({ replies }) => replies.isOpen(tag - WITHIN_TRANSACTION)) ?? null;
   }
 }
 

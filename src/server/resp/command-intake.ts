@@ -157,7 +157,11 @@ export class CommandIntake {
 
   /** Scripts keep their order among each other, but their keys are not known in advance. */
   #mustFollow(entry: CommandEntry): boolean {
-    return entry.exclusive || entry.ordered === true || (entry.isScript === true) !== this.#isAfterScript;
+    return this.#isExclusive(entry) || entry.ordered === true || (entry.isScript === true) !== this.#isAfterScript;
+  }
+
+  #isExclusive({ exclusive, name }: CommandEntry): boolean {
+    return exclusive && !(name === "exec" && this.#client.transactions.isPlain);
   }
 
   /** Of scripts that have no answer yet. */
@@ -248,7 +252,7 @@ export class CommandIntake {
   #run(entry: CommandEntry, request: RequestArguments): void {
     this.lastCommand = entry.subcommands.length === 0 ? entry.name : fullName(entry, request);
     // Its keys may be handed on in portions (gather.ts), and they lie in the parser.
-    this.#exclusive = entry.exclusive || request.count > ARGUMENTS_AT_ONCE;
+    this.#exclusive = this.#isExclusive(entry) || request.count > ARGUMENTS_AT_ONCE;
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
     if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);

@@ -6,6 +6,7 @@ import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { QueuedCommands } from "../command-client.ts";
 import type { CommandInfo } from "../command-info.ts";
+import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { pastKeyCount } from "../commands/read-past.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
@@ -20,6 +21,8 @@ const MANY_KEYS_QUEUED = `ERR too many arguments for a transaction, the limit is
 const PAST_KEYS_MAX = 64;
 const MANY_PAST_KEYS = `ERR a transaction reads at most ${PAST_KEYS_MAX} keys of the past`;
 
+const ON_KEYS: ReadonlySet<CommandInfo> = new Set(COMMANDS_ON_KEYS);
+
 export class CommandQueue implements QueuedCommands {
   readonly requests: RequestArguments[] = [];
   /** Whether a command was refused, so that EXEC does nothing. */
@@ -30,6 +33,8 @@ export class CommandQueue implements QueuedCommands {
   byteCount = 0;
   /** Bytes of memory that all of it takes. */
   heldBytes = 0;
+  /** Whether all commands only read and write keys. */
+  isOnKeys = true;
   #argumentCount = 0;
   #pastKeyCount = 0;
   readonly #bytesMax: number;
@@ -44,6 +49,7 @@ export class CommandQueue implements QueuedCommands {
     if (problem === null) {
       const own = ownRequest(request);
       this.requests.push(own);
+      this.isOnKeys &&= ON_KEYS.has(entry);
       this.heldBytes += COMMAND_BYTES + own.bytes.length + own.starts.byteLength + own.ends.byteLength;
     } else this.isSpoiled = true;
     return problem;

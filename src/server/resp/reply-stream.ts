@@ -34,7 +34,7 @@ const SHAPE_RESP3 = 0x80;
 type ReplyChoices = Pick<Session, "version" | "replies">;
 
 export class ReplyStream {
-  readonly #slots = new SlotRing();
+  readonly #slots: SlotRing;
   readonly #output: RespWriter;
   /** Shared by all connections, used within one call only. */
   readonly #scratch: RespWriter;
@@ -50,7 +50,8 @@ export class ReplyStream {
   #listener: ((error: string | null) => void) | null = null;
   #listenedTag = NO_SLOT;
 
-  constructor(pool: BufferPool, scratch: RespWriter, coordinator: Coordinator, traffic: Traffic) {
+  constructor(pool: BufferPool, scratch: RespWriter, coordinator: Coordinator, traffic: Traffic, firstTag: number) {
+    this.#slots = new SlotRing(firstTag);
     this.#output = new RespWriter(pool);
     this.#scratch = scratch;
     this.#coordinator = coordinator;
@@ -74,6 +75,11 @@ export class ReplyStream {
   /** Gives back what many open commands took. */
   giveBack(): void {
     this.#slots.giveBack();
+  }
+
+  /** Open slots whose answers may be as large as a value. */
+  get openReadCount(): number {
+    return this.#reads.openCount;
   }
 
   /** Bytes that open reads are expected to bring. */

@@ -60,8 +60,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   constructor(id: number, port: RespPort, connection: Connection) {
     super(id, port, connection);
     this.coordinator = port.coordinator;
-    this.replies = this.#newReplies();
-    this.transactions = new ClientTransactions(this, () => this.#newReplies());
+    this.replies = this.#newReplies(0);
+    this.transactions = new ClientTransactions(this, (firstTag) => this.#newReplies(firstTag));
     this.#intake = new CommandIntake(this, this.replies);
     this.session = {
       bucket: port.coordinator.bucket(FIRST_BUCKET),
@@ -76,8 +76,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.#intake.parser.isRestricted = this.login.isStranger;
   }
 
-  #newReplies(): ReplyStream {
-    return new ReplyStream(this.port.pool, this.port.scratch, this.port.coordinator, this.port.traffic);
+  #newReplies(firstTag: number): ReplyStream {
+    return new ReplyStream(this.port.pool, this.port.scratch, this.port.coordinator, this.port.traffic, firstTag);
   }
 
   // ── for the connection ──
@@ -111,7 +111,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   protected release(): void {
     this.#intake.timer.closed();
     this.replies.release();
-    this.transactions.drop();
+    this.transactions.end();
     this.subscriptions?.clear();
     if (this.tracker !== null) this.port.tracking.delete(this.tracker);
     this.coordinator.endOrdering(this.session.ordering);
@@ -157,7 +157,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   protected get isHeldUp(): boolean {
-    return this.#intake.isHeldUp;
+    return this.#intake.isHeldUp || this.transactions.expectedBytes > this.port.outputPauseBytes;
   }
 
   protected get isInsideRequest(): boolean {

@@ -18,8 +18,8 @@ const PENDING = 0;
 const READY = 1;
 
 export class SlotRing {
-  head = 0;
-  tail = 0;
+  head: number;
+  tail: number;
   count = 0;
   /** Bytes of answers that wait for an earlier one. */
   waitingBytes = 0;
@@ -27,6 +27,11 @@ export class SlotRing {
   #states = new Uint8Array(CAPACITY_AT_FIRST);
   #shapes = new Uint8Array(CAPACITY_AT_FIRST);
   #answers: (Uint8Array | null)[] = new Array<Uint8Array | null>(CAPACITY_AT_FIRST).fill(null);
+
+  constructor(firstTag: number) {
+    this.head = firstTag & TAG_MASK;
+    this.tail = this.head;
+  }
 
   /** Takes the next slot. `shape` is stored for the conversion of the answer. */
   open(shape: number): number {
