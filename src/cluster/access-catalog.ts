@@ -59,6 +59,7 @@ export class AccessCatalog {
   readonly #applied = new AccessContent();
   #current = this.#applied;
   #toldVersion = 0;
+  #expectedVersion = 0;
   readonly #listeners: (() => void)[] = [];
 
   get content(): AccessContent {
@@ -68,6 +69,18 @@ export class AccessCatalog {
   /** Number of changes; 0: there have never been any users, as far as known. */
   get version(): number {
     return this.#current.version;
+  }
+
+  /** Whether this view is older than users that are known to exist, or that are about to be created. */
+  get isBehind(): boolean {
+    return this.version < this.#expectedVersion;
+  }
+
+  /** The users have reached this version, or soon will. */
+  expect(version: number): void {
+    if (version <= this.#expectedVersion) return;
+    this.#expectedVersion = version;
+    if (this.isBehind) for (const run of this.#listeners) run();
   }
 
   /** Runs after every change. */

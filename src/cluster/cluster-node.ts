@@ -119,6 +119,7 @@ export class ClusterNode implements NodeParts {
     this.coordinator = new NodeCoordinator(this);
     const system = this.coordinator.dispatcher;
     this.access = new AccessAdmin(this.#accessCatalog, system, features);
+    this.health.onLoginFrom = (version) => this.#accessCatalog.expect(version);
     const parts = { features, system, health: this.health, transfers: this.transfers };
     this.membership = new Membership(environment, settings, identity, members, transport, parts, this.turns.wake);
     serveLockCalls(this.calls);
@@ -192,8 +193,9 @@ export class ClusterNode implements NodeParts {
   }
 
   /** Tells the peers where this node serves clients. */
-  tellClientAddress(address: string): void {
+  tellClientAddress(address: string, port: number): void {
     this.health.clientAddress = address;
+    this.health.clientPort = port;
     this.health.hasNews = true;
     this.turns.wake();
   }

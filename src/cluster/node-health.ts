@@ -37,6 +37,11 @@ export class NodeHealth {
   #hadRoom = true;
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
+  /** These two are fields of this node's report. */
+  clientPort = 0;
+  loginFrom = 0;
+  /** Called with `loginFrom` of every report of another node. */
+  onLoginFrom: (version: number) => void = () => undefined;
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
@@ -217,6 +222,8 @@ export class NodeHealth {
       quarantined: this.#sum(({ group }) => group.quarantinedCount),
       isWritable: this.#hasRoom,
       clientAddress: this.clientAddress,
+      clientPort: this.clientPort,
+      loginFrom: this.loginFrom,
       timeMs: this.#time.wallMs(),
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
@@ -230,6 +237,7 @@ export class NodeHealth {
     this.#gossip.heard(from, body);
     const report = this.#gossip.reportOf(from);
     if (report === null || report === known) return;
+    this.onLoginFrom(report.loginFrom ?? 0);
     const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
     if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
     else this.#nodesAhead.delete(from);

@@ -1,6 +1,7 @@
 /**
  * Reports of nodes about themselves, which others pass on: the body of a `report` frame, a MessagePack array of NodeReport. They
- * serve display and routing only. A node that is wrongly reported as leader refuses the operations that it gets.
+ * serve display and routing, and warn of users that a node has not read yet. A node that is wrongly reported as leader refuses
+ * the operations that it gets.
  */
 import { encode } from "@msgpack/msgpack";
 import { EnvelopeError } from "../core/errors.ts";
@@ -32,6 +33,10 @@ export interface NodeReport {
   readonly isWritable: boolean;
   /** Its address for clients; empty if other machines cannot use it. Absent in reports of older builds. */
   readonly clientAddress?: string;
+  /** The port for clients, also if it is open on all interfaces; 0 until it is open. Absent in reports of older builds. */
+  readonly clientPort?: number;
+  /** The version of the users from which on this node requires a login; 0: it knows of none. Absent in older reports. */
+  readonly loginFrom?: number;
   /** The cluster's time at the report, and its lead over the node's wall clock (cluster-time.ts). */
   readonly timeMs?: number;
   readonly aheadMs?: number;
@@ -62,9 +67,9 @@ function isReport(value: unknown): value is NodeReport {
   const fields = value as Partial<NodeReport> | null;
   const { node, session, version, membersVersion, leads, pending, debtBytes, quarantined } = fields ?? {};
   if (!Array.isArray(leads) || !leads.every(isLedShard)) return false;
-  if (!areIds(fields?.nodesAhead ?? [])) return false;
+  if (!areIds(fields?.nodesAhead ?? []) || !isCount(fields?.loginFrom ?? 0)) return false;
   const areCounts = [node, session, version, membersVersion, pending, debtBytes, quarantined].every(isCount);
-  const areAddresses = isAddress(fields?.clientAddress ?? "");
+  const areAddresses = isAddress(fields?.clientAddress ?? "") && isCount(fields?.clientPort ?? 0);
   const areTimes =
     isCount(fields?.timeMs ?? 0) && isCount(fields?.stampMs ?? 0) && isCount(Math.abs(fields?.aheadMs ?? 0));
   return areCounts && areAddresses && areTimes && (node ?? 0) <= NODE_ID_MAX && typeof fields?.isWritable === "boolean";

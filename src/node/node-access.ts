@@ -28,6 +28,10 @@ const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";
 /** Exists in directories in which ACL SETUSER leaves the user `default` open, as Redis does. */
 const DEFAULT_OPEN_FILE = "default-open";
+/** Exists once the node has required a login, and holds the version of the users from which on it did. */
+const LOGIN_FILE = "login-required";
+/** The version of the users after the first one has been created. */
+const FIRST_VERSION = 1;
 /** How often a node without a replica of the catalog asks for changes, and how often any node asks until it gets an answer. */
 const LOOK_MS = 1_000;
 /** Another node may still be creating the first user. */
@@ -48,6 +52,8 @@ export class NodeAccess {
   readonly #firstUser: UserRecord | null;
   #timer: Timer | null = null;
   #emptyLooks = 0;
+  /** Whether LOGIN_FILE exists. */
+  #isRemembered: boolean;
   #isStopped = false;
 
   private constructor(
@@ -71,6 +77,8 @@ export class NodeAccess {
     const { loginChecks: checksMax } = settings;
     const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax };
     this.access = new Access(node.access, realPasswords, audit, clock, log, options);
+    this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
+    node.access.catalog.onChange(() => this.#rememberLogin());
   }
 
   /** `addresses` are those on which the node listens. `fail` ends the node. Throws CONFIG and IO. */
@@ -81,6 +89,9 @@ export class NodeAccess {
     environment: Environment,
     fail: (reason: string) => void,
   ): Promise<NodeAccess> {
+    // Before anything is awaited, so that the first report to a peer has it.
+    node.health.loginFrom = expectedVersion(settings, environment);
+    node.access.catalog.expect(node.health.loginFrom);
     const firstUser = await firstUserOf(settings);
     const { file, found } = await openAuditFile(settings.data, environment);
     const audit = new AuditLog(file, found, environment.clock, environment.log, {
@@ -122,6 +133,7 @@ export class NodeAccess {
 
   readonly #look = (): void => {
     if (this.#isStopped) return;
+    this.#rememberLogin();
     if (this.#isUpToDate()) this.#lookLater();
     else {
       this.#node.access.refresh((result) => {
@@ -131,6 +143,24 @@ export class NodeAccess {
       });
     }
   };
+
+  /** After a restart the node may not reach shard 0, and its own replica may not have applied the users yet. */
+  #rememberLogin(): void {
+    const { catalog } = this.#node.access;
+    if (this.#isRemembered || this.#isStopped || catalog.version === 0 || catalog.isBehind || this.access.isOpen)
+      return;
+    const { disk, log } = this.#environment;
+    const { data } = this.#settings;
+    this.#node.health.loginFrom = catalog.version;
+    this.#node.health.hasNews = true;
+    try {
+      replaceFile(disk, data, join(data, LOGIN_FILE), utf8(`${catalog.version}\n`));
+      this.#isRemembered = true;
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      log.debug("the node could not record that it requires a login, and will try again", { why: cause.message });
+    }
+  }
 
   /** A node with a replica of shard 0 receives changes automatically. */
   #isUpToDate(): boolean {
@@ -176,6 +206,14 @@ export class NodeAccess {
       });
     });
   }
+}
+
+/** The version of the users that the node must have read before it may be open; 0 if it expects none. */
+function expectedVersion({ data, initialUser }: NodeSettings, { disk }: Environment): number {
+  const path = join(data, LOGIN_FILE);
+  if (!disk.exists(path)) return initialUser === "" ? 0 : FIRST_VERSION;
+  const version = Number(text(disk.readWhole(path)));
+  return Number.isSafeInteger(version) && version > 0 ? version : FIRST_VERSION;
 }
 
 /** In directories of earlier releases the first user of any kind closes `default`, and their operators rely on that. */

@@ -103,7 +103,7 @@ export async function openPorts(
     if (core.isAlone) await core.until(() => node.hasLeaders && door.isKnown);
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));
-    node.tellClientAddress(usableByOthers(client));
+    node.tellClientAddress(usableByOthers(client), splitAddress(client).port);
     if (httpCode !== null && wanted.http !== null) {
       const served = { port: clients, settings: httpSettings(settings), status: () => status() };
       http = new httpCode.HttpPort(wanted.http, core.gated(networks.http), served);

@@ -32,7 +32,8 @@ const SHARD_FILE =
   /^(\d{8,}\.(((values\.)?evp|sst)(\.quarantine)?|kept\.evp|hint|manifest)|(sessions|keys-\d+)\.quarantine|(hard-state\.[01]|generation|snapshot)\.meta)$/;
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
-const NODE_FILE = /^(node\.meta|default-open|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+const NODE_FILE =
+  /^(node\.meta|default-open|login-required|settings\.json|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {

@@ -219,3 +219,49 @@ test("a node that other machines can reach does not start open, except when it i
   expect(await say(late, "GET", "k")).toBe("v");
   late.close();
 });
+
+/** The status of a route of a node's HTTP port. */
+async function httpStatus(node: number, path: string): Promise<number> {
+  return (await fetch(`http://${cluster?.httpAddressOf(node)}${path}`)).status;
+}
+
+async function anonymously(node: number, ...words: string[]): Promise<string> {
+  const client = await connect(cluster?.clientPorts[node] ?? 0, null);
+  return say(client, ...words).finally(() => client.close());
+}
+
+test("no node of a new cluster is open before the first user, also if only one node is given that user", async () => {
+  directory = mkdtempSync(join(tmpdir(), "edb-access-"));
+  writeFileSync(join(directory, "password"), ROOT.password);
+  const first = ["--initial-user", "root", "--initial-password-file", join(directory, "password")];
+  cluster = await TestCluster.prepare({
+    nodes: 3,
+    shards: 1,
+    workers: 0,
+    flagsOf: (node) => (node === 0 ? first : []),
+  });
+  await cluster.restart(0);
+  expect([await anonymously(0, "PING"), await httpStatus(0, "/status")]).toEqual(["NOAUTH", 401]);
+  expect(await anonymously(0, "AUTH", "root", ROOT.password)).toBe("TRYAGAIN");
+  const atReadiness = async (node: number): Promise<string[]> => {
+    if (node > 0) await cluster?.restart(node);
+    while ((await httpStatus(node, "/health/ready")) !== 200) await Bun.sleep(1);
+    return [await anonymously(node, "SET", "k", "v"), await anonymously(node, "AUTH", "root", ROOT.password)];
+  };
+  expect(await Promise.all(cluster.nodes.map(atReadiness))).toEqual(cluster.nodes.map(() => ["NOAUTH", "OK"]));
+});
+
+test("every node that has known users is closed when it is started alone, with or without a replica of them", async () => {
+  cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--replication-factor", "2"] });
+  while ((await cluster.status(await cluster.leader()))?.shards[0]?.voters.length !== 2) await Bun.sleep(50);
+  for (const node of cluster.nodes) expect(await anonymously(node, "PING")).toBe("PONG");
+  (await closeCluster(cluster.clientPorts[0] ?? 0)).close();
+  for (const port of cluster.clientPorts) (await logIn(port, ANN)).close();
+  for (const node of cluster.nodes) await cluster.kill(node);
+  for (const node of cluster.nodes) {
+    await cluster.restart(node);
+    const answers = [await anonymously(node, "CONFIG", "GET", "data"), await httpStatus(node, "/status")];
+    expect([node, answers]).toEqual([node, ["NOAUTH", 401]]);
+    await cluster.kill(node);
+  }
+});

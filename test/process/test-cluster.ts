@@ -103,12 +103,17 @@ export class TestCluster {
     for (const [node, skewMs] of shape.clockSkewMs ?? []) this.setClock(node, skewMs);
   }
 
-  /** Starts all first nodes and waits until each shard has a leader. */
-  static async start(shape: ClusterShape): Promise<TestCluster> {
+  /** Chooses ports and a directory, and starts no node. */
+  static async prepare(shape: ClusterShape): Promise<TestCluster> {
     const links = shape.linked === true ? await PeerLinks.open(shape.nodes) : null;
     const ports = await freePorts(3 * shape.nodes);
     links?.leadTo(ports.slice(2 * shape.nodes));
-    const cluster = new TestCluster(shape, ports, links);
+    return new TestCluster(shape, ports, links);
+  }
+
+  /** Starts all first nodes and waits until each shard has a leader. */
+  static async start(shape: ClusterShape): Promise<TestCluster> {
+    const cluster = await TestCluster.prepare(shape);
     await Promise.all(Array.from({ length: shape.founders ?? shape.nodes }, (_, node) => cluster.restart(node)));
     await cluster.leader();
     return cluster;

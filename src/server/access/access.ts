@@ -1,7 +1,7 @@
 /**
  * Logins and rights. A node is *open* if it has no users and its settings permit that, or if all its users leave `default` open
  * (roles.ts). Then every connection has all rights until it logs in. Otherwise each connection must log in, with a name and
- * password or with a token.
+ * password or with a token. A node that expects users which it has not read yet is not open.
  *
  * An unknown name, a disabled user and a wrong password take the same time and get the same answer, because there is always a
  * hash to check. A connection keeps its Identity, so that a change of rights, or the end of a user or token, reaches it. No
@@ -104,6 +104,7 @@ export class Access {
   }
 
   get isOpen(): boolean {
+    if (this.admin.catalog.isBehind) return false;
     return this.#isDefaultLeftOpen || (this.#mayBeOpen && this.content.version === 0);
   }
 
