@@ -5,6 +5,8 @@
 
 export interface Connection {
   readonly remoteAddress: string;
+  /** The IP address of this side, without the port. Absent if there is no real socket. */
+  readonly localHost?: string | undefined;
   /** The common name in the verified certificate of the other side; null if it has presented none. */
   readonly certificateName: string | null;
   /** The host names in that certificate; empty without one. */

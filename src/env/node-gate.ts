@@ -112,6 +112,10 @@ class GatedConnection implements Connection {
     return this.#connection.remoteAddress;
   }
 
+  get localHost(): string | undefined {
+    return this.#connection.localHost;
+  }
+
   get certificateName(): string | null {
     return this.#connection.certificateName;
   }

@@ -64,6 +64,11 @@ export class RealConnection implements Connection {
     socket.setKeepAlive(true, KEEPALIVE_MS);
   }
 
+  get localHost(): string | undefined {
+    // A socket that listens on all IPv6 interfaces reports IPv4 addresses in their mapped form.
+    return this.#state === "open" ? this.#socket.localAddress?.replace(/^::ffff:(?=\d+\.)/, "") : undefined;
+  }
+
   attach(handler: ConnectionHandler): void {
     this.#handler = handler;
     if (this.#state === "closed") realQueueMicrotask(() => handler.onClose());

@@ -178,6 +178,8 @@ export interface ShownClient {
 export interface ConnectedClient extends CommandClient, ListedClient, Pick<Receiver, "isSubscribed" | "push"> {
   readonly coordinator: Coordinator;
   readonly session: Session;
+  /** The IP address at which the client has reached this node, if it has a socket. */
+  readonly localHost: string | undefined;
   readonly transactions: TransactionState;
   readonly share: ConnectionShare;
   readonly port: CommandPort;

@@ -42,6 +42,7 @@ export abstract class PortConnection
   readonly id: number;
   readonly port: ConnectionPort;
   readonly remoteAddress: string;
+  readonly localHost: string | undefined;
   readonly openedMs: number;
   lastInputMs: number;
   /** When its requests were last taken after a stall. */
@@ -74,6 +75,7 @@ export abstract class PortConnection
     this.port = port;
     this.connection = connection;
     this.remoteAddress = connection.remoteAddress;
+    this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();
     this.lastInputMs = this.openedMs;
     this.frameWatch = new FrameWatch(clock);

@@ -72,3 +72,24 @@ test(
   },
   TEST_MS_MAX,
 );
+
+test.each([1, 2])(
+  "%d nodes that listen on all interfaces name addresses that clients can reach",
+  async (nodes) => {
+    const flagsOf = (node) => ["--insecure-open", "true", "--client", `0.0.0.0:${wide.clientPorts[node]}`];
+    const wide = await TestCluster.prepare({ nodes, shards: 1, workers: 0, flagsOf });
+    try {
+      await Promise.all(wide.nodes.map((node) => wide.restart(node)));
+      await wide.leader();
+      const [own, ...others] = wide.clientPorts.map((port) => ["127.0.0.1", String(port)]);
+      const client = new Redis(wide.clientPorts[0], "127.0.0.1");
+      const master = await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster");
+      const sentinels = await client.call("SENTINEL", "SENTINELS", "mymaster");
+      client.disconnect();
+      expect([master, sentinels.map((fields) => [fields[3], fields[5]])]).toEqual([own, others]);
+    } finally {
+      await wide.stop();
+    }
+  },
+  TEST_MS_MAX,
+);

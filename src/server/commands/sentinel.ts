@@ -4,6 +4,7 @@
  */
 import type { MemberStatus } from "../../cluster/coordinator.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { hostOf } from "../access/access.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import type { CommandEntry, CommandHandler } from "../command-table.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
@@ -12,7 +13,7 @@ import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "./kit
 /** The name of the service, which the examples of all clients use. */
 const MASTER = "mymaster";
 const NO_MASTER = "ERR No such master with that name";
-const WILDCARD_HOSTS = ["0.0.0.0", "[::]"];
+const THIS_MACHINE = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/;
 
 export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
   containerCommand("sentinel", "The nodes, as Redis clients ask Sentinels for them", [
@@ -52,25 +53,39 @@ interface Place {
   readonly isAlive: boolean;
 }
 
-/** Null until the member's address for clients is known. */
-function placeOf({ name, peerAddress, report, connected }: MemberStatus): Place | null {
-  const address = report?.clientAddress ?? "";
-  const colon = address.lastIndexOf(":");
-  if (colon < 0) return null;
-  const host = address.slice(0, colon);
-  // If a node listens on all interfaces, clients reach it at the host that its peers use.
-  const reached = WILDCARD_HOSTS.includes(host) ? peerAddress.slice(0, peerAddress.lastIndexOf(":")) : host;
-  return { name, host: reached.replace(/^\[|\]$/g, ""), port: address.slice(colon + 1), isAlive: connected };
+/**
+ * Null until the member's port for clients is known. A member that listens on all interfaces is named by the host that its peers
+ * dial, or by `localHost` if it runs on this machine.
+ */
+function placeOf(member: MemberStatus, localHost: string | undefined, isOwn: boolean): Place | null {
+  const { name, peerAddress, report, connected: isAlive } = member;
+  const { clientAddress = "", clientPort = 0 } = report ?? {};
+  if (clientAddress !== "") {
+    return {
+      name,
+      host: bareHost(clientAddress),
+      port: clientAddress.slice(clientAddress.lastIndexOf(":") + 1),
+      isAlive,
+    };
+  }
+  if (clientPort === 0) return null;
+  const peerHost = bareHost(peerAddress);
+  const host = isOwn || THIS_MACHINE.test(peerHost) ? (localHost ?? peerHost) : peerHost;
+  return { name, host, port: String(clientPort), isAlive };
 }
 
-function ownPlace({ coordinator }: ConnectedClient): Place | null {
+function bareHost(address: string): string {
+  return hostOf(address).replace(/^\[|\]$/g, "");
+}
+
+function ownPlace({ coordinator, localHost }: ConnectedClient): Place | null {
   const own = coordinator.members().find(({ name }) => name === coordinator.nodeName);
-  return own === undefined ? null : placeOf(own);
+  return own === undefined ? null : placeOf(own, localHost, true);
 }
 
-function otherPlaces({ coordinator }: ConnectedClient): readonly Place[] {
+function otherPlaces({ coordinator, localHost }: ConnectedClient): readonly Place[] {
   const others = coordinator.members().filter(({ name }) => name !== coordinator.nodeName);
-  return others.map(placeOf).filter((place) => place !== null);
+  return others.map((member) => placeOf(member, localHost, false)).filter((place) => place !== null);
 }
 
 function masterFields(client: ConnectedClient): ReplyMap {
