@@ -42,15 +42,20 @@ export interface Call {
 
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
 
+/** Called before a request that has failed on this channel is sent again. */
+export type Retrying = (error: EnvelopeError, channel: Channel) => void;
+
 export class Caller {
   readonly settings: Settings;
   readonly routes: Routes;
   readonly nodes: Nodes;
   readonly sessions: Sessions;
   readonly admission: Admission;
+  readonly #retrying: Retrying | undefined;
   #isClosed = false;
 
-  private constructor(settings: Settings, open: OpenChannel) {
+  private constructor(settings: Settings, open: OpenChannel, retrying: Retrying | undefined) {
+    this.#retrying = retrying;
     this.settings = settings;
     this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
@@ -62,8 +67,8 @@ export class Caller {
   }
 
   /** Resolves when a node has answered the greeting; rejects when all have failed. */
-  static async connect(settings: Settings, open: OpenChannel): Promise<Caller> {
-    const caller = new Caller(settings, open);
+  static async connect(settings: Settings, open: OpenChannel, retrying?: Retrying): Promise<Caller> {
+    const caller = new Caller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
     const patience = caller.patience({ timeoutMs });
     const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
@@ -162,6 +167,7 @@ export class Caller {
       if (granted !== null && performance.now() > granted.session.endsAt) throw lastError(error, doubt);
       last = error;
       avoided = channel;
+      this.#retrying?.(error, channel);
       await patience.sleep(this.nodes.pauseMs(attempt));
       if (patience.over !== null) throw impatienceError(patience, doubt !== null, last);
     }

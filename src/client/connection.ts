@@ -1,6 +1,6 @@
 /**
  * One connection to one server, with callbacks: bytes are sent unchanged, replies arrive in order. It stores no requests and does
- * not reconnect; its users (RespClient, ReliablePipeline) know the unanswered requests. `onClose` is called exactly once, and
+ * not reconnect; its user, RespClient, knows the unanswered requests. `onClose` is called exactly once, and
  * nothing after it. Runs on Bun, Node and Deno (node:net, node:tls).
  */
 import { connect, type Socket } from "node:net";

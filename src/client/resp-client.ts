@@ -3,11 +3,23 @@
  * and answered in order. If the connection is lost, unanswered requests are rejected with UNKNOWN_OUTCOME (they may have been
  * executed; the client never repeats a request), and the next request connects to the next target. Runs on Bun, Node and Deno.
  */
+import { concatBytes } from "../core/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { ServerConnection } from "./connection.ts";
 import type { Reply } from "./reply.ts";
 import { type Argument, encodeRequest } from "./request.ts";
 import type { Target } from "./target.ts";
+
+/** The first words of temporary errors, Redis's own included. After all but UNKNOWN the command was not executed. */
+const PASSING: ReadonlySet<string> = new Set([
+  ...["TRYAGAIN", "UNKNOWN", "BUSY", "RATELIMIT", "NOQUORUM"],
+  ...["LOADING", "CLUSTERDOWN", "MASTERDOWN", "NOREPLICAS", "READONLY"],
+]);
+
+/** Whether the reply is an error that may be gone when the command is sent again. */
+export function mayPass(reply: Reply): boolean {
+  return reply.kind === "error" && PASSING.has(reply.code);
+}
 
 export interface RespClientOptions {
   readonly targets: readonly Target[];
@@ -68,6 +80,14 @@ export class RespClient {
     return this.#request(connection, args);
   }
 
+  /** Like `command`, for several requests in one write. */
+  async pipeline(commands: readonly (readonly Argument[])[]): Promise<Reply[]> {
+    const connection = this.#connection ?? (await this.#open());
+    const replies = commands.map(() => this.#expect(false));
+    connection.send(concatBytes(commands.map(encodeRequest)));
+    return Promise.all(replies);
+  }
+
   /** Sends SUBSCRIBE or one of its relatives. Confirmations go to `onPush`; the result is the first one, or an error. */
   async subscription(...args: Argument[]): Promise<Reply> {
     return this.#request(this.#connection ?? (await this.#open()), args, true);
@@ -122,14 +142,20 @@ export class RespClient {
     const reply = await this.#request(connection, [this.chosenBy, this.bucket]);
     if (reply.kind !== "error") return;
     connection.destroy("the bucket was refused");
-    throw new EnvelopeError("INVALID_ARGUMENT", `${this.chosenBy} ${this.bucket}: ${reply.code} ${reply.message}`);
+    const code = mayPass(reply) ? "UNAVAILABLE" : "INVALID_ARGUMENT";
+    throw new EnvelopeError(code, `${this.chosenBy} ${this.bucket}: ${reply.code} ${reply.message}`);
   }
 
   #request(connection: ServerConnection, args: readonly Argument[], isSubscription = false): Promise<Reply> {
+    const reply = this.#expect(isSubscription);
+    connection.send(encodeRequest(args));
+    return reply;
+  }
+
+  #expect(isSubscription: boolean): Promise<Reply> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ resolve, reject, isSubscription });
       if (this.#waiting.length === 1) this.#watch();
-      connection.send(encodeRequest(args));
     });
   }
 

@@ -1,8 +1,6 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { ReliablePipeline } from "../../src/client/reliable-pipeline.ts";
 import { type Reply, replyText } from "../../src/client/reply.ts";
-import { encodeRequest } from "../../src/client/request.ts";
 import { RespClient } from "../../src/client/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { FakeServer } from "./fake-server.ts";
@@ -107,109 +105,5 @@ describe("the client", () => {
     expect(await new Response(child.stdout).text()).toBe("from node\n");
     expect(await child.exited).toBe(0);
     expect(server.values("b").get("k")).toBe("from node");
-  });
-});
-
-interface Put {
-  readonly request: Uint8Array;
-  readonly key: string;
-}
-
-function put(key: string, value: string): Put {
-  return { request: encodeRequest(["SET", key, value]), key };
-}
-
-function pipelineTo(addresses: readonly string[], giveUpAfterMs: number, answers: string[]) {
-  const retries: string[] = [];
-  const pipeline = new ReliablePipeline<Put>({
-    targets: parseTargets(addresses.join(",")),
-    windowMax: 16,
-    bucket: "b",
-    connectTimeoutMs: 2_000,
-    replyTimeoutMs: 300,
-    giveUpAfterMs,
-    onAnswer: (record, reply) => answers.push(`${record.key} ${reply.kind === "error" ? reply.code : reply.kind}`),
-    onRetry: (reason) => retries.push(reason),
-  });
-  return { pipeline, retries };
-}
-
-async function load(pipeline: ReliablePipeline<Put>, records: readonly Put[]): Promise<void> {
-  try {
-    for (const record of records) {
-      if (!pipeline.hasRoom) await pipeline.room();
-      pipeline.push(record);
-    }
-    await pipeline.drained();
-  } finally {
-    pipeline.close();
-  }
-}
-
-describe("the reliable pipeline", () => {
-  const records = Array.from({ length: 200 }, (_, i) => put(`k${i % 7}`, `v${i}`));
-  /** The state after 200 writes to seven keys. */
-  const expected = new Map(Array.from({ length: 200 }, (_, i) => [`k${i % 7}`, `v${i}`]));
-
-  test.each([
-    ["not now", "-TRYAGAIN no leader\r\n"],
-    ["unknown outcomes", "-UNKNOWN it may have been executed\r\n"],
-    ["lost connections", "hangUp"],
-    ["silence", "silent"],
-  ] as const)(
-    "gets every record through %s, answered once and in order, the last write of a key winning",
-    async (_, fault) => {
-      await using first = await FakeServer.start();
-      await using second = await FakeServer.start();
-      const faultEvery = fault === "silent" ? 97 : 23;
-      const hold = (_args: string[], ordinal: number) => (ordinal % faultEvery === 0 ? fault : "normal");
-      first.behave = hold;
-      second.behave = hold;
-      // Both represent one replicated store.
-      second.buckets.set("b", first.values("b"));
-      const answers: string[] = [];
-      const { pipeline, retries } = pipelineTo([first.address, second.address], 30_000, answers);
-      await load(pipeline, records);
-      expect(answers).toEqual(records.map((record) => `${record.key} status`));
-      expect(first.values("b")).toEqual(expected);
-      expect(retries.length).toBeGreaterThan(0);
-      expect(second.seen.length).toBeGreaterThan(0);
-    },
-  );
-
-  test("a refusal that a retry would not change is the record's answer", async () => {
-    await using server = await FakeServer.start();
-    server.behave = (args) => (args[1] === "k3" ? "-ERR value is too large\r\n" : "normal");
-    const answers: string[] = [];
-    await load(pipelineTo([server.address], 30_000, answers).pipeline, records.slice(0, 7));
-    expect(answers).toEqual(["k0 status", "k1 status", "k2 status", "k3 ERR", "k4 status", "k5 status", "k6 status"]);
-  });
-
-  test("gives up, and says so, when nothing gets through", async () => {
-    await using server = await FakeServer.start();
-    server.behave = (args) => (args[0] === "USE" ? "normal" : "-TRYAGAIN no leader\r\n");
-    const { pipeline } = pipelineTo([server.address], 400, []);
-    await expect(load(pipeline, records)).rejects.toMatchObject({ code: "UNAVAILABLE" });
-  });
-
-  test("waits for a server that comes later", async () => {
-    await using server = await FakeServer.start();
-    const answers: string[] = [];
-    const { pipeline, retries } = pipelineTo(
-      [await deadAddress(), await deadAddress(), server.address],
-      30_000,
-      answers,
-    );
-    await load(pipeline, records.slice(0, 3));
-    expect(answers.length).toBe(3);
-    expect(retries.length).toBe(2);
-  });
-
-  test("never has more on the way than its window", async () => {
-    await using server = await FakeServer.start();
-    const { pipeline } = pipelineTo([server.address], 250, []);
-    server.behave = (args) => (args[0] === "SET" ? "silent" : "normal");
-    await expect(load(pipeline, records)).rejects.toThrow("no progress");
-    expect(server.seen.filter((args) => args[0] === "SET").length).toBe(16);
   });
 });

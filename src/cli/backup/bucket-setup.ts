@@ -1,8 +1,6 @@
 /** Prepares a bucket for a restore, and gives it its settings afterwards: quotas and rates must not hinder the load. */
-import { EnvelopeError } from "../../core/errors.ts";
 import { durabilityText } from "../../record/durability.ts";
 import { type ClusterLink, textsOf } from "./cluster-link.ts";
-import { outcomeOf } from "./retries.ts";
 import { isNumbered, type SavedBucket } from "./saved-catalog.ts";
 
 const NO_LIMITS = ["0", "KEYS", "0", "RATE", "0"];
@@ -22,25 +20,25 @@ export async function makeEmpty(link: ClusterLink, { name, profile: { durability
 export async function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   const { quotaBytes, quotaKeys, rate, historyMs, changesMs } = profile;
   if (historyMs + changesMs > 0) {
-    await link.command("BUCKET", "ALTER", name, "HISTORY", `${historyMs}`, "CHANGES", `${changesMs}`);
+    await link.change(null, ["BUCKET", "ALTER", name, "HISTORY", `${historyMs}`, "CHANGES", `${changesMs}`]);
   }
   if (quotaBytes + quotaKeys + rate === 0) return;
-  await link.command("BUCKET", "QUOTA", name, `${quotaBytes}`, "KEYS", `${quotaKeys}`, "RATE", `${rate}`);
+  await link.change(null, ["BUCKET", "QUOTA", name, `${quotaBytes}`, "KEYS", `${quotaKeys}`, "RATE", `${rate}`]);
 }
 
 async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
-  if (await hasKeys(link, name)) await link.commandIn(name, "FLUSHDB");
+  if (await hasKeys(link, name)) await link.change(name, ["FLUSHDB"], async () => !(await hasKeys(link, name)));
   const info = textsOf(await link.command("BUCKET", "INFO", name));
   const isSet = (fields: RegExp): boolean =>
     info.some((word, at) => fields.test(word) && /^[1-9]/.test(info[at + 1] ?? ""));
-  if (isSet(/^quota|^rate/)) await link.command("BUCKET", "QUOTA", name, ...NO_LIMITS);
-  if (isSet(/^history|^changes/)) await link.command("BUCKET", "ALTER", name, "HISTORY", "off", "CHANGES", "off");
+  if (isSet(/^quota|^rate/)) await link.change(null, ["BUCKET", "QUOTA", name, ...NO_LIMITS]);
+  if (isSet(/^history|^changes/))
+    await link.change(null, ["BUCKET", "ALTER", name, "HISTORY", "off", "CHANGES", "off"]);
 }
 
-/** A repeated command is refused if its first attempt was executed, so the resulting state decides. */
 async function change(link: ClusterLink, action: "DROP" | "CREATE", name: string, options: string[]): Promise<void> {
-  const outcome = await outcomeOf(link.command("BUCKET", action, name, ...options));
-  if (outcome instanceof EnvelopeError && (await exists(link, name)) !== (action === "CREATE")) throw outcome;
+  const hasArrived = async (): Promise<boolean> => (await exists(link, name)) === (action === "CREATE");
+  await link.change(null, ["BUCKET", action, name, ...options], hasArrived);
 }
 
 async function exists(link: ClusterLink, name: string): Promise<boolean> {

@@ -1,16 +1,18 @@
 /**
- * The connection of a backup to the cluster. It learns the addresses of all members, and repeats a command at the next one after
- * a failure, so only commands that may be executed twice go through it.
+ * The connection of a backup to the cluster. It learns the addresses of all members, and repeats a command at the
+ * next one after a failure. The first attempt may still arrive after the second, so commands that change buckets or
+ * users go through `change`, which does not repeat them then.
  */
 import { type Reply, replyText } from "../../client/reply.ts";
 import type { Argument } from "../../client/request.ts";
-import { RespClient } from "../../client/resp-client.ts";
+import { mayPass, RespClient } from "../../client/resp-client.ts";
 import { parseTarget, type Target } from "../../client/target.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
-import { type RetryOptions, withRetries } from "./retries.ts";
+import { outcomeOf, type RetryOptions, withRetries } from "./retries.ts";
 
 export const LINK_TIMES = { connectTimeoutMs: 3_000, replyTimeoutMs: 15_000 };
-const PASSING = new Set(["TRYAGAIN", "UNKNOWN", "BUSY", "RATELIMIT", "NOQUORUM"]);
+/** How long a change with an unknown outcome is given to show its effect. */
+const EFFECT_WAIT_MS = 5_000;
 const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
 const ROLES_ADVICE = "a backup needs the roles reader and cluster, a restore admin and cluster";
 const REFUSALS = new Map<string, readonly [ErrorCode, string]>([
@@ -62,6 +64,31 @@ export class ClusterLink implements Disposable {
 
   commandIn(bucket: string, ...args: Argument[]): Promise<Reply> {
     return withRetries(this.#retries, () => this.once(["USE", bucket], args));
+  }
+
+  /**
+   * Sends a command that must not be executed late, in a bucket or (null) in none. It is repeated only after a refusal.
+   * After an unknown outcome the work continues only if `hasArrived` shows the effect; otherwise UNKNOWN_OUTCOME.
+   */
+  async change(bucket: string | null, args: Argument[], hasArrived?: () => Promise<boolean>): Promise<Reply> {
+    const outcome = await withRetries(this.#retries, async () => {
+      // The node that has answered this read is in touch with the leader, so unknown outcomes are rare.
+      await this.once(["BUCKET", "LIST"], ...(bucket === null ? [] : [["USE", bucket]]));
+      const reply = await outcomeOf(this.once(args));
+      if (reply instanceof EnvelopeError && reply.code !== "UNKNOWN_OUTCOME") throw reply;
+      return reply;
+    });
+    if (!(outcome instanceof EnvelopeError)) return outcome;
+    const giveUpAfterMs = Math.min(EFFECT_WAIT_MS, this.#retries.giveUpAfterMs);
+    const doubt = new EnvelopeError(
+      "UNKNOWN_OUTCOME",
+      `${args.slice(0, 2).join(" ")} may still take effect: ${outcome.message}`,
+    );
+    if (hasArrived === undefined) throw doubt;
+    return withRetries({ ...this.#retries, giveUpAfterMs }, async () => {
+      if (await hasArrived()) return { kind: "null" };
+      throw doubt;
+    });
   }
 
   /** Sends commands on one connection without retries, each after the one before has succeeded. Returns the last reply. */
@@ -123,7 +150,7 @@ function checked(reply: Reply, args: readonly Argument[]): Reply {
   if (reply.message.startsWith("unknown command 'BACKUP'"))
     throw new EnvelopeError("PROTOCOL", "backups need a newer build on every member");
   const refusal = `the server refuses ${args.slice(0, 2).join(" ")}: ${reply.message}`;
-  if (PASSING.has(reply.code)) throw new EnvelopeError("UNAVAILABLE", refusal);
+  if (mayPass(reply)) throw new EnvelopeError(reply.code === "UNKNOWN" ? "UNKNOWN_OUTCOME" : "UNAVAILABLE", refusal);
   const [code = "IO", advice] = REFUSALS.get(reply.code) ?? [];
   throw new EnvelopeError(code, advice === undefined ? refusal : `${refusal} (${advice})`);
 }

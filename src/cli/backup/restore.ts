@@ -2,13 +2,12 @@
  * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing is changed
  * before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings. Users come last.
  */
-import { ReliablePipeline } from "../../client/reliable-pipeline.ts";
-import { encodeRequest } from "../../client/request.ts";
 import type { Row } from "../../core/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { Progress } from "../progress.ts";
 import { shownKey } from "../transfer/escaped-bytes.ts";
-import { setRequest } from "../transfer/key-entry.ts";
+import { KeyLink } from "../transfer/key-link.ts";
+import { Rounds } from "../transfer/rounds.ts";
 import { applySettings, hasKeys, makeEmpty } from "./bucket-setup.ts";
 import { LINK_TIMES, textsOf } from "./cluster-link.ts";
 import { joinRows } from "./parts.ts";
@@ -106,44 +105,31 @@ async function loadAll(
   }
   for (const { name, profile } of isWhole ? buckets : []) {
     const selected = buckets.find((other) => other.name === profile.selects);
-    if (selected !== undefined) await run.link.command("BUCKET", "NUMBER", selected.name, name);
+    if (selected !== undefined) await run.link.change(null, ["BUCKET", "NUMBER", selected.name, name]);
   }
 }
 
 async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row[]>): Promise<void> {
   const refusals: string[] = [];
-  const pipeline = new ReliablePipeline<{ request: Uint8Array; key: Uint8Array }>({
-    ...run.task,
-    ...LINK_TIMES,
-    targets: [...run.link.targets],
-    bucket,
-    windowMax: WINDOW,
-    onAnswer: ({ key }, reply) => {
-      if (reply.kind === "error") refusals.push(`bucket ${bucket} refuses ${shownKey(key)}: ${reply.message}`);
-    },
-  });
-  try {
-    for await (const rows of writes) {
-      for (const { key, value, expiryMs } of rows) {
-        if (!pipeline.hasRoom) await pipeline.room();
-        pipeline.push({
-          key,
-          request: value === null ? encodeRequest(["DEL", key]) : setRequest({ key, value, expiryMs }),
-        });
-      }
-      run.count(rows);
-      if (refusals.length > 0) break;
+  await using link = new KeyLink({ ...run.task, ...LINK_TIMES, targets: run.link.targets, bucket });
+  const rounds = new Rounds(WINDOW, link.write);
+  for await (const rows of writes) {
+    for (const row of rows) {
+      if (!rounds.hasRoom) await rounds.room();
+      rounds.push(row, (problem) => {
+        if (problem !== null) refusals.push(`bucket ${bucket} refuses ${shownKey(row.key)}: ${problem}`);
+      });
     }
-    await pipeline.drained();
-  } finally {
-    pipeline.close();
+    run.count(rows);
+    if (refusals.length > 0) break;
   }
+  await rounds.drained();
   if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
 }
 
 async function restoreUsers({ link }: Run, rows: readonly Row[], { replace }: RestoreWish): Promise<string[]> {
   if (rows.length === 0) return [];
-  return textsOf(await link.command("BACKUP", "USERS", replace ? "REPLACE" : "KEEP", joinRows(rows)));
+  return textsOf(await link.change(null, ["BACKUP", "USERS", replace ? "REPLACE" : "KEEP", joinRows(rows)]));
 }
 
 /** Adds to an error what state it leaves. */

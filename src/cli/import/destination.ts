@@ -1,9 +1,7 @@
 /**
- * Identifies the destination of an import, as INFO reports it. A checkpoint belongs to one destination: a cluster that was
+ * Identifies the destination of an import. A checkpoint belongs to one destination: a cluster that was
  * created again, or a bucket that was emptied, does not have its records.
  */
-import { type Reply, replyText } from "../../client/reply.ts";
-import { encodeRequest } from "../../client/request.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 
 export interface Destination {
@@ -11,15 +9,6 @@ export interface Destination {
   readonly database: string | null;
   /** Id of the bucket, which changes when it is emptied; null if the bucket does not exist, or the id is not reported. */
   readonly bucketId: number | null;
-}
-
-export const ASK_DESTINATION = encodeRequest(["INFO", "envelopedb"]);
-
-export function destinationOf(reply: Reply): Destination {
-  const info = reply.kind === "error" ? "" : (replyText(reply) ?? "");
-  const database = /^database_id:(\w+)/m.exec(info)?.[1] ?? null;
-  const bucketId = Number(/^bucket_id:(\d+)/m.exec(info)?.[1] ?? 0);
-  return { database, bucketId: bucketId === 0 ? null : bucketId };
 }
 
 /** Why the destination may lack the checkpoint's records; null if nothing suggests that. Old checkpoints have no destination. */

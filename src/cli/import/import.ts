@@ -1,25 +1,25 @@
 /**
- * `import FILE`: stores each record as JSON text under its key. A ReliablePipeline sends each one until a server has acknowledged
+ * `import FILE`: stores each record as JSON text under its key. A KeyLink sends each one until a server has acknowledged
  * it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window is in memory.
  *
  * Every record is counted once: acknowledged, skipped (blank), failed (no key, or refused for good), or not reached because of an
  * interruption. The exit code is 0 only if all were acknowledged or blank.
  */
+
+import { utf8 } from "../../core/bytes.ts";
 import { crc32 } from "../../core/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { utf8 } from "../../core/bytes.ts";
-import { ReliablePipeline } from "../../client/reliable-pipeline.ts";
-import type { Reply } from "../../client/reply.ts";
-import { encodeRequest } from "../../client/request.ts";
+import { Progress } from "../progress.ts";
+import { whenAborted } from "../stop-signals.ts";
+import { KeyLink } from "../transfer/key-link.ts";
+import { Rounds } from "../transfer/rounds.ts";
 import { type Checkpoint, readCheckpoint, removeCheckpoint, writeCheckpoint } from "./checkpoint.ts";
-import { ASK_DESTINATION, type Destination, destinationOf, whyElsewhere } from "./destination.ts";
-import type { ImportOptions } from "./options.ts";
+import { whyElsewhere } from "./destination.ts";
 import { isPipe } from "./input-file.ts";
 import type { InputRecord } from "./input-record.ts";
 import { type InputReader, openRecords } from "./input-records.ts";
-import { Progress } from "../progress.ts";
-import { keyOf, type KeyTemplate, keyTemplate } from "./record-key.ts";
-import { whenAborted } from "../stop-signals.ts";
+import type { ImportOptions } from "./options.ts";
+import { type KeyTemplate, keyOf, keyTemplate } from "./record-key.ts";
 import { verifyImport } from "./verify.ts";
 
 const CHECKPOINT_EVERY_MS = 1_000;
@@ -28,7 +28,6 @@ const FAILURES_SHOWN = 20;
 const NEWLINE = utf8("\n");
 
 interface Sent {
-  readonly request: Uint8Array;
   /** Line number of its start, from 1. */
   readonly line: number;
   /** Number of records up to this one. */
@@ -36,11 +35,6 @@ interface Sent {
   /** CRC-32 of all records up to this one. */
   readonly crc: number;
   readonly before: Unsent;
-}
-
-/** The request that identifies the destination. */
-interface Question {
-  readonly request: Uint8Array;
 }
 
 /** Records that are not sent to a server. They are counted with the next record. */
@@ -73,10 +67,10 @@ class Import {
   readonly #key: KeyTemplate;
   #checkpointPath: string | null;
   readonly #progress = new Progress("import", "records", process.stderr);
-  readonly #pipeline: ReliablePipeline<Sent | Question>;
+  readonly #link: KeyLink;
+  readonly #rounds: Rounds<string | null>;
   /** Changes only with acknowledgements, so it can be saved at any time. */
   #state: Checkpoint;
-  #destination: Destination = { database: null, bucketId: null };
   #readCount = 0;
   #crc = 0;
   #unsent: Unsent = { skipped: 0, failedCount: 0, failed: [] };
@@ -90,15 +84,8 @@ class Import {
     this.#key = keyTemplate(options.key, (text) => this.#progress.note(text));
     this.#checkpointPath = checkpointPath;
     this.#state = this.#firstState();
-    this.#pipeline = new ReliablePipeline({
-      ...options,
-      windowMax: options.pipeline,
-      onAnswer: (sent, reply) => {
-        if ("line" in sent) this.#answer(sent, reply);
-        else this.#destination = destinationOf(reply);
-      },
-      onRetry: (reason) => this.#noticeRetry(reason),
-    });
+    this.#link = new KeyLink({ ...options, onRetry: (reason) => this.#noticeRetry(reason) });
+    this.#rounds = new Rounds(options.pipeline, this.#link.write);
   }
 
   async run(interrupted: AbortSignal): Promise<number> {
@@ -119,7 +106,7 @@ class Import {
       return this.#cutOff(cause.message);
     } finally {
       clearInterval(saving);
-      this.#pipeline.close();
+      await this.#link[Symbol.asyncDispose]();
     }
     if (this.#checkpointPath !== null) removeCheckpoint(this.#checkpointPath);
     this.#report((performance.now() - startedAt) / 1000);
@@ -143,8 +130,7 @@ class Import {
   /** Number of records that are done; 0 if the checkpoint belongs to another destination. */
   async #resume(): Promise<number> {
     if (this.#state.lines === 0) return 0;
-    await this.#askDestination();
-    const why = whyElsewhere(this.#state, this.#destination);
+    const why = whyElsewhere(this.#state, await this.#link.destination());
     if (why === null) this.#progress.note(`resuming behind line ${this.#state.lines}`);
     else {
       this.#progress.note(`starting over instead of resuming behind line ${this.#state.lines}: ${why}`);
@@ -155,27 +141,21 @@ class Import {
 
   /** Waits for the first record's acknowledgement, because that creates the bucket. */
   async #noteDestination(): Promise<void> {
-    await this.#pipeline.drained();
-    await this.#askDestination();
-    Object.assign(this.#state, this.#destination);
-  }
-
-  async #askDestination(): Promise<void> {
-    this.#pipeline.push({ request: ASK_DESTINATION });
-    await this.#pipeline.drained();
+    await this.#rounds.drained();
+    Object.assign(this.#state, await this.#link.destination());
   }
 
   async #load(input: InputReader): Promise<"done"> {
     const resumedAt = await this.#resume();
     for await (const batch of input.records()) {
       for (const record of batch) {
-        if (!this.#pipeline.hasRoom) await this.#pipeline.room();
+        if (!this.#rounds.hasRoom) await this.#rounds.room();
         const isSent = this.#take(record, resumedAt);
         if (isSent && this.#state.database === undefined) await this.#noteDestination();
       }
       this.#progress.update(this.#state.acknowledged, input.fraction());
     }
-    await this.#pipeline.drained();
+    await this.#rounds.drained();
     if (this.#readCount < resumedAt) throw otherInput(this.#checkpointPath);
     this.#advance(this.#readCount, this.#crc, this.#unsent);
     return "done";
@@ -202,19 +182,19 @@ class Import {
     }
     const before = this.#unsent;
     this.#unsent = { skipped: 0, failedCount: 0, failed: [] };
-    const request = encodeRequest(["SET", key, bytes]);
-    this.#pipeline.push({ request, line, count: this.#readCount, crc: this.#crc, before });
+    const sent = { line, count: this.#readCount, crc: this.#crc, before };
+    this.#rounds.push({ key: utf8(key), value: bytes, expiryMs: 0 }, (problem) => this.#answer(sent, problem));
     return true;
   }
 
-  #answer({ line, count, crc, before }: Sent, reply: Reply): void {
+  #answer({ line, count, crc, before }: Sent, problem: string | null): void {
     this.#advance(count, crc, before);
-    if (reply.kind !== "error") {
+    if (problem === null) {
       this.#state.acknowledged += 1;
       return;
     }
     this.#state.failedCount += 1;
-    this.#keepFailures([{ line, reason: `${reply.code} ${reply.message}` }]);
+    this.#keepFailures([{ line, reason: problem }]);
   }
 
   #advance(count: number, crc: number, before: Unsent): void {

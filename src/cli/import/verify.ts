@@ -3,27 +3,21 @@
  * have the same key, the last one counts: each line with a key decides again whether it is right, and only keys that are wrong so
  * far stay in memory.
  */
-import { equalBytes } from "../../core/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import { ReliablePipeline } from "../../client/reliable-pipeline.ts";
+
 import type { Reply } from "../../client/reply.ts";
-import { encodeRequest } from "../../client/request.ts";
 import type { Target } from "../../client/target.ts";
-import type { ImportOptions } from "./options.ts";
+import { equalBytes, utf8 } from "../../core/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { Progress } from "../progress.ts";
+import { KeyLink } from "../transfer/key-link.ts";
+import { Rounds } from "../transfer/rounds.ts";
 import { isPipe } from "./input-file.ts";
 import { openRecords } from "./input-records.ts";
-import { Progress } from "../progress.ts";
-import { keyOf, type KeyTemplate } from "./record-key.ts";
+import type { ImportOptions } from "./options.ts";
+import { type KeyTemplate, keyOf } from "./record-key.ts";
 
 const WRONG_KEYS_MAX = 1_000_000;
 const WRONG_SHOWN = 20;
-
-interface Expected {
-  readonly request: Uint8Array;
-  readonly line: number;
-  readonly key: string;
-  readonly value: Uint8Array;
-}
 
 interface Wrong {
   readonly line: number;
@@ -66,18 +60,8 @@ async function verifyAt(
   const progress = new Progress(`verify ${target.address}`, "records", process.stderr);
   let readCount = 0;
   let unreadable = 0;
-  const pipeline = new ReliablePipeline<Expected>({
-    ...options,
-    targets: [target],
-    windowMax: options.pipeline,
-    onAnswer: (expected, reply) => {
-      readCount += 1;
-      const what = difference(expected.value, reply);
-      if (what === null) wrong.delete(expected.key);
-      else wrong.set(expected.key, { line: expected.line, what });
-    },
-    onRetry: () => undefined,
-  });
+  await using link = new KeyLink({ ...options, targets: [target], onRetry: () => undefined });
+  const rounds = new Rounds(options.pipeline, (round) => link.read(round.map(({ key }) => ["GET", key])));
   try {
     const input = await openRecords(options, template, () => undefined);
     for await (const batch of input.records()) {
@@ -88,19 +72,23 @@ async function verifyAt(
           unreadable += 1;
           continue;
         }
-        if (!pipeline.hasRoom) await pipeline.room();
-        pipeline.push({ request: encodeRequest(["GET", key]), line: record.line, key, value: record.bytes });
+        if (!rounds.hasRoom) await rounds.room();
+        rounds.push({ key: utf8(key), value: record.bytes, expiryMs: 0 }, (reply) => {
+          readCount += 1;
+          const what = difference(record.bytes, reply);
+          if (what === null) wrong.delete(key);
+          else wrong.set(key, { line: record.line, what });
+        });
       }
       if (interrupted.aborted) throw new EnvelopeError("SHUTTING_DOWN", "interrupted");
       if (wrong.size > WRONG_KEYS_MAX)
         throw new EnvelopeError("TOO_LARGE", `more than ${WRONG_KEYS_MAX} records are wrong`);
       progress.update(readCount, input.fraction());
     }
-    await pipeline.drained();
+    await rounds.drained();
     progress.finish(readCount);
   } finally {
     progress.endLine();
-    pipeline.close();
   }
   return { readCount, unreadable, wrong };
 }

@@ -3,28 +3,27 @@
  * after the last batch that is acknowledged completely, so an interrupted import continues there.
  */
 import { z } from "zod";
-import { ReliablePipeline } from "../../client/reliable-pipeline.ts";
 import type { Reply } from "../../client/reply.ts";
-import { encodeRequest } from "../../client/request.ts";
 import type { Target } from "../../client/target.ts";
 import { equalBytes, utf8 } from "../../core/bytes.ts";
 import { crc32 } from "../../core/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/visible-text.ts";
 import { readCheckpointAs, removeCheckpoint, writeCheckpoint } from "../import/checkpoint.ts";
-import { ASK_DESTINATION, type Destination, destinationOf, whyElsewhere } from "../import/destination.ts";
+import { type Destination, whyElsewhere } from "../import/destination.ts";
 import { isPipe } from "../import/input-file.ts";
 import type { ImportOptions } from "../import/options.ts";
 import { Progress } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
 import { shownKey } from "./escaped-bytes.ts";
-import { type KeyEntry, setRequest } from "./key-entry.ts";
+import type { KeyEntry, KeyWrite } from "./key-entry.ts";
+import { KeyLink } from "./key-link.ts";
 import type { KeySource, SourceOptions } from "./key-source.ts";
 import { isDatabase, openSource } from "./open-source.ts";
+import { Rounds } from "./rounds.ts";
 
 const CHECKPOINT_EVERY_MS = 1_000;
 const PROBLEMS_KEPT = 20;
-const PING = encodeRequest(["PING"]);
 
 const CHECKPOINT = z.object({
   format: z.literal("envelopedb-import-keys/1"),
@@ -43,21 +42,6 @@ type Tally = Pick<KeysCheckpoint, "doneCount" | "failedCount" | "problems">;
 export interface KeyImportOptions extends Omit<ImportOptions, "key"> {
   readonly source: Omit<SourceOptions, "note">;
 }
-
-/** What is done with each entry: its request, and the problem that the reply shows. */
-interface Action {
-  request(entry: KeyEntry): Uint8Array;
-  problem(entry: KeyEntry, reply: Reply): string | null;
-}
-
-const STORE: Action = { request: setRequest, problem: () => null };
-const COMPARE: Action = {
-  request: ({ key }) => encodeRequest(["GET", key]),
-  problem({ value, expiryMs }, reply) {
-    if (reply.kind === "bytes") return equalBytes(reply.bytes, value) ? null : "different";
-    return expiryMs !== 0 && expiryMs <= Date.now() ? null : "missing";
-  },
-};
 
 /** Runs the command; returns the exit code. */
 export async function importKeys(options: KeyImportOptions, interrupted: AbortSignal): Promise<number> {
@@ -88,7 +72,9 @@ class Pass {
   readonly #options: KeyImportOptions;
   readonly #source: KeySource;
   readonly #progress: Progress;
-  readonly #pipeline: ReliablePipeline<{ request: Uint8Array; answer: (reply: Reply) => void }>;
+  readonly #link: KeyLink;
+  /** Answers each key with its problem, or null. */
+  readonly #rounds: Rounds<string | null>;
   readonly #task: string;
   #tally: Tally = { doneCount: 0, failedCount: 0, problems: [] };
   #checkpointPath: string | null = null;
@@ -100,13 +86,10 @@ class Pass {
     this.#source = source;
     this.#progress = progress;
     this.#task = JSON.stringify([source.name, options.source.prefix.toHex(), options.bucket]);
-    this.#pipeline = new ReliablePipeline({
-      ...options,
-      targets: target === null ? options.targets : [target],
-      windowMax: options.pipeline,
-      onAnswer: (sent, reply) => sent.answer(reply),
-      onRetry: (reason) => progress.noteRetry(reason),
-    });
+    const targets = target === null ? options.targets : [target];
+    const link = new KeyLink({ ...options, targets, onRetry: (reason) => progress.noteRetry(reason) });
+    this.#link = link;
+    this.#rounds = new Rounds(options.pipeline, target === null ? link.write : (round) => differences(link, round));
   }
 
   get hasFailures(): boolean {
@@ -136,24 +119,19 @@ class Pass {
   }
 
   async compare({ address }: Target, interrupted: AbortSignal): Promise<void> {
-    await unlessInterrupted(
-      this.#walk(COMPARE, null, () => undefined),
-      interrupted,
-    );
+    await unlessInterrupted(this.#walk(null, null), interrupted);
     this.#report(`${address}: ${this.#tally.doneCount} keys as in the source, ${this.#tally.failedCount} not`);
   }
 
   async close(): Promise<void> {
     this.#progress.endLine();
-    this.#pipeline.close();
+    await this.#link[Symbol.asyncDispose]();
     await this.#source.close();
   }
 
   async #load(): Promise<void> {
     const start = await this.#resume();
-    let destination: Destination | null = null;
-    await this.#walk(STORE, start, (position, reply) => {
-      destination ??= destinationOf(reply);
+    await this.#walk(start, (position, destination) => {
       // A position may span several batches, all of which a resumed import reads again.
       if (position === this.#checkpoint?.position) return;
       const tally = structuredClone(this.#tally);
@@ -169,10 +147,7 @@ class Pass {
     if (found.task !== this.#task) {
       throw new EnvelopeError("INVALID_ARGUMENT", `${path} is of an import with another source, prefix or bucket`);
     }
-    const { promise: reply, resolve: answer } = Promise.withResolvers<Reply>();
-    this.#pipeline.push({ request: ASK_DESTINATION, answer });
-    await this.#pipeline.drained();
-    const why = whyElsewhere(found, destinationOf(await reply)) ?? (await this.#source.whyStale(found.position));
+    const why = whyElsewhere(found, await this.#link.destination()) ?? (await this.#source.whyStale(found.position));
     this.#progress.note(why === null ? `resuming after ${found.doneCount} keys` : `starting over: ${why}`);
     if (why !== null) return null;
     const { doneCount, failedCount, problems } = found;
@@ -180,35 +155,37 @@ class Pass {
     return found.position;
   }
 
-  /** `reached` is called when a batch has all its answers. The first call gets the reply that identifies the destination. */
-  async #walk(action: Action, start: string | null, reached: (position: string, reply: Reply) => void): Promise<void> {
-    const pipeline = this.#pipeline;
+  /** `reached` is called when a batch is stored. Null: the keys are only compared. */
+  async #walk(
+    start: string | null,
+    reached: ((position: string, destination: Destination) => void) | null,
+  ): Promise<void> {
+    const rounds = this.#rounds;
     const { prefix } = this.#options.source;
-    let request = ASK_DESTINATION;
+    let destination: Destination | null = null;
     for await (const { entries, problems, position } of this.#source.batches(start)) {
       for (const entry of entries) {
         if (prefix.length > 0 && !equalBytes(entry.key.subarray(0, prefix.length), prefix)) continue;
-        if (!pipeline.hasRoom) await pipeline.room();
-        pipeline.push({ request: action.request(entry), answer: (reply) => this.#count(action, entry, reply) });
+        if (!rounds.hasRoom) await rounds.room();
+        rounds.push(entry, (problem) => this.#count(entry, problem));
       }
-      const answer = (reply: Reply): void => {
+      // The first write creates the bucket, and so gives it its id.
+      if (reached === null || destination === null) await rounds.drained();
+      if (reached !== null) destination ??= await this.#link.destination();
+      rounds.after(() => {
         for (const problem of problems) this.#fail(problem);
-        reached(position, reply);
-      };
-      pipeline.push({ request, answer });
-      request = PING;
-      await (action === COMPARE ? pipeline.drained() : pipeline.room());
+        if (destination !== null) reached?.(position, destination);
+      });
       const { doneCount, failedCount } = this.#tally;
       this.#progress.update(doneCount, this.#source.fraction(doneCount + failedCount));
     }
-    await pipeline.drained();
+    await rounds.drained();
     this.#progress.finish(this.#tally.doneCount);
   }
 
-  #count(action: Action, entry: KeyEntry, reply: Reply): void {
-    const problem = reply.kind === "error" ? `${reply.code} ${reply.message}` : action.problem(entry, reply);
+  #count({ key }: KeyEntry, problem: string | null): void {
     if (problem === null) this.#tally.doneCount += 1;
-    else this.#fail(`${shownKey(entry.key)}: ${problem}`);
+    else this.#fail(`${shownKey(key)}: ${problem}`);
   }
 
   #fail(problem: string): void {
@@ -235,6 +212,18 @@ class Pass {
     const more = failedCount > problems.length ? [`and ${failedCount - problems.length} more`] : [];
     process.stdout.write(visibleLines(`${[summary, ...problems, ...more].join("\n  ")}\n`));
   }
+}
+
+/** For each key, how the server's value differs from it, or null. */
+async function differences(link: KeyLink, round: readonly KeyWrite[]): Promise<(string | null)[]> {
+  const replies = await link.read(round.map(({ key }) => ["GET", key]));
+  return round.map((entry, i) => difference(entry, replies[i]!));
+}
+
+function difference({ value, expiryMs }: KeyWrite, reply: Reply): string | null {
+  if (reply.kind === "error") return `${reply.code} ${reply.message}`;
+  if (reply.kind === "bytes") return value !== null && equalBytes(reply.bytes, value) ? null : "different";
+  return expiryMs !== 0 && expiryMs <= Date.now() ? null : "missing";
 }
 
 async function unlessInterrupted(work: Promise<void>, interrupted: AbortSignal): Promise<void> {

@@ -7,7 +7,10 @@ export interface KeyEntry {
   readonly expiryMs: number;
 }
 
-/** SET in RESP. The expiry is absolute, so the request can be repeated at any time. */
+/** An entry to store, or with a null value a key to delete. */
+export type KeyWrite = Omit<KeyEntry, "value"> & { readonly value: Uint8Array | null };
+
+/** SET in RESP. The expiry is absolute, so the request can be sent at any time. */
 export function setRequest({ key, value, expiryMs }: KeyEntry): Uint8Array {
   const head = `*${expiryMs === 0 ? 3 : 5}\r\n$3\r\nSET\r\n$${key.length}\r\n`;
   const middle = `\r\n$${value.length}\r\n`;

@@ -180,7 +180,8 @@ function expiryProblem(expiry: Expiry, type: "put" | "expire"): ErrorReply | nul
     return type === "put" ? null : failure("INVALID_ARGUMENT", "an expire needs a time");
   }
   const isPast = type === "put" && expiry.ms <= 0;
-  const isBeyond = Math.abs(expiry.ms) > Number.MAX_SAFE_INTEGER / 2;
+  // A time to live is added to the present time. An absolute time may be as late as in RESP.
+  const isBeyond = Math.abs(expiry.ms) > Number.MAX_SAFE_INTEGER / (expiry.kind === "ttl" ? 2 : 1);
   return isPast || isBeyond ? failure("INVALID_ARGUMENT", "invalid expire time") : null;
 }
 
