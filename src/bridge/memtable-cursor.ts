@@ -5,9 +5,11 @@
 import { assert } from "../core/assert.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { copyBytes } from "../core/copy-bytes.ts";
+import type { Stamp } from "../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../record/version.ts";
 import {
   compareNode,
+  compareVersionAge,
   HEAD,
   MAX_HEIGHT,
   NODE_BUCKET,
@@ -26,6 +28,7 @@ import {
   warmNode,
 } from "./memtable-format.ts";
 import { beginsSpan, warmSpan } from "./span-warming.ts";
+import type { Waypoints } from "./waypoints.ts";
 
 /** From this many nodes on, a walk will probably go on, as a flush does. */
 const LONG_WALK_NODES = 256;
@@ -35,6 +38,7 @@ const WARMTH = new Int32Array(1);
 export class MemtableCursor implements TwoWayCursor {
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
+  readonly #waypoints: Waypoints;
   #node = 0;
   #version = 0;
   /** A copy of `#keyNode`'s key, which costs less than a view. Keys of one length share the array. */
@@ -43,7 +47,8 @@ export class MemtableCursor implements TwoWayCursor {
   /** Nodes that `next` has entered. */
   #walkedCount = 0;
 
-  constructor(words: Int32Array, bytes: Uint8Array) {
+  constructor(words: Int32Array, bytes: Uint8Array, waypoints: Waypoints) {
+    this.#waypoints = waypoints;
     this.#words = words;
     this.#bytes = bytes;
   }
@@ -111,6 +116,12 @@ export class MemtableCursor implements TwoWayCursor {
     else this.#walkTo(Atomics.load(this.#words, this.#node + NODE_TOWER));
   }
 
+  leap({ high, low }: Stamp): void {
+    const version = this.#waypoints.above(this.#node, high, low);
+    if (version !== 0 && compareVersionAge(this.#words, version, this.stampHigh, this.stampLow, this.origin) < 0)
+      this.#version = version;
+  }
+
   seekBefore(bucket: number, key: Uint8Array): void {
     const high = prefixWord(key, 0, key.length);
     const low = prefixWord(key, 4, key.length);
@@ -124,6 +135,7 @@ export class MemtableCursor implements TwoWayCursor {
     const node = this.#node;
     let newer = Atomics.load(words, node + NODE_VERSIONS);
     if (newer !== this.#version) {
+      newer = this.#waypoints.above(node, this.stampHigh, this.stampLow, this.origin) || newer;
       for (let older = newer; older !== this.#version; older = Atomics.load(words, older + VERSION_OLDER))
         newer = older;
       this.#version = newer;
@@ -155,8 +167,8 @@ export class MemtableCursor implements TwoWayCursor {
     this.#enter(node === HEAD ? 0 : node);
     if (this.#version === 0) return;
     const words = this.#words;
-    for (let older = this.#version; older !== 0; older = Atomics.load(words, older + VERSION_OLDER))
-      this.#version = older;
+    const first = this.#waypoints.above(node, 0, 0) || this.#version;
+    for (let older = first; older !== 0; older = Atomics.load(words, older + VERSION_OLDER)) this.#version = older;
   }
 
   #walkTo(node: number): void {

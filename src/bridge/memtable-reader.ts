@@ -20,10 +20,10 @@ import {
   versionExpiry,
   WARM_WORDS,
 } from "./memtable-format.ts";
+import { ORIGIN_MAX, Waypoints } from "./waypoints.ts";
 
 /** Words of a cache line. */
 const LINE_WORDS = 16;
-const ORIGIN_MAX = 0xffff;
 
 /** Reads an arena. After a successful `find` its fields describe the key's newest version. */
 export class MemtableReader {
@@ -39,12 +39,14 @@ export class MemtableReader {
   valueEnd = 0;
   readonly #words: Int32Array;
   readonly #shape: ArenaShape;
+  readonly #waypoints: Waypoints;
   readonly #warmth = new Int32Array(1);
 
   constructor(arena: SharedArrayBuffer) {
     this.#words = new Int32Array(arena, 0, arena.byteLength >>> 2);
     this.valueBytes = new Uint8Array(arena);
     this.#shape = arenaShape(arena.byteLength);
+    this.#waypoints = Waypoints.of(arena);
   }
 
   /** Finds the newest version of a key; `keyHash` must be that of the insert. */
@@ -67,7 +69,7 @@ export class MemtableReader {
   ): boolean {
     const words = this.#words;
     const node = this.#nodeOf(bucket, key, keyStart, keyEnd, keyHash);
-    let version = node === 0 ? 0 : words[node + NODE_VERSIONS]!;
+    let version = node === 0 ? 0 : this.#waypoints.above(node, stampHigh, stampLow) || words[node + NODE_VERSIONS]!;
     while (version !== 0 && compareVersionAge(words, version, stampHigh, stampLow, ORIGIN_MAX) > 0) {
       version = words[version + VERSION_OLDER]!;
     }
@@ -133,7 +135,7 @@ export class MemtableReader {
 
   /** A cursor over all versions in internal-key order; invalid before `seek`. */
   cursor(): TwoWayCursor {
-    return new MemtableCursor(this.#words, this.valueBytes);
+    return new MemtableCursor(this.#words, this.valueBytes, this.#waypoints);
   }
 
   #take(version: number): void {

@@ -41,6 +41,7 @@ import {
 import type { NewVersion } from "./new-version.ts";
 import { NodeList } from "./node-list.ts";
 import { VersionBlocks } from "./version-blocks.ts";
+import { Waypoints } from "./waypoints.ts";
 
 const HEIGHT_SEED = 0x9e37_79b9;
 const TWO_32 = 0x1_0000_0000;
@@ -69,12 +70,14 @@ export class MemtableWriter {
   #keptBuckets: ReadonlySet<number> | null = null;
   /** Null if overwritten versions stay in place. */
   readonly #blocks: VersionBlocks | null;
+  readonly #waypoints: Waypoints;
 
   /** `overwritten`: whether older versions of a key stay readable, or their memory is reused. */
   constructor(arena: SharedArrayBuffer, overwritten: "keep" | "reuse") {
     this.#blocks = overwritten === "reuse" ? new VersionBlocks() : null;
     this.#words = new Int32Array(arena, 0, arena.byteLength >>> 2);
     this.#bytes = new Uint8Array(arena);
+    this.#waypoints = Waypoints.of(arena);
     this.#list = new NodeList(this.#words, this.#bytes);
     this.#shape = arenaShape(arena.byteLength);
     this.keyCountMax = this.#shape.slotMask - (this.#shape.slotMask >>> 3);
@@ -89,6 +92,7 @@ export class MemtableWriter {
     this.keyCount = 0;
     this.#random = HEIGHT_SEED;
     this.#list.reset();
+    this.#waypoints.clear();
     this.#blocks?.reset();
     this.#newestHigh = 0;
     this.#newestLow = 0;
@@ -154,6 +158,8 @@ export class MemtableWriter {
       // Only readers that have already found the overwritten version can still see it.
       if (keepsRest) this.#blocks?.retire(replaced, versionWords(words[replaced + VERSION_VALUE_BYTES]!));
       else if (isOverwrite) this.#retire(replaced, words[known + NODE_ALONE]!);
+      if (older === 0 && isNewest) this.#waypoints.dropped(known);
+      else if (isNewest && !isOverwrite) this.#waypoints.kept(known, replaced);
       words[known + NODE_ALONE] = isNewest && older === 0 ? versionSize : 0;
       return true;
     }

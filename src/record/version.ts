@@ -6,7 +6,7 @@
  * so the newest version of a key comes first and older ones are its neighbours.
  */
 import { compareBytes } from "../core/bytes.ts";
-import { compareStamps } from "../core/stamp.ts";
+import { compareStamps, type Stamp } from "../core/stamp.ts";
 
 /** A `pointer` occurs only in tables: its value is the place of the real value (storage/value-pointer-format.ts). */
 export const VersionKind = { value: 1, tombstone: 2, pointer: 3 } as const;
@@ -30,6 +30,19 @@ export interface VersionCursor {
   /** To the first version whose (bucket, key) is at or after the given one. */
   seek(bucket: number, key: Uint8Array): void;
   next(): void;
+  /**
+   * On the way forward, passes many versions of the current key at once. It stays on a version above the stamp if it is on
+   * one, and passes no cut mark (storage/retention.ts). `next` does the last steps. See `leapAtTimes`.
+   */
+  leap?(stamp: Stamp): void;
+}
+
+/** Steps between two leaps. Most keys have fewer versions. */
+const STEPS_PER_LEAP = 16;
+
+/** Call it before each step of a walk down to a stamp, so that its cost does not depend on the number of newer versions. */
+export function leapAtTimes(cursor: VersionCursor, stamp: Stamp, stepCount: number): void {
+  if (stepCount % STEPS_PER_LEAP === STEPS_PER_LEAP - 1) cursor.leap?.(stamp);
 }
 
 /** A cursor that can also move backwards. */

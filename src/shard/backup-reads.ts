@@ -8,10 +8,10 @@ import { beginPage, encodeRow, endPage, type RowPlace } from "../core/backup-row
 import type { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes, text } from "../core/bytes.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
-import { stampMs } from "../core/stamp-order.ts";
+import { firstStampAt, laterStamp, stampMs } from "../core/stamp-order.ts";
 import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../core/stamp.ts";
 import { errorResult, NIL, OK, type Result } from "../record/result.ts";
-import { isVisible, type VersionCursor, VersionKind } from "../record/version.ts";
+import { isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../record/version.ts";
 import { isCutMark } from "../storage/retention.ts";
 import { successorOf } from "./key-range.ts";
 import type { VersionStore } from "./version-store.ts";
@@ -64,7 +64,7 @@ class PageWalk {
       this.#key = key;
       this.#isOnKey = true;
       if (bucket !== SYSTEM_BUCKET || SAVED_SYSTEM_KEY.test(text(key))) {
-        while (this.#isAbove(stamp)) this.#move();
+        for (let stepCount = 0; this.#isAbove(stamp); this.#move()) leapAtTimes(cursor, stamp, stepCount++);
         if (since === null) this.#takeVisible();
         else {
           const beforeMs = this.#takeVersions(since);
@@ -87,7 +87,10 @@ class PageWalk {
   #takeVersions(since: Stamp): number {
     const { place } = this.#read;
     let beforeMs = place !== null && equalBytes(place.key, this.#key) ? place.beforeMs : Number.POSITIVE_INFINITY;
-    for (; this.#isAbove(since); this.#move()) {
+    // Earlier pages have had the versions above this stamp.
+    const resumed = Number.isFinite(beforeMs) ? laterStamp(since, firstStampAt(beforeMs)) : null;
+    for (let stepCount = 0; this.#isAbove(since); this.#move()) {
+      if (resumed !== null) leapAtTimes(this.#cursor, resumed, stepCount++);
       const timeMs = stampMilliseconds(this.#cursor.stampHigh, this.#cursor.stampLow);
       if (isCutMark(this.#cursor)) {
         this.#take(timeMs);

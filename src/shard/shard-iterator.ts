@@ -12,8 +12,8 @@
  */
 import { assert } from "../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
-import { compareStamps } from "../core/stamp.ts";
-import { isVisible, type TwoWayCursor } from "../record/version.ts";
+import { compareStamps, type Stamp } from "../core/stamp.ts";
+import { isVisible, leapAtTimes, type TwoWayCursor } from "../record/version.ts";
 import { type KeyRange, successorOf } from "./key-range.ts";
 import type { ReadPoint } from "./snapshots.ts";
 import type { StoreState, VersionStore } from "./version-store.ts";
@@ -160,7 +160,7 @@ export class ShardIterator implements Disposable {
     let passedCount = 0;
     while (cursor.valid && cursor.bucket === bucket && (high === null || compareBytes(cursor.key, high) < 0)) {
       this.#keepKey(cursor.key);
-      if (this.#toMoment(stamp.high, stamp.low) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+      if (this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
         this.expiryMs = cursor.expiryMs;
         this.valid = true;
         return;
@@ -175,9 +175,10 @@ export class ShardIterator implements Disposable {
   }
 
   /** Moves to the newest version of the current key that is not above the stamp; false if there is none. */
-  #toMoment(stampHigh: number, stampLow: number): boolean {
+  #toMoment(stamp: Stamp): boolean {
     const cursor = this.#cursor;
-    while (compareStamps(cursor.stampHigh, cursor.stampLow, stampHigh, stampLow) > 0) {
+    for (let stepCount = 0; compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0; stepCount++) {
+      leapAtTimes(cursor, stamp, stepCount);
       cursor.next();
       if (!this.#isOnKey()) return false;
     }
@@ -236,7 +237,7 @@ export class ShardIterator implements Disposable {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     cursor.seek(this.#range.bucket, this.#key);
-    const isSeen = this.#toMoment(stamp.high, stamp.low) && isVisible(cursor.kind, cursor.expiryMs, nowMs);
+    const isSeen = this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs);
     if (isSeen) {
       this.expiryMs = cursor.expiryMs;
       this.#value = cursor.value.slice();

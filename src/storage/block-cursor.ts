@@ -4,7 +4,7 @@
  * shared.
  */
 import { EMPTY_BYTES } from "../core/bytes.ts";
-import { compareStamps, type Stamp } from "../core/stamp.ts";
+import { compareStamps, MAX_STAMP, type Stamp } from "../core/stamp.ts";
 import {
   type BlockPlace,
   BUCKET_BYTES,
@@ -15,6 +15,7 @@ import {
   restartOffset,
   tableKeyBucket,
 } from "./block-format.ts";
+import { isCutMark } from "./retention.ts";
 
 const CACHE_LINE_BYTES = 64;
 /** Bytes touched in advance after a restart: most of sixteen average entries. */
@@ -40,7 +41,7 @@ export function findInBlock(
   // One wait for a whole block is shorter than three in a row: for its end, its restarts and its entries.
   const isShort = end - start <= WHOLE_BYTES_MAX;
   if (isShort) WARMTH[0] = bytes[end - 1]! ^ warmRange(bytes, start, end);
-  const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes);
+  const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf);
   if (!isShort) WARMTH[0] = warmRestart(bytes, start, end, restart);
   return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
 }
@@ -103,7 +104,7 @@ export function findFromRestart(
   return false;
 }
 
-/** The last restart whose key sorts strictly before the target, or the first one. */
+/** The last restart whose key sorts before the target, or is the target in a version above `asOf`; or the first one. */
 export function lastRestartBefore(
   entry: EntryReader,
   bytes: Uint8Array,
@@ -111,6 +112,7 @@ export function lastRestartBefore(
   end: number,
   target: Uint8Array,
   targetBytes: number,
+  asOf: Stamp = MAX_STAMP,
 ): number {
   const restarts = restartArray(bytes, end);
   let low = 0;
@@ -118,7 +120,10 @@ export function lastRestartBefore(
   while (low < high) {
     const middle = (low + high + 1) >>> 1;
     entry.read(bytes, start + readU32(bytes, restarts + 4 * middle));
-    if (compareToTarget(bytes, entry.suffixStart, entry.suffixEnd, target, targetBytes) < 0) low = middle;
+    const order =
+      compareToTarget(bytes, entry.suffixStart, entry.suffixEnd, target, targetBytes) ||
+      compareStamps(asOf.high, asOf.low, entry.stampHigh, entry.stampLow);
+    if (order < 0) low = middle;
     else high = middle - 1;
   }
   return low;
@@ -139,6 +144,30 @@ export function compareToTarget(
   }
   return end - start - targetBytes;
 }
+
+/** The place of a cut mark, as offsets from the start of its block. */
+export interface CutPlace {
+  readonly entry: number;
+  readonly restart: number;
+}
+
+/** Reads a whole block to find its cut marks. */
+export function cutPlaces({ bytes, start, end }: BlockPlace): CutPlace[] {
+  const places: CutPlace[] = [];
+  const entry = new EntryReader();
+  const count = restartCount(bytes, end);
+  for (let i = 0; i < count; i++) {
+    const first = restartOffset(bytes, start, end, i);
+    const stop = i + 1 < count ? restartOffset(bytes, start, end, i + 1) : restartArray(bytes, end);
+    for (let offset = first; offset < stop; offset = entry.valueEnd) {
+      entry.read(bytes, offset);
+      if (isCutMark(entry)) places.push({ entry: offset - start, restart: first - start });
+    }
+  }
+  return places;
+}
+
+const PROBE = new EntryReader();
 
 /** Iterates over one block. `valid` is false before the first call, and past either end. */
 export class BlockCursor {
@@ -174,6 +203,16 @@ export class BlockCursor {
     do {
       this.next();
     } while (this.valid && compareToTarget(this.#keyBuffer, 0, this.#keyBytes, target, targetBytes) < 0);
+  }
+
+  /** As `VersionCursor.leap`, within the block that the cursor is in. */
+  leap({ bytes, start, end }: BlockPlace, stamp: Stamp, cuts: readonly CutPlace[]): void {
+    const restart = lastRestartBefore(PROBE, bytes, start, end, this.#keyBuffer, this.#keyBytes, stamp);
+    const cut = cuts.find(({ entry }) => start + entry >= this.entryOffset);
+    const offset = Math.min(restartOffset(bytes, start, end, restart), cut === undefined ? end : start + cut.restart);
+    if (offset <= this.entryOffset) return;
+    this.#offset = offset;
+    this.next();
   }
 
   /** Moves to the last entry of the block. */

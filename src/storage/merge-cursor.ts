@@ -4,7 +4,8 @@
  * back. While one source provides several versions in a row, each costs one comparison, with the runner-up. One thread.
  */
 import { assert } from "../core/assert.ts";
-import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../core/bytes.ts";
+import type { Stamp } from "../core/stamp.ts";
 import { compareVersions, type TwoWayCursor, type VersionCursor, type VersionKind } from "../record/version.ts";
 
 /** Moves forward only, which all sources support and which is enough for jobs. */
@@ -70,6 +71,13 @@ export class MergeCursor<Source extends VersionCursor = VersionCursor> implement
     const top = this.top;
     top.next();
     this.moved(top);
+  }
+
+  leap(stamp: Stamp): void {
+    const { bucket, key } = this.top;
+    for (const source of this.sources)
+      if (source.valid && source.bucket === bucket && equalBytes(source.key, key)) source.leap?.(stamp);
+    this.begin(1);
   }
 
   protected get direction(): 1 | -1 {

@@ -2,11 +2,17 @@
  * Iterates over a run: tables in key order without overlaps. Verifies blocks when it enters them. The owner keeps the tables
  * open. One thread.
  */
+import type { Stamp } from "../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../record/version.ts";
-import { BlockCursor, compareToTarget } from "./block-cursor.ts";
-import { BlockPlace, BUCKET_BYTES, writeTableKey } from "./block-format.ts";
+import { BlockCursor, type CutPlace, compareToTarget, cutPlaces } from "./block-cursor.ts";
+import { BlockPlace, BUCKET_BYTES, restartCount, writeTableKey } from "./block-format.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { firstTableEndingAt, type Table } from "./table.ts";
+
+/** A block with fewer restarts is walked. */
+const LEAP_RESTARTS_MIN = 16;
+/** The cut marks of the long blocks that cursors have leapt in, by the block's index. */
+const CUTS = new WeakMap<Table, Map<number, readonly CutPlace[]>>();
 
 export class RunCursor implements TwoWayCursor {
   readonly #run: readonly Table[];
@@ -96,6 +102,16 @@ export class RunCursor implements TwoWayCursor {
   next(): void {
     this.#block.next();
     if (!this.#block.valid) this.#enterNext();
+  }
+
+  leap(stamp: Stamp): void {
+    const place = this.#place;
+    if (restartCount(place.bytes, place.end) < LEAP_RESTARTS_MIN) return;
+    const table = this.#run[this.#table]!;
+    const ofTable = CUTS.get(table) ?? new Map<number, readonly CutPlace[]>();
+    const cuts = ofTable.get(this.#blockIndex) ?? cutPlaces(place);
+    CUTS.set(table, ofTable.set(this.#blockIndex, cuts));
+    this.#block.leap(place, stamp, cuts);
   }
 
   #enterPrevious(): void {

@@ -1,5 +1,5 @@
 /** Pins and histories of one shard against a model, through flushes, compactions, restarts and repairs. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../src/bridge/past-read-format.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
 import { Random } from "../../src/core/random.ts";
@@ -9,6 +9,7 @@ import { decodeWhole, encodeWhole } from "../../src/core/whole-message.ts";
 import { SET_BUCKET } from "../../src/record/bucket-settings-format.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { PIN_MOMENT, RENEW_PINS } from "../../src/record/pin-format.ts";
+import { EntryReader } from "../../src/storage/block-format.ts";
 import { newSeed } from "../seed.ts";
 import { repair, Replicas } from "./replicas.ts";
 import { COLLECTED, separated } from "./separation-kit.ts";
@@ -201,4 +202,59 @@ test("beyond 100,000 versions of a key the oldest are refused, except those of a
     asOf: null,
   } as const;
   expect(shard.read(query)).toMatchObject({ entries: [{ value: utf8("102") }] });
+});
+
+/** Links followed in memtables and entries decoded in tables. */
+function stepsOf(run: () => void): number {
+  using links = spyOn(Atomics, "load");
+  using entries = spyOn(EntryReader.prototype, "read");
+  run();
+  return links.mock.calls.length + entries.mock.calls.length;
+}
+
+test.each(["a memtable", "a table", "both"])("a read of the past does not walk the newer versions in %s", (place) => {
+  using shard = new ShardHarness({ memtableBytes: 8 << 20 });
+  shard.run(keep(HOUR_MS));
+  const stamps = Array.from({ length: 40 }, (_, i) => {
+    shard.stamps.pass(1);
+    shard.run(...new Array(500).fill(put("k", "between")), put("k", `${i}`));
+    if (i === (place === "both" ? 20 : 39) && place !== "a memtable") shard.maintain("compact");
+    return shard.stamps.next();
+  });
+  shard.run(pin(shard.stamps.next(), VOLATILE));
+  const get = (stamp: Stamp) =>
+    shard.read({
+      type: "past",
+      bucket: BUCKET,
+      query: { kind: "get", key: utf8("k"), stamp, isPinned: false, metadataOnly: false },
+    });
+  expect(stamps.map(get)).toMatchObject(stamps.map((_, i) => ({ value: utf8(`${i}`) })));
+  const stamp = stamps[1]!;
+  const versions = { kind: "versions", key: utf8("k"), before: stamp, entriesMax: 1, bytesMax: 999 } as const;
+  const counts = [
+    () => get(stamp),
+    () => expect(scan(shard, stamp, false)).toEqual(["k=1"]),
+    () => expect(scan(shard, stamp, false, true)).toEqual(["k=1"]),
+    () => expect(page(shard, versions)).toMatchObject({ entries: [{ value: utf8("1") }] }),
+  ].map(stepsOf);
+  expect(Math.max(...counts)).toBeWithin(1, 1000);
+});
+
+test.each([false, true])("a pinned moment is found below many versions (in a table: %p)", (isFlushed) => {
+  using shard = new ShardHarness({ memtableBytes: 8 << 20 });
+  shard.run(keep(HOUR_MS));
+  const stamps = [0, 1, 2].map((i) => {
+    shard.run(put("k", `${i}`));
+    const stamp = shard.stamps.next();
+    shard.run(pin(stamp, VOLATILE), ...new Array(5000).fill(put("k", "later")));
+    return stamp;
+  });
+  if (isFlushed) shard.maintain("compact");
+  const stepCount = stepsOf(() => {
+    for (const [i, stamp] of stamps.entries()) {
+      const query = { kind: "get", key: utf8("k"), stamp, isPinned: true, metadataOnly: false } as const;
+      expect(shard.read({ type: "past", bucket: BUCKET, query })).toMatchObject({ value: utf8(`${i}`) });
+    }
+  });
+  expect(stepCount).toBeLessThan(1000);
 });

@@ -10,7 +10,7 @@ import { isAbove, stampMs, stampOf } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { encodeWhole } from "../../core/whole-message.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import { isVisible, type VersionCursor } from "../../record/version.ts";
+import { isVisible, leapAtTimes, type VersionCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/retention.ts";
 import type { Fences } from "../fences.ts";
 import { keyRange } from "../key-range.ts";
@@ -153,7 +153,10 @@ function versions(store: VersionStore, bucket: number, query: Query<"versions">,
   const { cursor } = walk;
   const page = new FillingPage(query);
   if (!walk.nextKey()) return page.end(null);
-  for (; walk.isOnKey && !isCutMark(cursor); walk.next()) {
+  const skippedAbove = query.before !== null && isAbove(start, query.before) ? start : query.before;
+  for (let stepCount = 0; walk.isOnKey; walk.next()) {
+    if (skippedAbove !== null) leapAtTimes(cursor, skippedAbove, stepCount++);
+    if (isCutMark(cursor)) break;
     const stamp = stampOf(cursor);
     const isLast = !isAbove(stamp, start);
     const isValue = isVisibleAt(cursor, isLast ? start : stamp);

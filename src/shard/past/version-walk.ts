@@ -5,7 +5,7 @@
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
-import type { TwoWayCursor } from "../../record/version.ts";
+import { leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/retention.ts";
 import { type KeyRange, successorOf } from "../key-range.ts";
 import type { VersionStore } from "../version-store.ts";
@@ -55,13 +55,14 @@ export class VersionWalk implements Disposable {
    * Moves on to the key's newest version that is not above the stamp; false if there is none. Throws HISTORY_GONE if versions on
    * the way have been cut off, which never happens to those of a pinned moment.
    */
-  descendTo({ high, low }: Stamp, isPinned: boolean): boolean {
+  descendTo(stamp: Stamp, isPinned: boolean): boolean {
     const { cursor } = this;
-    for (; this.isOnKey; this.next()) {
+    for (let stepCount = 0; this.isOnKey; this.next()) {
+      leapAtTimes(cursor, stamp, stepCount++);
       if (!isPinned && isCutMark(cursor)) {
         throw new EnvelopeError("HISTORY_GONE", "a key has had more versions since then than its history keeps");
       }
-      if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0) return true;
+      if (compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) <= 0) return true;
     }
     return false;
   }
