@@ -12,8 +12,8 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { basename, join } from "node:path";
 import { rollup } from "rollup";
 import { dts } from "rollup-plugin-dts";
-import * as embedded from "../src/embedded.ts";
 import manifest from "../package.json" with { type: "json" };
+import * as embedded from "../src/embedded.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const THREADS = ["shard", "compactor", "sim"];
@@ -162,8 +162,7 @@ async function buildThreads(): Promise<void> {
 async function buildProgram(): Promise<void> {
   await buildThreads();
   const outfile = join(ROOT, "dist/envelopedb");
-  // `import` loads the packages for LevelDB and LMDB at run time.
-  const compile = { outfile, autoloadPackageJson: true };
+  const compile = { outfile };
   await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true });
   process.stdout.write(`${outfile}\n`);
 }

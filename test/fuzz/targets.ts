@@ -2,6 +2,7 @@
 import type { FuzzTarget } from "./target.ts";
 import { BINARY_REPLIES, BINARY_REQUESTS, MESSAGE_PACK } from "./targets/binary.ts";
 import { COMPRESSED } from "./targets/compressed.ts";
+import { IMPORT_SOURCES } from "./targets/import-sources.ts";
 import { PEER_FRAMES, STRANGERS } from "./targets/peers.ts";
 import { RAFT } from "./targets/raft.ts";
 import { RECORDS } from "./targets/records.ts";
@@ -21,4 +22,5 @@ export const TARGETS: readonly FuzzTarget[] = [
   RECORDS,
   REPLIES,
   REPLY_COUNTS,
+  ...IMPORT_SOURCES,
 ];

@@ -1,18 +1,13 @@
-/** Imports from real databases. Each test is skipped without its program, or without `bun install` in bench/engine. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+/** Imports from real servers. Each test is skipped without its program. */
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { contents, plain, respClient, serve, type Served } from "../transfer/served-database.ts";
+import { contents, plain, respClient, type Served, serve } from "../transfer/served-database.ts";
 import { freePorts } from "./free-ports.ts";
-import { MAIN } from "./test-cluster.ts";
 
 setDefaultTimeout(60_000);
 
-const ENGINES = join(import.meta.dir, "../../bench/engine");
-const hasEngines = existsSync(join(ENGINES, "node_modules/lmdb"));
 const directory = temporaryDirectory();
 const CHECKPOINT = ["--checkpoint", join(directory.path, "checkpoint")];
 const PAIRS = [
@@ -82,7 +77,7 @@ test.skipIf(Bun.which("redis-server") === null)(
     expect(refused.err).toContain("ENVELOPEDB_SOURCE_PASSWORD");
     expect(refused.err).not.toContain("wrong-one");
     expect((await server.cli("import", `redis://:se%40cret@${link.host}`, ...CHECKPOINT)).err).toContain(
-      "database 2 has 3003",
+      `database 2 has 3003 keys too: import redis://${link.host}/2 --bucket 2 `,
     );
 
     const command = ["import", `redis://:se%40cret@${link.host}/2`, "--bucket", "redis", ...CHECKPOINT];
@@ -108,15 +103,30 @@ test.skipIf(Bun.which("redis-server") === null)(
   },
 );
 
-test.skipIf(Bun.which("etcd") === null)("etcd: one revision also when resumed, leases, prefix and login", async () => {
+async function startEtcd(...more: string[]) {
   const ports = await freePorts(2);
   const [client, peer] = ports.map((port) => `http://127.0.0.1:${port}`);
   const flags = [
     ...["--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer],
     ...["--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`, "--max-txn-ops", "4000"],
-    ...["--heartbeat-interval", "10", "--election-timeout", "100", "--bcrypt-cost", "4"],
+    ...[
+      "--heartbeat-interval",
+      "10",
+      "--election-timeout",
+      "100",
+      "--bcrypt-cost",
+      "4",
+      "--data-dir",
+      `etcd-${ports[0]}`,
+    ],
   ];
-  await using _etcd = Bun.spawn(["etcd", ...flags], { cwd: directory.path, stderr: "ignore" });
+  const child = Bun.spawn(["etcd", ...flags, ...more], { cwd: directory.path, stderr: "ignore" });
+  return { client, ports, [Symbol.asyncDispose]: () => child[Symbol.asyncDispose]() };
+}
+
+test.skipIf(Bun.which("etcd") === null)("etcd: one revision also when resumed, leases, prefix and login", async () => {
+  await using etcd = await startEtcd();
+  const { client, ports } = etcd;
   const call = async (path: string, body: object) => {
     const response = await fetch(`${client}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
     if (!response.ok) throw new Error(await response.text());
@@ -144,47 +154,75 @@ test.skipIf(Bun.which("etcd") === null)("etcd: one revision also when resumed, l
   expect(Number(await server.ask("TTL", "leased"))).toBeWithin(500, 602);
 });
 
-async function importIn(cwd: string, ...args: string[]): Promise<string> {
-  const words = [process.execPath, MAIN, "import", ...args, ...CHECKPOINT, "--target", server.address];
-  return Bun.$`${words} 2>&1`.cwd(cwd).nothrow().text();
+test.skipIf(Bun.which("etcd") === null)("etcd: keys of the API v2 are not passed over in silence", async () => {
+  await using etcd = await startEtcd("--enable-v2");
+  await whenUp(async () => expect((await fetch(`${etcd.client}/v2/keys/a?value=1`, { method: "PUT" })).ok).toBe(true));
+  const command = ["import", etcd.client, "--bucket", "v2", ...CHECKPOINT];
+  expect(await server.cli(...command)).toMatchObject({ code: 2, err: expect.stringContaining("keys of the API v2") });
+  await fetch(`${etcd.client}/v3/kv/put`, { method: "POST", body: JSON.stringify({ key: btoa("b") }) });
+  expect(await server.cli(...command)).toMatchObject({ code: 0, err: expect.stringMatching(/warning: .* API v2/) });
+});
+
+async function startRedis(...more: string[]) {
+  const [port, busPort] = await freePorts(2);
+  const files = ["--dbfilename", `${port}.rdb`, "--cluster-config-file", `${port}.conf`];
+  const flags = ["--bind", "127.0.0.1", "--port", `${port}`, "--cluster-port", `${busPort}`, "--save", "", ...files];
+  const child = Bun.spawn(["redis-server", ...flags, ...more], { cwd: directory.path, stdout: "ignore" });
+  const client = await whenUp(() => respClient(`127.0.0.1:${port}`));
+  return {
+    port,
+    busPort,
+    ask: async (line: string) => plain(await client.command(...line.split(" "))),
+    load: (login: string, ...words: string[]) =>
+      server.cli("import", `redis://${login}127.0.0.1:${port}`, ...words, ...CHECKPOINT),
+    async [Symbol.asyncDispose]() {
+      client.close();
+      await child[Symbol.asyncDispose]();
+    },
+  };
 }
 
-test.skipIf(!hasEngines)("LevelDB", async () => {
-  const { ClassicLevel } = createRequire(`${ENGINES}/`)("classic-level");
-  const path = join(directory.path, "level");
-  const level = new ClassicLevel(path, { keyEncoding: "buffer", valueEncoding: "buffer" });
-  await level.batch(BYTES.map(([key, value]) => ({ type: "put", key, value })));
-  expect(await importIn(ENGINES, path)).toContain("stop the program that has it open");
-  await level.close();
-  expect(await importIn(ENGINES, path, "--bucket", "level")).toBe("3002 keys imported, 0 failed\n");
-  expect(await contents(server.database, "level")).toEqual(EXPECTED);
-});
+describe.skipIf(Bun.which("redis-server") === null)("Redis", () => {
+  const READER = "ACL SETUSER reader on >pw ~* +@read";
 
-test.skipIf(!hasEngines)("LMDB, with a named database", async () => {
-  const path = join(directory.path, "lmdb");
-  const binary = { encoding: "binary", keyEncoding: "binary" };
-  const root = createRequire(`${ENGINES}/`)("lmdb").open({ path, ...binary });
-  root.transactionSync(() => {
-    for (const [key, value] of BYTES) root.putSync(key, value);
+  test("a user with +@read can import", async () => {
+    await using redis = await startRedis();
+    for (const line of [READER, "SET a 1 PXAT 4102444800123"]) await redis.ask(line);
+    expect(await redis.load("reader:pw@", "--bucket", "reader", "--verify")).toMatchObject({ code: 0, err: "" });
+    expect(await contents(server.database, "reader")).toEqual(["a=1@4102444800123"]);
+    expect((await server.cli("import", `redis://reader:pw@127.0.0.1:${redis.port}/1`)).err).toContain("+select");
   });
-  root.openDB({ name: "inner", ...binary }).putSync(Buffer.from("a"), Buffer.from("1"));
-  await root.close();
-  expect(await importIn(ENGINES, path, "--bucket", "lmdb")).toMatch(
-    /3002 keys imported, 1 failed\n.*inner.*--source-database/,
-  );
-  expect(await contents(server.database, "lmdb")).toEqual(EXPECTED);
-  await importIn(ENGINES, path, "--bucket", "inner", "--source-database", "inner");
-  expect(await contents(server.database, "inner")).toEqual(["a=1"]);
+
+  test("a replica without its primary is refused if it is empty, and otherwise gets a warning", async () => {
+    const [closed] = await freePorts(1);
+    await using redis = await startRedis("--replicaof", "127.0.0.1", `${closed}`);
+    const down = expect.stringContaining("master_link_status is down");
+    expect(await redis.load("", "--verify")).toMatchObject({ code: 1, err: down });
+    await redis.ask(READER);
+    expect(await redis.load("reader:pw@")).toMatchObject({ code: 1, err: expect.stringContaining("has no keys") });
+    for (const line of ["REPLICAOF NO ONE", "SET a 1", `REPLICAOF 127.0.0.1 ${closed}`]) await redis.ask(line);
+    expect(await redis.load("", "--bucket", "stale")).toMatchObject({ code: 0, err: down });
+  });
+
+  test("a replica of a cluster is read", async () => {
+    const flags = ["--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0"];
+    await using primary = await startRedis(...flags);
+    await using replica = await startRedis(...flags);
+    await primary.ask("CLUSTER ADDSLOTSRANGE 0 16383");
+    await replica.ask(`CLUSTER MEET 127.0.0.1 ${primary.port} ${primary.busPort}`);
+    const follow = `CLUSTER REPLICATE ${await primary.ask("CLUSTER MYID")}`;
+    await whenUp(async () => expect(await replica.ask(follow)).toBe("OK"));
+    await whenUp(async () => expect(await primary.ask("SET a 1 PXAT 4102444800123")).toBe("OK"));
+    await replica.ask("READONLY");
+    await whenUp(async () => expect(await replica.ask("GET a")).toBe("1"));
+    expect(await replica.load("", "--bucket", "replica")).toMatchObject({ code: 0 });
+    expect(await contents(server.database, "replica")).toEqual(["a=1@4102444800123"]);
+    await replica.ask(READER);
+    expect(await replica.load("reader:pw@")).toMatchObject({ code: 1, err: expect.stringContaining("+readonly") });
+  });
 });
 
-test("a missing package, a foreign directory and a foreign server are explained", async () => {
-  const path = join(directory.path, "foreign");
-  mkdirSync(path);
-  expect((await server.cli("import", path)).err).toContain("without CURRENT");
-  writeFileSync(join(path, "CURRENT"), "");
-  expect((await server.cli("import", path)).err).toContain("npm install classic-level");
-  writeFileSync(join(path, "data.mdb"), "text");
-  expect((await server.cli("import", path)).err).toContain("data.mdb is not a file of LMDB");
+test("a foreign server is explained", async () => {
   expect((await server.cli("import", `etcd://${server.http}`)).err).toContain(
     "does not answer as the client port of etcd",
   );

@@ -28,6 +28,7 @@ const RANGE = z.object({
 });
 const LEASE = z.object({ TTL: z.string().default("0") });
 const LOGIN = z.object({ token: z.string() });
+const V2_KEYS = z.object({ node: z.object({ nodes: z.array(z.unknown()).min(1) }) });
 const REFUSAL = z.object({ code: z.int(), message: z.string() });
 
 export class EtcdSource implements KeySource {
@@ -63,6 +64,7 @@ export class EtcdSource implements KeySource {
     source.#cluster = header.cluster_id;
     source.#revision = header.revision;
     source.#keyCount = Number(count);
+    await source.#checkVersion2(header.revision);
     return source;
   }
 
@@ -106,6 +108,16 @@ export class EtcdSource implements KeySource {
 
   close(): void {}
 
+  /** The API v2 has a store of its own, which the API v3 does not show. */
+  async #checkVersion2(revision: string): Promise<void> {
+    if (!V2_KEYS.safeParse(await this.#fetch("v2/keys", null)).success) return;
+    const what = `${this.name} has keys of the API v2, which cannot be imported`;
+    const advice = "etcdctl migrate of etcd 3.4 converts them to v3";
+    // The first write of v3 makes revision 2.
+    if (revision === "1") throw new EnvelopeError("INVALID_ARGUMENT", `${what}, and none of v3 (${advice})`);
+    this.#options.note(`warning: ${what} (${advice})`);
+  }
+
   /** A lease that has ended has a negative time, so its keys have expired. */
   async #expiries(leases: ReadonlySet<string>): Promise<ReadonlyMap<string, number>> {
     const expiries = new Map<string, number>();
@@ -129,7 +141,7 @@ export class EtcdSource implements KeySource {
   }
 
   async #call<Answer>(path: string, body: object, schema: z.ZodType<Answer>, mayLogIn = true): Promise<Answer> {
-    const answer = await this.#post(path, body);
+    const answer = await this.#fetch(`v3/${path}`, body);
     const refusal = REFUSAL.safeParse(answer).data;
     if (refusal === undefined) {
       const parsed = schema.safeParse(answer);
@@ -147,14 +159,13 @@ export class EtcdSource implements KeySource {
     throw new EnvelopeError(refusal.code === OUT_OF_RANGE ? "HISTORY_GONE" : "UNAVAILABLE", message);
   }
 
-  /** Null if the answer is not JSON. */
-  async #post(path: string, body: object): Promise<unknown> {
+  /** GET without a body, otherwise POST. Null if the answer is not JSON. */
+  async #fetch(path: string, body: object | null): Promise<unknown> {
     const { host, isTls } = this.#address;
     const { authority: ca, certificate: cert, key } = this.#options.tls;
     try {
-      const response = await fetch(`${isTls ? "https" : "http"}://${host}/v3/${path}`, {
-        method: "POST",
-        body: JSON.stringify(body),
+      const response = await fetch(`${isTls ? "https" : "http"}://${host}/${path}`, {
+        ...(body === null ? {} : { method: "POST", body: JSON.stringify(body) }),
         headers: this.#token === null ? {} : { authorization: this.#token },
         redirect: "manual",
         signal: AbortSignal.timeout(TIMEOUT_MS),

@@ -6,8 +6,11 @@ import type { ImportInput } from "../import/options.ts";
 import { EtcdSource } from "./etcd-source.ts";
 import { openExportSource } from "./export-source.ts";
 import type { KeySource, SourceAddress, SourceOptions } from "./key-source.ts";
-import { openLevelDb, openLmdb } from "./library-sources.ts";
+import { openLevelDb } from "./leveldb-source.ts";
+import { lmdbMagicAt } from "./lmdb-format.ts";
+import { LmdbSource } from "./lmdb-source.ts";
 import { RedisSource } from "./redis-source.ts";
+import { sourceFile } from "./source-file.ts";
 
 const ADDRESS = /^([a-z][a-z0-9]*):\/\//i;
 const SCHEMES = new Map([
@@ -24,9 +27,9 @@ export function isDatabase(source: string): boolean {
   return ADDRESS.test(source) || isLevelDb(source) || isLmdb(source);
 }
 
-export function openSource(input: ImportInput, options: SourceOptions): Promise<KeySource> {
+export async function openSource(input: ImportInput, options: SourceOptions): Promise<KeySource> {
   const { file } = input;
-  if (isLmdb(file)) return openLmdb(file, options);
+  if (isLmdb(file)) return new LmdbSource(file, options);
   if (options.database !== null) throw new EnvelopeError("INVALID_ARGUMENT", "--source-database is for LMDB only");
   if (isLevelDb(file)) return openLevelDb(file, options);
   if (ADDRESS.test(file)) return openServer(file, options);
@@ -37,7 +40,11 @@ export function openSource(input: ImportInput, options: SourceOptions): Promise<
     throw new EnvelopeError("INVALID_ARGUMENT", `${file.replace(/.*@/, "")} does not exist; a source is ${sources}`);
   }
   if (found?.isDirectory() === true) {
-    throw new EnvelopeError("MISSING_FILE", `${file} is a directory without CURRENT (LevelDB) or data.mdb (LMDB)`);
+    const what = `${file} is a directory without CURRENT (LevelDB) or data.mdb (LMDB)`;
+    throw new EnvelopeError(
+      "MISSING_FILE",
+      `${what}; Redis and etcd are imported from a running server, by its address`,
+    );
   }
   return openExportSource(input, options);
 }
@@ -47,7 +54,8 @@ function isLevelDb(path: string): boolean {
 }
 
 function isLmdb(path: string): boolean {
-  return existsSync(join(path, "data.mdb")) || (/\.l?mdb$/.test(path) && existsSync(path));
+  if (existsSync(join(path, "data.mdb"))) return true;
+  return existsSync(path) && statSync(path).isFile() && lmdbMagicAt(sourceFile(path).read(0, 32)) !== null;
 }
 
 function openServer(text: string, options: SourceOptions): Promise<KeySource> {

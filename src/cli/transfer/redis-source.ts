@@ -1,5 +1,6 @@
 /**
- * Reads the strings of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica will do.
+ * Reads the strings of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica will do,
+ * and so will a user with +@read, who may send neither PING nor INFO.
  * A cursor is valid only in the process that gave it, so a position contains the server's run id.
  */
 import { type Reply, replyText } from "../../client/reply.ts";
@@ -9,13 +10,23 @@ import { parseTarget } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { shownKey } from "./escaped-bytes.ts";
 import type { KeyEntry } from "./key-entry.ts";
-import { type KeyBatch, type KeySource, LOGIN_ADVICE, type SourceAddress, type SourceOptions } from "./key-source.ts";
+import {
+  type KeyBatch,
+  type KeySource,
+  LOGIN_ADVICE,
+  type SourceAddress,
+  type SourceOptions,
+  whyTooLong,
+} from "./key-source.ts";
 
 const SCAN_KEYS = "1000";
 const BATCH_BYTES = 16 * 1024 * 1024;
-/** No node accepts a longer value. */
-const VALUE_BYTES_MAX = 48 * 1024 * 1024;
 const END = "end";
+/** Commands that the category @read lacks, by the refusal that their absence causes. */
+const RIGHT_ADVICE = new Map([
+  ["SELECT NOPERM", "a database other than 0 needs the right +select"],
+  ["GET MOVED", "a replica of a cluster needs the right +readonly, and slots must not move during the import"],
+]);
 
 export class RedisSource implements KeySource {
   readonly name: string;
@@ -50,7 +61,7 @@ export class RedisSource implements KeySource {
   }
 
   async whyStale(position: string): Promise<string | null> {
-    if (this.#runId === "") return "the server does not report its run_id in INFO";
+    if (this.#runId === "") return "the server does not report its run_id in INFO to this user";
     return position.startsWith(`${this.#runId}:`) ? null : "the server has been restarted, which changes its cursors";
   }
 
@@ -83,15 +94,49 @@ export class RedisSource implements KeySource {
   async #greet({ user, password, path }: SourceAddress, note: SourceOptions["note"]): Promise<void> {
     if (password !== "") await this.#ask("AUTH", ...(user === "" ? [] : [user]), password);
     const database = Number(path);
-    await (database === 0 ? this.#ask("PING") : this.#ask("SELECT", String(database)));
-    const info = replyText(await this.#send("INFO")) ?? "";
+    if (database !== 0) await this.#ask("SELECT", String(database));
+    const info = await this.#info();
     this.#runId = /^run_id:(\w+)/m.exec(info)?.[1] ?? "";
-    this.#tellsExpiry = (await this.#send("PEXPIRETIME", this.#prefix)).kind === "integer";
-    for (const [, number, keys] of info.matchAll(/^db(\d+):keys=(\d+)/gm)) {
-      if (Number(number) === database) this.#keyCount = Number(keys);
-      else if (path === "") note(`database ${number} has ${keys} keys too: import ${this.name}/${number} for them`);
+    if (/^(cluster_enabled:1|mode:cluster)/m.test(info)) {
+      note("this is one node of a Redis Cluster: import from each primary, or from one replica of each");
+      // Without this, a replica redirects every read to its primary.
+      await this.#send("READONLY");
     }
-    if (/^cluster_enabled:1/m.test(info)) note("this is one node of a Redis Cluster: import from each primary");
+    const probe = await this.#send("PEXPIRETIME", this.#prefix);
+    this.#tellsExpiry = probe.kind === "integer" || (probe.kind === "error" && probe.code === "MOVED");
+    const counts = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, number, keys]) => [
+      Number(number),
+      Number(keys),
+    ]);
+    this.#keyCount = counts.find(([number]) => number === database)?.[1] ?? 0;
+    for (const [number, keys] of path === "" || this.#keyCount === 0 ? counts : []) {
+      if (number === database) continue;
+      const command = `import ${this.name.replace(/\/\d+$/, "")}/${number} --bucket ${number}`;
+      note(`database ${number} has ${keys} keys too: ${command} copies them into a bucket of their own`);
+    }
+    await this.#checkReplica(info, note);
+  }
+
+  /** The lines of INFO. If that is refused, those fields that HELLO has, which every user may send. */
+  async #info(): Promise<string> {
+    const info = await this.#send("INFO");
+    if (info.kind !== "error") return replyText(info) ?? "";
+    const hello = await this.#send("HELLO", "2");
+    const words = hello.kind === "array" ? hello.items.map(replyText) : [];
+    return words.map((word, i) => `${word}${i % 2 === 0 ? ":" : "\n"}`).join("");
+  }
+
+  /** A replica answers from what it has, even if that is nothing because it has never reached its primary. */
+  async #checkReplica(info: string, note: SourceOptions["note"]): Promise<void> {
+    // INFO calls a replica "slave", so the second form is from HELLO.
+    const isDown = /^master_link_status:down/m.test(info);
+    if (!isDown && !/^role:replica/m.test(info)) return;
+    const link = isDown ? "down" : "unknown without the right +info";
+    const state = `${this.name} is a replica whose master_link_status is ${link}`;
+    if (replyText(await this.#send("DBSIZE")) === "0") {
+      throw new EnvelopeError("UNAVAILABLE", `${state}, and it has no keys: import from the primary`);
+    }
+    note(`warning: ${state}, so its keys may be out of date`);
   }
 
   /** Asks for the lengths first, so that a batch is limited in bytes. */
@@ -114,16 +159,15 @@ export class RedisSource implements KeySource {
 
   /** The entry, a problem, or null if the key has gone since the scan. */
   async #read(key: Uint8Array, length: number): Promise<KeyEntry | string | null> {
-    if (length > VALUE_BYTES_MAX) return `${shownKey(key)}: its ${length} bytes are more than a value can have`;
-    const [value, life] = await Promise.all([
-      this.#send("GET", key),
-      this.#ask(this.#tellsExpiry ? "PEXPIRETIME" : "PTTL", key),
-    ]);
+    const tooLong = whyTooLong(length);
+    if (tooLong !== null) return `${shownKey(key)}: ${tooLong}`;
+    const askLife = this.#tellsExpiry ? "PEXPIRETIME" : "PTTL";
+    const [value, life] = await Promise.all([this.#send("GET", key), this.#send(askLife, key)]);
     if (value.kind === "error" && value.code === "WRONGTYPE") {
       return `${shownKey(key)}: a ${replyText(await this.#ask("TYPE", key))}; only strings can be imported`;
     }
-    const ms = Number(replyText(life));
     const checked = this.#checked("GET", value);
+    const ms = Number(replyText(this.#checked(askLife, life)));
     if (checked.kind !== "bytes" || ms === -2) return null;
     return { key, value: checked.bytes, expiryMs: ms < 0 ? 0 : this.#tellsExpiry ? ms : Date.now() + ms };
   }
@@ -141,6 +185,8 @@ export class RedisSource implements KeySource {
   #checked(command: string, reply: Reply): Reply {
     if (reply.kind !== "error") return reply;
     const refusal = `${this.name} refuses ${command}: ${reply.code} ${reply.message}`;
+    const advice = RIGHT_ADVICE.get(`${command} ${reply.code}`);
+    if (advice !== undefined) throw new EnvelopeError("UNAVAILABLE", `${refusal} (${advice})`);
     if (command !== "AUTH" && reply.code !== "NOAUTH") throw new EnvelopeError("UNAVAILABLE", refusal);
     throw new EnvelopeError("BAD_CREDENTIALS", `${refusal} (${LOGIN_ADVICE})`);
   }

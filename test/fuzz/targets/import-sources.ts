@@ -1,0 +1,137 @@
+/** The files of LevelDB and LMDB. Checksums are computed after the mutation, or the decoders behind them would never be reached. */
+
+import { checksumOf, logVersions, readManifest, tableVersions } from "../../../src/cli/transfer/leveldb-format.ts";
+import { leavesOf, readSnapshot } from "../../../src/cli/transfer/lmdb-format.ts";
+import { expandSnappy } from "../../../src/cli/transfer/snappy.ts";
+import { readerOf, type SourceFile } from "../../../src/cli/transfer/source-file.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes.ts";
+import type { Random } from "../../../src/core/random.ts";
+import { chanceBytes } from "../mutation.ts";
+import { type FuzzTarget, nearly } from "../target.ts";
+
+const REFUSALS = ["CORRUPTION", "INVALID_ARGUMENT"] as const;
+const PAGE_BYTES = 256;
+
+function fileOf(bytes: Uint8Array): SourceFile {
+  return { path: "input", size: () => bytes.length, read: (offset, count) => bytes.subarray(offset, offset + count) };
+}
+
+const join = (...parts: (Uint8Array | number[])[]) => concatBytes(parts.map((part) => Uint8Array.from(part)));
+const fixed = (value: number, byteCount: number) =>
+  Array.from({ length: byteCount }, (_, i) => Math.floor(value / 256 ** i) & 255);
+const varint = (value: number): number[] => (value < 128 ? [value] : [(value & 127) | 128, ...varint(value >> 7)]);
+const slice = (bytes: Uint8Array) => join(varint(bytes.length), bytes);
+const some = (random: Random) => chanceBytes(random.between(1, 20), random);
+const storedKey = (random: Random) => join(some(random), [random.below(2)], fixed(random.u32(), 7));
+
+function logOf(record: Uint8Array): Uint8Array {
+  return join(fixed(checksumOf(join([1], record)), 4), fixed(record.length, 2), [1], record);
+}
+
+/** Mutates either the content, or the file around it. */
+function framed(content: (random: Random) => Uint8Array, frame: (bytes: Uint8Array) => Uint8Array) {
+  return (random: Random) =>
+    random.chance(0.6) ? frame(nearly(content, random)) : nearly((again) => frame(content(again)), random);
+}
+
+function tableOf(block: Uint8Array): Uint8Array {
+  const stored = (bytes: Uint8Array) => join(bytes, [0], fixed(checksumOf(join(bytes, [0])), 4));
+  const place = join([0], varint(block.length));
+  const index = join([0, 9, place.length, 255, 1], fixed(0, 7), place, fixed(0, 4), fixed(1, 4));
+  const places = join(place, varint(block.length + 5), varint(index.length));
+  const magic = Uint8Array.fromHex("57fb808b247547db");
+  return join(stored(block), stored(index), places, fixed(0, 40 - places.length), magic);
+}
+
+/** A branch over two leaves, with a plain value, one on its own page, and several values of one key. */
+function lmdbOf(random: Random): Uint8Array {
+  const version = random.between(1, 2);
+  const headerBytes = 8 + 8 * version;
+  const base = version === 1 ? 0 : headerBytes;
+  const header = (number: number, flags: number, count: number) =>
+    join(fixed(number, headerBytes - 8), [0, 0, flags, 0], fixed(headerBytes - base + 2 * count, 2), [0, 0]);
+  const node = (size: number, flags: number, key: string, data: Uint8Array = EMPTY_BYTES) =>
+    join(fixed(size, 4), fixed(flags, 2), fixed(key.length, 2), utf8(key), data, fixed(0, data.length % 2));
+  const page = (number: number, flags: number, ...nodes: Uint8Array[]) => {
+    const offsets = nodes.map((_, i) => headerBytes - base + 2 * nodes.length + join(...nodes.slice(0, i)).length);
+    return join(header(number, flags, nodes.length), ...offsets.map((offset) => fixed(offset, 2)), ...nodes);
+  };
+  const mark = join(Uint8Array.fromHex("dec0efbe"), fixed(version, 20), fixed(PAGE_BYTES, 48));
+  const meta = (number: number) =>
+    join(header(number, 8, 0), mark, fixed(0, 6), fixed(2, 26), fixed(4, 8), fixed(2, 16), fixed(number, 8));
+  const value = some(random);
+  const several = page(0, 0x42, node(0, 0, "v1"), node(0, 0, "v2"));
+  const pages = [
+    meta(0),
+    meta(1),
+    page(2, 1, node(3, 0, ""), node(4, 0, "cc")),
+    page(3, 2, node(value.length, 0, "aa", value), node(200, 1, "bb", join(fixed(5, 8)))),
+    page(4, 2, node(several.length, 4, "cc", several)),
+    header(5, 4, 0),
+  ];
+  const file = new Uint8Array(PAGE_BYTES * pages.length);
+  for (const [i, one] of pages.entries()) file.set(one, i * PAGE_BYTES);
+  return file;
+}
+
+export const IMPORT_SOURCES: readonly FuzzTarget[] = [
+  {
+    name: "snappy",
+    refusals: REFUSALS,
+    make: (random) =>
+      nearly(
+        () => join([3 + 4 + 9 + 5, 2 << 2, 1, 2, 3], [1, 3], [(8 << 2) | 2, 1, 0], [(4 << 2) | 3, 7, 0, 0, 0]),
+        random,
+      ),
+    take: (input) => expandSnappy(readerOf(input, fileOf(input), 0)).length,
+  },
+  {
+    name: "leveldb-log",
+    refusals: REFUSALS,
+    make: framed(
+      (random) =>
+        join(fixed(7, 8), fixed(2, 4), [1], slice(some(random)), slice(some(random)), [0], slice(some(random))),
+      logOf,
+    ),
+    take: (input) => [...logVersions(fileOf(input), () => undefined)].length,
+  },
+  {
+    name: "leveldb-manifest",
+    refusals: REFUSALS,
+    make: framed(
+      (random) => join([2, 3, 9, 0, 6, 0, 4, 7, 1, 5, 99], slice(storedKey(random)), slice(storedKey(random))),
+      logOf,
+    ),
+    take: (input) => readManifest(fileOf(input), () => undefined).tables.length,
+  },
+  {
+    name: "leveldb-table",
+    refusals: REFUSALS,
+    make: framed((random) => {
+      const entries = [0, 1, 1].map((shared) => {
+        const [key, value] = [storedKey(random), some(random)];
+        return join([shared, key.length, value.length], key, value);
+      });
+      return join(...entries, fixed(0, 4), fixed(1, 4));
+    }, tableOf),
+    take: (input) => [...tableVersions(fileOf(input), input.length, EMPTY_BYTES)].length,
+  },
+  {
+    name: "lmdb",
+    refusals: REFUSALS,
+    make: (random) => {
+      const file = lmdbOf(random);
+      if (random.chance(0.2)) return nearly(() => file, random);
+      // Changes in place keep the pages where they are.
+      for (let left = random.below(4); left > 0; left--) {
+        file[PAGE_BYTES * random.below(6) + random.below(random.chance(0.7) ? 64 : 160)] =
+          random.below(256) >> random.below(8);
+      }
+      return file;
+    },
+    take: (input) => {
+      const snapshot = readSnapshot(fileOf(input));
+      return Array.from(leavesOf(snapshot, snapshot.main), (leaf) => leaf.value()).length;
+    },
+  },
+];
