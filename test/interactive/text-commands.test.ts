@@ -1,6 +1,7 @@
 /** BEGIN, COMMIT, ROLLBACK, LOCK, RANGE and LOCKS, and MULTI over buckets, on a node with four shards. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { connect, type Transaction } from "../../src/client.ts";
+import * as bytes from "../../src/core/bytes.ts";
 import { open } from "../../src/embedded.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
@@ -22,6 +23,30 @@ test("a tracking client does not keep what it has read inside a transaction", as
   await peer.ask("HELLO 3", "CLIENT TRACKING ON", "BEGIN", "SET cached uncommitted");
   peer.send("GET cached", "ROLLBACK");
   expect(await peer.take(2)).toEqual(["uncommitted", "> invalidate cached"]);
+});
+
+test.each(["", " REV"])("RANGE%s looks at each own write of a transaction about once", async (direction) => {
+  using peer = new RespPeer(Number(address.split(":")[1]));
+  const keys = Array.from(
+    { length: 1500 },
+    (_, i) => `own${direction.trim()}:${String((i * 7) % 1500).padStart(4, "0")}`,
+  );
+  const prefix = keys[0].split(":")[0];
+  await peer.ask(...keys.filter((_, i) => i % 10 === 0).map((key) => `SET ${key} stored`), "BEGIN");
+  await peer.ask(...keys.slice(0, 1000).map((key) => `SET ${key} own`), `RANGE ${prefix}: LIMIT 1`);
+  await peer.ask(...keys.slice(1000).map((key) => `SET ${key} own`), `DEL ${keys[10]} ${keys[11]}`);
+  using comparisons = spyOn(bytes, "compareBytes");
+  const found = [];
+  for (let after = ""; after !== " AFTER nil"; ) {
+    const [last, ...page] = (await peer.ask(`RANGE ${prefix}: LIMIT 10${direction}${after}`)).trim().split(" ");
+    found.push(...page);
+    expect(last).toMatch(/^(own|nil)/);
+    after = ` AFTER ${last}`;
+  }
+  const expected = keys.toSpliced(10, 2).sort();
+  expect(found).toEqual((direction === "" ? expected : expected.reverse()).flatMap((key) => [key, "own"]));
+  await peer.ask("ROLLBACK");
+  expect(comparisons.mock.calls.length).toBeWithin(1, 100 * keys.length);
 });
 
 test("commands on keys are answered at once and take effect at COMMIT", async () => {

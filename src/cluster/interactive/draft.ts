@@ -6,6 +6,7 @@ import { errorResult, type Result, type StampedResult } from "../../record/resul
 import { type Transaction, transactionKeys, type TransactionOperation } from "../../record/transaction-format.ts";
 import { type BucketKey, type Host, KEY_COST_BYTES, nameOf } from "./host.ts";
 import type { OwnWrites } from "./range-page.ts";
+import { WrittenKeys } from "./written-keys.ts";
 
 const BUCKETS_MAX = 256;
 /** Counted for a result besides its value; enough for an error. */
@@ -17,8 +18,9 @@ const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was 
 export class Draft {
   readonly #host: Host;
   readonly #workspace: Workspace;
-  /** The keys of all writing operations, whether they have changed them or not. */
-  readonly #written = new Map<string, BucketKey>();
+  /** The keys of all writing operations, whether they have changed them or not: their names, and by bucket. */
+  readonly #writtenNames = new Set<string>();
+  readonly #written = new Map<string, WrittenKeys>();
   readonly #buckets = new Set<string>();
   #loadedBytes = 0;
 
@@ -88,7 +90,7 @@ export class Draft {
 
   writesIn(bucket: string, metadataOnly: boolean): OwnWrites {
     return {
-      keys: [...this.#written.values()].filter((one) => one.bucket === bucket).map(({ key }) => key),
+      keys: this.#writtenIn(bucket),
       entryOf: (key) => {
         const found = this.#workspace.execute(bucket, { kind: "read", key, metadataOnly });
         return found.kind === "version" ? { key, expiryMs: found.expiryMs, value: found.value.slice() } : null;
@@ -100,12 +102,20 @@ export class Draft {
     return [...this.#workspace.writes()];
   }
 
+  #writtenIn(bucket: string): WrittenKeys {
+    const keys = this.#written.get(bucket) ?? new WrittenKeys();
+    this.#written.set(bucket, keys);
+    return keys;
+  }
+
   #run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Result {
     if (operation.kind === "read") return this.#workspace.execute(bucket, operation);
     const { coordinator, node } = this.#host;
     for (const key of keysOf(bucket, operation)) {
       onWrite(key);
-      this.#written.set(nameOf(key), key);
+      const name = nameOf(key);
+      if (!this.#writtenNames.has(name)) this.#writtenIn(key.bucket).add(key.key);
+      this.#writtenNames.add(name);
     }
     const { expiryMs, key } = operation;
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key));

@@ -1,5 +1,5 @@
 /** One page of a scan inside a transaction: the entries of all shards at its moment, under its own writes. Main thread only. */
-import { byteString, compareBytes } from "../../core/bytes.ts";
+import { compareBytes } from "../../core/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import type { EntriesResult, ScanEntry } from "../../record/result.ts";
 import type { Steps } from "../commit/steps.ts";
@@ -8,13 +8,14 @@ import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
 import type { PageWish } from "./interactive.ts";
 import type { ReadSet } from "./read-set.ts";
+import type { WrittenKeys } from "./written-keys.ts";
 
 const PAGE_ENTRIES_MAX = 512;
 const PAGE_BYTES_MAX = 256 * 1024;
 
 /** The keys of the bucket that the transaction may have changed. */
 export interface OwnWrites {
-  readonly keys: readonly Uint8Array[];
+  readonly keys: WrittenKeys;
   /** Null: the key is absent. */
   entryOf(key: Uint8Array): ScanEntry | null;
 }
@@ -23,8 +24,9 @@ export interface OwnWrites {
 export function* rangePage(reads: ReadSet, bucket: BucketRef, wish: PageWish, own: OwnWrites): Steps<EntriesResult> {
   const view = yield* reads.view();
   const limit = Math.min(wish.limit === 0 ? PAGE_ENTRIES_MAX : wish.limit, PAGE_ENTRIES_MAX);
-  for (let rest = { ...wish, limit }; ; ) {
-    const { stored, frontier } = yield* storedEntries(view, bucket, rest);
+  // After a page that the transaction has deleted entirely, more of the kind may follow, so the next ones are full.
+  for (let rest = { ...wish, limit }, fetchCount = limit; ; fetchCount = PAGE_ENTRIES_MAX) {
+    const { stored, frontier } = yield* storedEntries(view, bucket, { ...rest, limit: fetchCount });
     const { entries, last = frontier } = merged(upTo(rest, frontier), stored, own);
     const covered = upTo(rest, last);
     const isCovered = rangeTest(covered);
@@ -71,20 +73,35 @@ function merged(
   stored: readonly ScanEntry[],
   own: OwnWrites,
 ): { entries: readonly ScanEntry[]; last?: Uint8Array } {
-  const isInside = rangeTest(wish);
-  const order = orderOf(wish);
-  const sources = new Map<string, { readonly key: Uint8Array; readonly entry?: ScanEntry }>();
-  for (const entry of stored) if (isInside(entry.key)) sources.set(byteString(entry.key), { key: entry.key, entry });
-  for (const key of own.keys) if (isInside(key)) sources.set(byteString(key), { key });
   const entries: ScanEntry[] = [];
   let byteCount = 0;
-  for (const { key, entry = own.entryOf(key) } of [...sources.values()].sort((a, b) => order(a.key, b.key))) {
+  for (const { key, entry = own.entryOf(key) } of inOrder(wish, stored, own)) {
     if (entry === null) continue;
     entries.push(entry);
     byteCount += key.length + entry.value.length;
     if (entries.length === wish.limit || byteCount >= PAGE_BYTES_MAX) return { entries, last: key };
   }
   return { entries };
+}
+
+/** A written key takes the place of the stored one, and has no entry yet. */
+function* inOrder(
+  wish: PageWish,
+  stored: readonly ScanEntry[],
+  own: OwnWrites,
+): Generator<{ readonly key: Uint8Array; readonly entry?: ScanEntry }> {
+  const isInside = rangeTest(wish);
+  const order = orderOf(wish);
+  const entries = stored.filter(({ key }) => isInside(key)).sort((a, b) => order(b.key, a.key));
+  const { low, high } = keyBounds(wish.prefix, wish.lower, wish.upper);
+  for (const key of own.keys.between(low, high, wish.isReverse)) {
+    while (entries.length > 0 && order(entries.at(-1)!.key, key) <= 0) {
+      const entry = entries.pop()!;
+      if (order(entry.key, key) < 0) yield { key: entry.key, entry };
+    }
+    yield { key };
+  }
+  for (const entry of entries.reverse()) yield { key: entry.key, entry };
 }
 
 function upTo(wish: PageWish, key: Uint8Array | null): PageWish {
