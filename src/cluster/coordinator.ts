@@ -7,7 +7,7 @@ import type { Interest } from "../record/notice-format.ts";
 import type { Publication } from "./changes/changes-frame-format.ts";
 import type { NoticeListener } from "./changes/notice-streams.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
-import type { Bulk, LockedWork } from "./commit/job.ts";
+import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { LockReport } from "./commit/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import type { Features } from "./features.ts";
@@ -192,8 +192,8 @@ export interface Coordinator {
   ): void;
   /** As `transact`, for a command on any number of keys. The connection must have no other operation under way. */
   transactBulk(ordering: Ordering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void;
-  /** Locks keys, runs a function over their values and commits its writes. Result: that of the function, or an error. */
-  transactLocked(ordering: Ordering, work: LockedWork, waiter: Waiter, tag: number): void;
+  /** Locks keys or whole buckets, runs a function and commits its writes. Result: that of the function, or an error. */
+  transactLocked(ordering: Ordering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void;
   readonly interactive: Interactive;
   /** The locks of two-phase commits in all shards and the operations that wait for them, or the error of a shard. */
   locks(done: (reports: readonly LockReport[] | Result) => void): void;

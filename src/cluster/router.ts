@@ -9,7 +9,15 @@ import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-
 import { SYNC } from "../record/durability.ts";
 import { encodeTransaction, type Transaction, transactionKeys } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
-import { type Bulk, isUnlogged, lockedJob, type LockedWork, ownedTransaction, transactionJob } from "./commit/job.ts";
+import {
+  type BucketWork,
+  type Bulk,
+  isUnlogged,
+  lockedJob,
+  type LockedWork,
+  ownedTransaction,
+  transactionJob,
+} from "./commit/job.ts";
 import { inKeyOrder } from "./commit/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
 import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./coordinator.ts";
@@ -144,7 +152,8 @@ export class Router {
     this.commits.runBulk(ordering, bucket, bulk, (result) => waiter.resolve(tag, result));
   }
 
-  transactLocked(ordering: ConnectionOrdering, work: LockedWork, waiter: Waiter, tag: number): void {
+  transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
+    if ("prepare" in work) return this.commits.runBucketWork(ordering, work, (result) => waiter.resolve(tag, result));
     if (this.keyUse.isOn) for (const one of work.keys) this.keyUse.count(one.bucket, rangeOf(one.key), one.isExclusive);
     inKeyOrder(
       ordering,

@@ -84,6 +84,12 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
   readonly #exclusive = new Map<number, Owner[]>();
   readonly #withRanges = new Set<Owner>();
 
+  /** Whether an owner has locked a whole bucket. */
+  get hasWholeBucket(): boolean {
+    const isWhole = ({ low, high }: LockedRange): boolean => low.length === 0 && high === null;
+    return this.#withRanges.values().some(({ claim }) => claim.lock!.ranges.some(isWhole));
+  }
+
   add(owner: Owner): void {
     const { areExclusive, hashes, lock } = owner.claim;
     // Shared by all its keys. A list of one owner is never changed.

@@ -12,9 +12,10 @@ import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
 import { Feature } from "../features.ts";
 import { ABANDONED, type ConnectionOrdering } from "../operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
+import { runBucketWork } from "./bucket-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
 import { runJob } from "./job-steps.ts";
-import type { Bulk, CommitJob } from "./job.ts";
+import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 
 /** From the third attempt on. */
@@ -64,6 +65,12 @@ export class Commits {
     const isUnlogged = bulk.operationAt(0).kind === "read";
     const steps = (attempt: Attempt): Steps<Ending> => runBulk(attempt, bucket, bulk);
     const task = { buckets: new Set([bucket.name]), keyCount: bulk.count, isUnlogged, options: undefined, steps };
+    runSteps(this.#dispatcher, this.#run(ordering, task, answer));
+  }
+
+  runBucketWork(ordering: ConnectionOrdering, work: BucketWork, answer: (result: Result) => void): void {
+    const steps = (attempt: Attempt): Steps<Ending> => runBucketWork(attempt, work);
+    const task = { buckets: work.buckets, keyCount: 0, isUnlogged: false, options: undefined, steps };
     runSteps(this.#dispatcher, this.#run(ordering, task, answer));
   }
 

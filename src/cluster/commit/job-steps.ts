@@ -26,13 +26,20 @@ export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
     parts.length,
     parts.reduce((sum, { byteCount }) => sum + Math.min(byteCount, attempt.partBytesMax), 0),
   );
+  return yield* commitPlan(attempt, plan, job);
+}
+
+/** The attempt may have earlier parts, which write nothing. */
+export function* commitPlan(attempt: Attempt, plan: Plan, job: CommitJob): Steps<Ending> {
+  const { parts } = plan;
   const refusal = (yield* attempt.lock(parts)) ?? (job.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
   const result = yield* evaluateJob(attempt, plan, job);
   if (job.isUnlogged) return done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
-  const isStaged = parts.length > 1 && byteCount > Math.min(DECISION_BYTES_MAX, attempt.partBytesMax);
+  const isStaged =
+    parts.some(({ number }) => number > 0) && byteCount > Math.min(DECISION_BYTES_MAX, attempt.partBytesMax);
   return (isStaged ? yield* attempt.stage(parts) : null) ?? (yield* attempt.decide(result));
 }
 

@@ -40,6 +40,14 @@ export interface LockedWork {
   run(workspace: Workspace): Result;
 }
 
+/** Work that reads while no other transaction can write to its buckets (bucket-steps.ts). */
+export interface BucketWork {
+  /** Their names. */
+  readonly buckets: ReadonlySet<string>;
+  /** Gives what is to be committed, with a bucket in each item, or null to give up. It may be called again. */
+  prepare(done: (transaction: Transaction | null) => void): void;
+}
+
 /** One command on very many keys: only reads, or only plain puts and deletes. */
 export interface Bulk {
   readonly count: number;

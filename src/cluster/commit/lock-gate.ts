@@ -245,6 +245,8 @@ export class LockGate {
     const isEarlier = (other: Parked): boolean => other.number < number;
     // Its following parts will pass the queue, so it waits for all of it.
     if (manner === Manner.first) return this.#parked.owners.values().some(isEarlier);
+    // The queue waits for the lock on a bucket, whose later parts may wait for this hold's parts in other shards.
+    if (work.kind === "call" && this.#table.held.hasWholeBucket) return false;
     return this.#parked.conflict(claim, isEarlier) !== undefined;
   }
 
