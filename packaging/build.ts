@@ -162,7 +162,8 @@ async function buildThreads(): Promise<void> {
 async function buildProgram(): Promise<void> {
   await buildThreads();
   const outfile = join(ROOT, "dist/envelopedb");
-  const compile = { outfile };
+  // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
+  const compile = { outfile, autoloadBunfig: false };
   await Bun.build({ entrypoints: [join(ROOT, "src/main.ts")], target: "bun", compile, minify: true });
   process.stdout.write(`${outfile}\n`);
 }

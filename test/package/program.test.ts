@@ -1,6 +1,6 @@
 /** The compiled program in an empty folder, without node_modules: a node with threads, a cluster, the command line. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { copyFileSync, readdirSync } from "node:fs";
+import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { follow, freeBasePort } from "../cli/followed-cluster.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
@@ -66,3 +66,12 @@ test("simulations run on threads too", () => {
   const { code, out } = run(["./envelopedb", "sim", "cluster", "--seeds", "2", "--parallel"], folder);
   expect({ code, out }).toMatchObject({ code: 0 });
 }, 120_000);
+
+test("it runs no preload of a bunfig.toml in the current directory, and reads .env there", () => {
+  const other = temporaryProject();
+  writeFileSync(join(other, "bunfig.toml"), 'preload = ["./foreign.ts"]\n');
+  writeFileSync(join(other, "foreign.ts"), 'console.log("foreign code");\n');
+  writeFileSync(join(other, ".env"), "ENVELOPEDB_SHARDS=many\n");
+  expect(run([join(folder, "envelopedb"), "version"], other).out).toStartWith("envelopedb ");
+  expect(JSON.stringify(run([join(folder, "envelopedb"), "node"], other))).toContain("from ENVELOPEDB_SHARDS");
+});
