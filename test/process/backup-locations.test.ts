@@ -1,7 +1,10 @@
 /** Backups to a local S3 server (s3rver) behind a gate that injects its failures, and to a disk without room. */
 import { afterAll, beforeAll, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
+import { writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import { join } from "node:path";
 import S3rver from "s3rver";
+import { s3Settings } from "../../src/cli/backup/s3-settings.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../cli/run-main.ts";
 import { cli, contents, serve, type Served } from "../transfer/served-database.ts";
@@ -82,9 +85,80 @@ test.each([
   [301, "PermanentRedirect", "--s3-region"],
   [400, "AuthorizationHeaderMalformed", "--s3-region"],
   [507, "XMinioStorageFull", "there is no room"],
-])("%d %s says what to do", async (status, code, advice) => {
-  fault = (_, response) => response.writeHead(status).end(`<Error><Code>${code}</Code><Message>no</Message></Error>`);
-  expect((await withServer("backup", "s3://safe/refused")).err).toContain(advice);
+  [301, "", "--s3-region"],
+  [403, "", "access is denied"],
+  [413, "", "too large"],
+  [400, "KMS.DisabledException", "KMS key"],
+  [400, "SomethingNew", "400 SomethingNew"],
+])("%d %s says what to do, and is not retried", async (status, code, advice) => {
+  let count = 0;
+  const body = code === "" ? "<html><hr>no</html>" : `<Error><Code>${code}</Code><Message>no</Message></Error>`;
+  fault = (_, response) => ++count && response.writeHead(status).end(body);
+  expect((await withServer("backup", "s3://safe/refused", "--give-up-after", "1s")).err).toContain(advice);
+  expect(count).toBe(1);
+});
+
+test("a transfer may be slow, but not silent", async () => {
+  const id = "20300131T120000.000Z-abcd";
+  const pieces = [
+    "<ListBucketResult>",
+    "<Contents>",
+    `<Key>backups/${id}.json</Key>`,
+    "</Contents>",
+    "</ListBucketResult>",
+  ];
+  const trickle = async (response: ServerResponse) => {
+    for (const piece of pieces) await Bun.sleep(600).then(() => response.write(piece));
+    response.end();
+  };
+  fault = ({ url }, response) => url.includes("list-type") && trickle(response);
+  expect((await s3("backup", "list", "s3://safe", "--give-up-after", "0s")).out).toContain(`${id}.json is missing`);
+  fault = ({ url }, response) => url.includes("list-type") && response.write(pieces[0]);
+  expect(await s3("backup", "list", "s3://safe", "--give-up-after", "0s")).toMatchObject(refusal("no answer"));
+  let held = 0;
+  fault = (incoming, response) =>
+    Number(incoming.headers["content-length"]) > 100_000 &&
+    ++held &&
+    Bun.sleep(2_500).then(() => incoming.resume().on("end", () => response.end()));
+  expect((await withServer("backup", "s3://safe/slow", "--give-up-after", "0s")).code).toBe(0);
+  expect(held).toBeGreaterThan(0);
+});
+
+test("a backup that the listing does not find fails", async () => {
+  for (const prefix of ["a\\b", "./a", "a/../b", ".."]) {
+    expect(await withServer("backup", `s3://safe/${prefix}`)).toMatchObject({ code: 2, out: "" });
+  }
+  fault = ({ url }, response) => url.includes("backups%2F") && response.end("<ListBucketResult></ListBucketResult>");
+  expect(await withServer("backup", "s3://safe/unlisted")).toMatchObject(refusal("the listing does not show it"));
+});
+
+test("exported credentials win over those of .env, and further variables count where nothing else is set", async () => {
+  using folder = temporaryDirectory();
+  writeFileSync(join(folder.path, ".env"), "S3_ACCESS_KEY_ID=file\nS3_SECRET_ACCESS_KEY=file\nS3_SESSION_TOKEN=file\n");
+  const signedWith = async (env: object, ...flags: string[]) => {
+    let seen = "";
+    fault = ({ headers }, response) => {
+      const [, key, region] = /=(\w+)\/\d+\/([\w-]+)/.exec(headers.authorization);
+      seen = [key, region, headers["x-amz-security-token"]].join();
+      return response.end("<ListBucketResult></ListBucketResult>");
+    };
+    const main = join(import.meta.dir, "../../src/main.ts");
+    await Bun.spawn([process.execPath, main, "backup", "list", "s3://safe", ...flags], {
+      cwd: folder.path,
+      env,
+      stdout: "ignore",
+    }).exited;
+    return seen;
+  };
+  const exported = { AWS_ACCESS_KEY_ID: "shell", AWS_SECRET_ACCESS_KEY: "shell", AWS_DEFAULT_REGION: "eu-west-3" };
+  const flags = ["--s3-endpoint", endpoint];
+  expect(await signedWith({}, ...flags)).toBe("file,auto,file");
+  expect(await signedWith(exported, ...flags)).toBe("shell,eu-west-3,");
+  expect(await signedWith({ ...exported, S3_ACCESS_KEY_ID: "own", AWS_REGION: "r" }, ...flags)).toBe("own,r,file");
+  const hostOf = (env: object) => s3Settings({}, { ...exported, ...env }, {}).endpoint.host;
+  expect(hostOf({})).toBe("s3.eu-west-3.amazonaws.com");
+  expect(hostOf({ AWS_ENDPOINT_URL_S3: "http://new:1" })).toBe("new:1");
+  expect(hostOf({ AWS_ENDPOINT_URL_S3: "http://new:1", S3_ENDPOINT: "old:2" })).toBe("old:2");
 });
 
 test("a missing bucket and a lost connection say what to do, also in the list of runs", async () => {

@@ -7,16 +7,7 @@ import { textTable } from "../text-table.ts";
 import { Archive } from "./archive.ts";
 import { DirectoryLocation } from "./directory-location.ts";
 import type { Location } from "./location.ts";
-import {
-  type Backup,
-  backupName,
-  filesOf,
-  newBackupId,
-  partsOf,
-  sha256Of,
-  type Span,
-  stampTime,
-} from "./manifest-format.ts";
+import { type Backup, filesOf, newBackupId, partsOf, sha256Of, type Span, stampTime } from "./manifest-format.ts";
 import { Pin } from "./pin.ts";
 import { prune, type Pruned, type Retention } from "./prune.ts";
 import { chainFrom, orDamage, Repository } from "./repository.ts";
@@ -25,8 +16,9 @@ import { restore, type RestoreWish } from "./restore.ts";
 import type { RetryOptions } from "./retries.ts";
 import { Run, type Task } from "./run.ts";
 import { S3Location } from "./s3-location.ts";
+import { exportedVariables, s3Settings } from "./s3-settings.ts";
 import { repeat, type Schedule } from "./schedule.ts";
-import { seriesOf, takeBackup } from "./take-backup.ts";
+import { takeBackup } from "./take-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
 export interface CommonFlags {
@@ -47,17 +39,20 @@ interface ScheduledFlags extends CommonFlags, TargetFlags {
 export async function runBackup(
   flags: ScheduledFlags & Retention & { bucket: string[]; full: boolean },
 ): Promise<number> {
-  await repeat(scheduleOf(flags), flags.signal, async (nextMs) => {
+  const schedule = scheduleOf(flags);
+  await repeat(schedule, flags.signal, async (nextMs, isFirst) => {
     using task = taskOf("backup", flags);
+    if (isFirst && flags.keepFor !== undefined) task.progress.note(ruleText(flags));
+    const starting = isFirst ? schedule : null;
     const id = newBackupId();
-    const series = await Run.perform(task, { id, kind: "backup", nextMs, targets: targetsOf(flags) }, async (run) => {
+    const after = await Run.perform(task, { id, kind: "backup", nextMs, targets: targetsOf(flags) }, async (run) => {
       await using pin = await Pin.take(run.link, false);
-      const backup = await takeBackup(run, pin, { id, names: flags.bucket, isFull: flags.full });
+      const backup = await takeBackup(run, pin, { id, names: flags.bucket, isFull: flags.full, starting });
       printBackup(flags, backup, run);
-      return seriesOf(backup);
+      return backup;
     });
     if (flags.keep === undefined && flags.keepFor === undefined) return;
-    const pruned = await prune(task, flags, series);
+    const pruned = await prune(task, { ...flags, after });
     if (pruned.removed.length > 0) task.progress.note(prunedText(pruned));
   });
   return 0;
@@ -153,13 +148,17 @@ export async function runVerify(flags: CommonFlags & { backup?: string }): Promi
 }
 
 /** Also `backup remove`, which names a backup. */
-export async function runPrune(flags: CommonFlags & Retention & { backup?: string }): Promise<number> {
+export async function runPrune(flags: CommonFlags & Retention & { backup?: string; dryRun: boolean }): Promise<number> {
   using task = taskOf("prune", flags);
   const named = flags.backup === undefined ? [] : await task.repository.chosenIds(flags.backup);
-  for (const id of named) await task.repository.location.remove(backupName(id));
-  const { removed, freedBytes } = await prune(task, flags, null);
-  const pruned = { removed: [...named, ...removed], freedBytes };
-  print(flags, pruned, prunedText(pruned));
+  const { dryRun, keepFor } = flags;
+  const pruned = await prune(task, { ...flags, named });
+  const planned = [
+    ...pruned.removed.map((id) => `would remove ${id}`),
+    `${pruned.removed.length} backups would be removed, ${sizeText(pruned.freedBytes)} freed; nothing was changed`,
+  ];
+  const lines = [...(dryRun ? planned : [prunedText(pruned)]), ...(keepFor === undefined ? [] : [ruleText(flags)])];
+  print(flags, { ...pruned, ...(dryRun && { dryRun }), keptFor: keepFor?.words }, lines.join("\n"));
   return 0;
 }
 
@@ -174,12 +173,11 @@ function taskOf(label: string, flags: CommonFlags): Task & Disposable {
   return { ...retries, progress, repository, [Symbol.dispose]: () => progress.endLine() };
 }
 
-function locationOf(
-  { location, s3Endpoint: endpoint, s3Region: region }: CommonFlags,
-  retries: RetryOptions,
-): Location {
-  const options = { ...(endpoint === undefined ? {} : { endpoint }), ...(region === undefined ? {} : { region }) };
-  if (location.startsWith("s3:")) return new S3Location(location, options, retries);
+function locationOf(flags: CommonFlags, retries: RetryOptions): Location {
+  const { location } = flags;
+  if (location.startsWith("s3:")) {
+    return new S3Location(location, () => s3Settings(flags, process.env, exportedVariables()), retries);
+  }
   if (location !== "" && !location.includes("://")) return new DirectoryLocation(location);
   throw new EnvelopeError("INVALID_ARGUMENT", "a location is a directory or s3://bucket/prefix");
 }
@@ -210,6 +208,10 @@ function printBackup(flags: CommonFlags, backup: Backup, { storedBytes }: Run): 
 
 function prunedText({ removed, freedBytes }: Pruned): string {
   return `${removed.length} backups removed, ${sizeText(freedBytes)} freed`;
+}
+
+function ruleText({ keep, keepFor }: Retention): string {
+  return `keeping the backups of the last ${keepFor?.words}, and the newest${keep === undefined ? "" : ` ${keep}`}`;
 }
 
 function print({ json }: CommonFlags, result: object, text: string): void {

@@ -101,7 +101,7 @@ export class Archive {
 async function lastSegment({ task: { repository, progress }, database }: Run): Promise<Segment | null> {
   const span = (await repository.spans(database)).at(-1);
   if (span === undefined) return null;
-  if ((await repository.newest((backup) => backup.database === database && backup.isWhole)) === null) return null;
+  if ((await repository.recent((backup) => backup.database === database && backup.isWhole)) === null) return null;
   const segment = await orDamage(repository.segment(span));
   if (!(segment instanceof EnvelopeError)) return segment;
   progress.note(`the archive has a gap: ${segment.message}`);

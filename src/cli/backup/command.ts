@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { duration, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions } from "../target-options.ts";
+import { parseKeepFor } from "./keep-for.ts";
 import type { Schedule } from "./schedule.ts";
 
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
@@ -31,12 +32,13 @@ export function addBackup(parent: Command, finish: Finish): void {
   onLocation(backup.command("verify"), "runVerify", finish)
     .description("check every file of the backups and of the archived log")
     .option("--backup <id>", "only this backup");
-  addRetention(onLocation(backup.command("prune"), "runPrune", finish)).description(
-    "remove old backups and unused files",
-  );
+  addRetention(onLocation(backup.command("prune"), "runPrune", finish))
+    .description("remove old backups and unused files")
+    .addOption(dryRunOption());
   onLocation(backup.command("remove"), "runPrune", finish)
     .description("remove one backup")
-    .requiredOption("--backup <id>", "the backup to remove");
+    .requiredOption("--backup <id>", "the backup to remove")
+    .addOption(dryRunOption());
 }
 
 export function addRestore(parent: Command, finish: Finish): void {
@@ -69,7 +71,15 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
 function addRetention(command: Command): Command {
   return command
     .option("--keep <count>", "keep so many of the newest backups, and remove others", wholeNumber(1, 1_000_000))
-    .option("--keep-for <time>", "keep the backups of this last time, for example 30d, and remove others", duration);
+    .option(
+      "--keep-for <time>",
+      "keep the backups of this last time, for example 12h, 30d, 4w, 6mo or 1y, and remove others",
+      parseKeepFor,
+    );
+}
+
+function dryRunOption(): Option {
+  return new Option("--dry-run", "show what would be removed, and change nothing").default(false);
 }
 
 function bucketOption(): Option {

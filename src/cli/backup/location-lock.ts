@@ -10,7 +10,7 @@
 import { hostname } from "node:os";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Location } from "./location.ts";
+import { type Location, writeListed } from "./location.ts";
 import { Folder, sha256Of } from "./manifest-format.ts";
 import { outcomeOf } from "./retries.ts";
 
@@ -38,7 +38,7 @@ export class LocationLock implements AsyncDisposable {
 
   static async take(location: Location, kind: LockKind): Promise<LocationLock> {
     const name = `${Folder.locks}/${kind}.${HOST}.${process.pid}.${crypto.randomUUID()}`;
-    await location.write(name, EMPTY_BYTES);
+    await writeListed(location, name, EMPTY_BYTES);
     return new LocationLock(location, name);
   }
 

@@ -43,6 +43,8 @@ export const BACKUP = z.object({
   shards: COUNT,
   /** False: only chosen buckets, and no users. */
   isWhole: z.boolean(),
+  /** Taken by the start of a schedule, in a period that had its backup already. `--keep` does not count it. */
+  isExtra: z.literal(true).optional(),
   /** Settings of buckets, users and roles. */
   catalog: z.array(PART),
   buckets: z.array(z.object({ name: z.string(), id: COUNT, keys: COUNT, bytes: COUNT, parts: z.array(PART) })),
@@ -67,6 +69,11 @@ export type Span = Pick<Segment, "database" | "from" | "to">;
 
 export function newBackupId(): string {
   return `${new Date().toISOString().replace(/[-:]/g, "")}-${crypto.randomUUID().slice(0, 4)}`;
+}
+
+/** The time in an id, which is that of the machine that took the backup. */
+export function idMs(id: string): number {
+  return Date.parse(id.replace(/^(....)(..)(.....)(..)(.*Z)-.*/, "$1-$2-$3:$4:$5"));
 }
 
 export function backupName(id: string): string {

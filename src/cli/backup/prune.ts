@@ -3,9 +3,20 @@
  * interruption leaves only unused files. Files with names that are not ours are never touched.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import type { KeepFor } from "./keep-for.ts";
 import { LocationLock } from "./location-lock.ts";
 import type { ListedFile } from "./location.ts";
-import { backupName, fileName, filesOf, Folder, partsOf, SHARED_NAME, spanOf, stampMs } from "./manifest-format.ts";
+import {
+  type Backup,
+  backupName,
+  fileName,
+  filesOf,
+  Folder,
+  partsOf,
+  SHARED_NAME,
+  spanOf,
+  stampMs,
+} from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { orDamage, type Repository } from "./repository.ts";
 import { checkInterrupt } from "./retries.ts";
@@ -15,8 +26,16 @@ import { seriesOf } from "./take-backup.ts";
 /** A backup stays if either rule keeps it. Without rules all stay. The newest of a series always stays. */
 export interface Retention {
   readonly keep?: number;
-  /** Milliseconds. */
-  readonly keepFor?: number;
+  readonly keepFor?: KeepFor;
+}
+
+export interface PruneWish extends Retention {
+  /** The backup that was just taken. The rules then apply only to its series. */
+  readonly after?: Backup;
+  /** Ids of backups that are removed whatever the rules say. */
+  readonly named?: readonly string[];
+  /** Only find out what would be removed. */
+  readonly dryRun?: boolean;
 }
 
 export interface Pruned {
@@ -32,22 +51,26 @@ interface Survey {
   readonly oldest: Map<string, string>;
 }
 
-/** `series`: the rules apply only to this one; null: to each. */
-export async function prune(task: Task, retention: Retention, series: string | null): Promise<Pruned> {
+export async function prune(task: Task, wish: PruneWish): Promise<Pruned> {
   const { repository, progress, signal } = task;
   const { location } = repository;
-  await using lock = await LocationLock.take(location, "prune");
-  const rival = await lock.rival("backup");
-  const { expired, needed, oldest } = await survey(repository, retention, series);
-  for (const id of expired) await location.remove(backupName(id));
+  const { named = [], dryRun = false } = wish;
+  // These go first, because another damaged manifest stops the rest.
+  for (const id of dryRun ? [] : named) await location.remove(backupName(id));
+  await using lock = dryRun ? null : await LocationLock.take(location, "prune");
+  const rival = (await lock?.rival("backup")) ?? null;
+  const { expired, needed, oldest } = await survey(repository, wish);
+  for (const id of dryRun ? [] : expired) await location.remove(backupName(id));
+  const removed = [...named, ...expired];
   if (rival !== null) {
     progress.note(`unused files stay until the next prune, because a backup is running (${rival})`);
-    return { removed: expired, freedBytes: 0 };
+    return { removed, freedBytes: 0 };
   }
   const shared = (await location.list(Folder.files)).filter(({ name }) => SHARED_NAME.test(name) && !needed.has(name));
   const log = unusedLog(await location.list(Folder.log), oldest);
   const remove = async ({ name, bytes }: ListedFile): Promise<number> => {
     checkInterrupt(signal);
+    if (lock === null) return bytes;
     await lock.confirm();
     await location.remove(name);
     return bytes;
@@ -56,14 +79,18 @@ export async function prune(task: Task, retention: Retention, series: string | n
   for (const files of [log.filter(isManifest), log.filter((file) => !isManifest(file)), shared]) {
     for await (const bytes of overlapped(files, remove)) freedBytes += bytes;
   }
-  return { removed: expired, freedBytes };
+  return { removed, freedBytes };
 }
 
-async function survey(repository: Repository, { keep, keepFor }: Retention, series: string | null): Promise<Survey> {
+async function survey(repository: Repository, { keep, keepFor, after, named }: PruneWish): Promise<Survey> {
   const found: Survey = { expired: [], needed: new Set(), oldest: new Map() };
   const counts = new Map<string, number>();
   const countKept = keep ?? (keepFor === undefined ? Number.POSITIVE_INFINITY : 1);
+  const series = after === undefined ? null : seriesOf(after);
+  // If the clocks of this machine and of the database disagree, the earlier one decides, which keeps more.
+  const nowMs = Math.min(Date.now(), after === undefined ? Number.POSITIVE_INFINITY : stampMs(after.stamp));
   for (const id of await repository.backupIds()) {
+    if (named?.includes(id)) continue;
     const backup = await orDamage(repository.backup(id));
     if (backup instanceof EnvelopeError) {
       throw new EnvelopeError(
@@ -73,9 +100,10 @@ async function survey(repository: Repository, { keep, keepFor }: Retention, seri
     }
     const { database, stamp } = backup;
     const own = seriesOf(backup);
+    // An extra backup shares the rank of the counted one before it.
     const rank = (counts.get(own) ?? 0) + 1;
-    counts.set(own, rank);
-    const isRecent = keepFor !== undefined && stampMs(stamp) > Date.now() - keepFor;
+    if (!backup.isExtra) counts.set(own, rank);
+    const isRecent = keepFor !== undefined && stampMs(stamp) > keepFor.since(nowMs);
     if (rank > countKept && !isRecent && own === (series ?? own)) {
       found.expired.push(id);
       continue;

@@ -13,6 +13,7 @@ import {
   decodeManifest,
   fileName,
   Folder,
+  idMs,
   type Part,
   SEGMENT,
   type Segment,
@@ -20,8 +21,10 @@ import {
   sha256Of,
   type Span,
   spanOf,
+  stampMs,
   type StoredFile,
 } from "./manifest-format.ts";
+import { overlapped } from "./overlapped.ts";
 import { joinRows, patched } from "./parts.ts";
 import { outcomeOf } from "./retries.ts";
 
@@ -35,18 +38,23 @@ export class Repository {
     this.location = location;
   }
 
-  /** Newest first. */
+  /**
+   * Newest first, by the stamps of the database: the clocks of the machines that took them may have been wrong. Only for a damaged
+   * manifest the time in its id has to do.
+   */
   async backupIds(): Promise<string[]> {
-    const files = await this.location.list(Folder.backups);
-    return files
-      .flatMap(({ name }) => BACKUP_NAME.exec(name)?.[1] ?? [])
-      .sort()
-      .reverse();
+    const dated = overlapped(await this.#listedIds(), async (id) => {
+      const backup = await orDamage(this.backup(id));
+      if (backup instanceof EnvelopeError) return { id, ms: idMs(id), stamp: "" };
+      return { id, ms: stampMs(backup.stamp), stamp: backup.stamp };
+    });
+    const all = await Array.fromAsync(dated);
+    return all.sort((a, b) => b.ms - a.ms || b.stamp.localeCompare(a.stamp)).map(({ id }) => id);
   }
 
-  /** The backup with this id, or without one all. Throws MISSING_FILE if there is none. */
+  /** The backup with this id, or without one all, newest first. Throws MISSING_FILE if there is none. */
   async chosenIds(id: string | undefined): Promise<string[]> {
-    const ids = (await this.backupIds()).filter((one) => id === undefined || one === id);
+    const ids = id === undefined ? await this.backupIds() : (await this.#listedIds()).filter((one) => one === id);
     if (ids.length > 0) return ids;
     const what = id === undefined ? "complete backup" : `backup ${id}; backup list shows the ids`;
     throw new EnvelopeError("MISSING_FILE", `${this.location.shown} has no ${what}`);
@@ -61,7 +69,26 @@ export class Repository {
 
   /** The newest backup that is readable and accepted. */
   async newest(accepts: (backup: Backup) => boolean): Promise<Backup | null> {
-    for (const id of await this.backupIds()) {
+    return this.#first(await this.backupIds(), accepts);
+  }
+
+  /** Like `newest` if all clocks were right, and otherwise any accepted backup. It reads fewer manifests. */
+  async recent(accepts: (backup: Backup) => boolean): Promise<Backup | null> {
+    const nowMs = Date.now();
+    const ids = (await this.#listedIds()).sort((a, b) => Number(idMs(a) > nowMs) - Number(idMs(b) > nowMs));
+    return this.#first(ids, accepts);
+  }
+
+  async #listedIds(): Promise<string[]> {
+    const files = await this.location.list(Folder.backups);
+    return files
+      .flatMap(({ name }) => BACKUP_NAME.exec(name)?.[1] ?? [])
+      .sort()
+      .reverse();
+  }
+
+  async #first(ids: readonly string[], accepts: (backup: Backup) => boolean): Promise<Backup | null> {
+    for (const id of ids) {
       const backup = await orDamage(this.backup(id));
       if (!(backup instanceof EnvelopeError) && accepts(backup)) return backup;
     }

@@ -121,7 +121,7 @@ async function chooseBackup(repository: Repository, wish: PointWish): Promise<Ba
     throw new EnvelopeError("HISTORY_GONE", `no backup${what}${when} was found in ${shown}; see backup list`);
   }
   const { database } = chosen;
-  if (wish.backup === undefined && (await repository.newest((other) => other.database !== database)) !== null) {
+  if (wish.backup === undefined && (await repository.recent((other) => other.database !== database)) !== null) {
     throw new EnvelopeError(
       "INVALID_ARGUMENT",
       `${shown} has backups of several databases: choose one with --backup (the newest is ${chosen.id})`,

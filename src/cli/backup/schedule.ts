@@ -18,12 +18,12 @@ export type Schedule = (afterMs: number) => number;
 export async function repeat(
   schedule: Schedule | null,
   signal: AbortSignal,
-  run: (nextMs: number | null) => Promise<void>,
+  run: (nextMs: number | null, isFirst: boolean) => Promise<void>,
 ): Promise<void> {
-  if (schedule === null) return run(null);
+  if (schedule === null) return run(null, true);
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     let nextMs = schedule(Date.now());
-    const outcome = await outcomeOf(run(nextMs));
+    const outcome = await outcomeOf(run(nextMs, isFirst));
     if (outcome instanceof EnvelopeError) {
       if (isFirst) throw outcome;
       process.stderr.write(`${new Date().toISOString()} ${outcome.code}: ${visibleLines(outcome.message)}\n`);

@@ -3,6 +3,7 @@ import type { Row } from "../../core/backup-row-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { connectTo, textsOf } from "./cluster-link.ts";
 import { LocationLock } from "./location-lock.ts";
+import { writeListed } from "./location.ts";
 import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-format.ts";
 import { PartWriter } from "./part-writer.ts";
 import { splitIntoParts } from "./parts.ts";
@@ -10,6 +11,7 @@ import type { Pin } from "./pin.ts";
 import { checkInterrupt, outcomeOf } from "./retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
+import type { Schedule } from "./schedule.ts";
 
 const LOCK_POLL_MS = 500;
 /** A shorter backup needs no estimate. */
@@ -20,6 +22,8 @@ export interface BackupWish {
   /** Empty: all buckets, and the users. */
   readonly names: readonly string[];
   readonly isFull: boolean;
+  /** The schedule, if its start causes this backup. */
+  readonly starting?: Schedule | null;
 }
 
 /** Backups of one series are successive states of the same thing. Schedules and retention work within a series. */
@@ -45,9 +49,12 @@ export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<
     progress.noteRetry(`old backups are being removed (${rival})`);
     await Bun.sleep(LOCK_POLL_MS);
   }
-  const backup = await writeFiles(run, pin, wish);
+  const backup: Backup = {
+    ...(await writeFiles(run, pin, wish)),
+    ...((await isExtra(run, wish)) && { isExtra: true }),
+  };
   await lock.confirm();
-  await location.write(backupName(backup.id), encodeManifest(backup));
+  await writeListed(location, backupName(backup.id), encodeManifest(backup));
   await lock.confirm().catch(async (cause: unknown) => {
     await location.remove(backupName(backup.id));
     throw cause;
@@ -56,12 +63,20 @@ export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<
   return backup;
 }
 
+/** Whether a schedule starts, and no backup has been due since the last one that counts. */
+async function isExtra({ task, database, momentMs }: Run, { names, starting = null }: BackupWish): Promise<boolean> {
+  if (starting === null) return false;
+  const series = seriesName(database, names);
+  const counted = await task.repository.newest((backup) => seriesOf(backup) === series && !backup.isExtra);
+  return counted !== null && starting(stampMs(counted.stamp)) > momentMs;
+}
+
 async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupWish): Promise<Backup> {
   const { database, link, task } = run;
   const isWhole = names.length === 0;
   const entries = await readCatalog(pin, null);
   const chosen = bucketsIn(entries, names, "the database");
-  const previous = await task.repository.newest((backup) => seriesOf(backup) === seriesName(database, names));
+  const previous = await task.repository.recent((backup) => seriesOf(backup) === seriesName(database, names));
   const writer = await PartWriter.open(task.repository, isFull);
   using _estimate = estimateKeys(run, chosen, previous);
   const ids = chosen.map((bucket) => bucket.id);
