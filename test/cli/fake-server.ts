@@ -101,6 +101,8 @@ export class FakeServer {
         const value = this.values(session.bucket).get(first);
         return value === undefined ? "$-1\r\n" : `$${value.length}\r\n${value}\r\n`;
       }
+      case "PEXPIRETIME":
+        return this.values(session.bucket).has(first) ? ":-1\r\n" : ":-2\r\n";
       default:
         return `-ERR unknown command '${name}'\r\n`;
     }

@@ -1,62 +1,125 @@
 /**
- * Converts a cell of a table to JSON: text, unless `--types` sets another type. Numbers keep their digits. A decimal comma needs
- * an option, because "1,234" means different numbers in different countries.
+ * Converts a cell of a table to JSON: text, unless `--types` sets another type. Numbers keep their digits. A comma in a number
+ * needs an option, because "1,234" means different numbers in different countries.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isJson } from "../../core/exact-json.ts";
+import type { ImportInput } from "./options.ts";
 
 const TYPES = ["text", "number", "boolean", "json", "auto"] as const;
 type CellType = (typeof TYPES)[number];
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const COMMA_NUMBER = /^-?(?:\d{1,3}(?:\.\d{3})+|\d+)(?:,\d+)?$/;
-const MAYBE_COMMA_NUMBER = /^-?\d+,\d+$/;
+/** Groups of three digits, or of two before the last, as in India. */
+const GROUPED_NUMBER = /^-?[1-9]\d{0,2}(?:(?:,\d{3})*|(?:,\d{2})+),\d{3}(?:\.\d+)?$/;
+const ONE_COMMA = /^-?\d+,\d+$/;
+/** Colours, hashes and codes such as 314e59. Programs write a number of that length with a point or a sign. */
+const HEXADECIMAL = /^(?=.{6})\d+[eE]\d+$/;
+const IP_ADDRESS = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.|$)){4}$/;
+const TRUE = /^(?:true|t|1|yes|y)$/i;
+const FALSE = /^(?:false|f|0|no|n)$/i;
 
 /** JSON text, or the problem of the cell. */
 type CellValue = { readonly json: string } | { readonly problem: string };
+type CellOptions = Pick<ImportInput, "types" | "decimalComma" | "thousands">;
 
-export interface CellReader {
+export class CellReader {
   /** The columns that `--types` names. */
   readonly columns: readonly string[];
-  typeOf(column: string): CellType;
-  read(column: string, text: string): CellValue;
-}
+  readonly #options: CellOptions;
+  readonly #types: ReturnType<typeof parseTypes>;
+  readonly #note: (text: string) => void;
+  /** The first value in each column of the type auto; null after the column's warning. */
+  readonly #firsts = new Map<string, { readonly kind: string; readonly line: number } | null>();
 
-/** `spec`: null, a type for all columns, or `price:number,active:boolean`. Throws INVALID_ARGUMENT. */
-export function cellReader(spec: string | null, hasDecimalComma: boolean): CellReader {
-  const { byColumn, rest } = parseTypes(spec);
-  const typeOf = (column: string): CellType => byColumn.get(column) ?? rest;
-  const read = (column: string, text: string): CellValue => {
-    const type = typeOf(column);
-    const value = typed(type, text.trim(), hasDecimalComma);
-    if (value === "text") return { json: JSON.stringify(text) };
-    return value === null ? { problem: `column ${column}: ${JSON.stringify(text)} is no ${type}` } : value;
-  };
-  return { columns: [...byColumn.keys()], typeOf, read };
-}
-
-/** "text": the cell stays text; null if it is not of this type. */
-function typed(type: CellType, text: string, hasDecimalComma: boolean): CellValue | "text" | null {
-  if (type === "text") return "text";
-  if (text === "") return { json: "null" };
-  const isAuto = type === "auto";
-  if (type === "json") return isJson(text) ? { json: text } : null;
-  if (type === "number" || isAuto) {
-    const number = hasDecimalComma ? withPoint(text) : text;
-    if (number !== null && NUMBER.test(number)) return { json: number };
-    if (!hasDecimalComma && MAYBE_COMMA_NUMBER.test(text)) {
-      return { problem: `${text} may have a decimal comma: say --decimal-comma, or give its column the type text` };
+  /** `types`: null, a type for all columns, or `price:number,active:boolean`. Throws INVALID_ARGUMENT. */
+  constructor(options: CellOptions, note: (text: string) => void) {
+    if (options.thousands && options.decimalComma) {
+      const meanings = "--thousands reads 1,234.56 and --decimal-comma reads 1.234,56";
+      throw new EnvelopeError("INVALID_ARGUMENT", `${meanings}: give only one of them`);
     }
+    if (options.types === null && (options.thousands || options.decimalComma)) {
+      note("warning: without --types all cells stay text, however numbers are written");
+    }
+    this.#options = options;
+    this.#types = parseTypes(options.types);
+    this.#note = note;
+    this.columns = [...this.#types.byColumn.keys()];
   }
-  if (type === "boolean" || isAuto) {
-    const word = text.toLowerCase();
-    if (word === "true" || word === "false") return { json: word };
+
+  typeOf(column: string): CellType {
+    return this.#types.byColumn.get(column) ?? this.#types.rest;
   }
-  return isAuto ? "text" : null;
+
+  read(column: string, cell: string, line: number): CellValue {
+    const type = this.typeOf(column);
+    if (type === "text") return { json: JSON.stringify(cell) };
+    const text = cell.trim();
+    if (text === "") return { json: "null" };
+    if (type === "auto") return this.#guessed(column, cell, line);
+    const json = type === "number" ? this.numberOf(text) : type === "boolean" ? booleanOf(text) : jsonOf(text);
+    if (json !== null) return { json };
+    const advice = type === "number" ? this.#commaAdvice(text) : null;
+    return { problem: advice ?? `column ${column}: ${JSON.stringify(cell)} is no ${type}` };
+  }
+
+  /** The number as JSON writes it; null if the text is none. */
+  numberOf(text: string): string | null {
+    const { decimalComma, thousands } = this.#options;
+    if (decimalComma && !COMMA_NUMBER.test(text)) return null;
+    let number = text;
+    if (decimalComma) number = text.replaceAll(".", "").replace(",", ".");
+    else if (thousands && GROUPED_NUMBER.test(text)) number = text.replaceAll(",", "");
+    return NUMBER.test(number) ? number : null;
+  }
+
+  #guessed(column: string, cell: string, line: number): CellValue {
+    const text = cell.trim();
+    const number = this.numberOf(text);
+    const isCode = HEXADECIMAL.test(text) || IP_ADDRESS.test(text) || (/e/i.test(text) && !Number.isFinite(+text));
+    const boolean = /^(?:true|false)$/i.test(text) ? text.toLowerCase() : null;
+    const json = isCode ? boolean : (number ?? boolean);
+    const advice = number === null ? this.#commaAdvice(text) : null;
+    if (advice !== null && ONE_COMMA.test(text)) return { problem: advice };
+    const kind = json === null ? "text" : boolean === null ? "a number" : "a boolean";
+    const first = this.#firsts.get(column);
+    if (first !== null && advice !== null) this.#warn(column, `stays text in line ${line}: ${advice}`);
+    else if (first === undefined) this.#firsts.set(column, { kind, line });
+    else if (first !== null && first.kind !== kind) {
+      const mixture = `has ${first.kind} in line ${first.line} and ${kind} in line ${line}`;
+      this.#warn(column, `${mixture}; --types ${this.#options.types},${column}:text makes all of it text`);
+    }
+    return { json: json ?? JSON.stringify(cell) };
+  }
+
+  #warn(column: string, what: string): void {
+    this.#firsts.set(column, null);
+    this.#note(`warning: column ${column} ${what}`);
+  }
+
+  /** For a text that is no number with the given options: the options with which it is one. Null if there are none. */
+  #commaAdvice(text: string): string | null {
+    if (!text.includes(",")) return null;
+    const readings = [
+      ...(GROUPED_NUMBER.test(text)
+        ? [`commas between thousands: say --thousands for ${text.replaceAll(",", "")}`]
+        : []),
+      ...(COMMA_NUMBER.test(text) && !this.#options.decimalComma
+        ? [`a decimal comma: say --decimal-comma for ${text.replaceAll(".", "").replace(",", ".")}`]
+        : []),
+    ];
+    if (readings.length === 0) return null;
+    return `${text} may have ${readings.join("; or ")}; or give its column the type text`;
+  }
 }
 
-function withPoint(text: string): string | null {
-  return COMMA_NUMBER.test(text) ? text.replaceAll(".", "").replace(",", ".") : null;
+function booleanOf(text: string): string | null {
+  return TRUE.test(text) ? "true" : FALSE.test(text) ? "false" : null;
+}
+
+function jsonOf(text: string): string | null {
+  return isJson(text) ? text : null;
 }
 
 function parseTypes(spec: string | null): { byColumn: ReadonlyMap<string, CellType>; rest: CellType } {

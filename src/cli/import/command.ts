@@ -5,14 +5,14 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { duration, separator, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions, readPem, type TargetFlags, targetsOf } from "../target-options.ts";
-import { FORMATS, type ImportOptions, type InputFormat } from "./options.ts";
+import { FORMATS, type ImportOptions, type InputFormat, QUOTES, type Quotes } from "./options.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const REPLY_TIMEOUT_MS = 15_000;
 
 interface ImportFlags
   extends TargetFlags,
-    Pick<ImportOptions, "pipeline" | "resume" | "verify" | "verifyOnly" | "decimalComma"> {
+    Pick<ImportOptions, "pipeline" | "resume" | "verify" | "verifyOnly" | "decimalComma" | "thousands" | "allRows"> {
   readonly key?: string;
   readonly prefix?: string;
   readonly sourceDatabase?: string;
@@ -24,6 +24,7 @@ interface ImportFlags
   readonly encoding?: string;
   readonly separator?: string;
   readonly types?: string;
+  readonly quotes?: Quotes;
   readonly checkpoint?: string;
   /** Milliseconds. */
   readonly giveUpAfter: number;
@@ -47,6 +48,11 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     .option("--separator <character>", "between the cells of a table, or tab (default: detected)", separator)
     .option("--types <types>", "of cells: auto, or price:number,active:boolean (default: all are text)")
     .option("--decimal-comma", "numbers in a table are written 1.234,56", false)
+    .option("--thousands", "numbers in a table are written 1,234.56", false)
+    .addOption(
+      new Option("--quotes <style>", "csv: trust the quotation marks of a table; none: they are text").choices(QUOTES),
+    )
+    .option("--all-rows", "also import totals, footnotes and repeated headers of a table", false)
     .option("--pipeline <count>", "limit of unacknowledged records", wholeNumber(1, 65_536), 256)
     .option("--resume", "continue an interrupted import", false)
     .option("--checkpoint <file>", "file for the progress (default: FILE.checkpoint)")
@@ -105,6 +111,7 @@ function optionsOf(file: string, flags: ImportFlags): Omit<ImportOptions, "key">
     encoding: encoding ?? null,
     separator: separator ?? null,
     types: types ?? null,
+    quotes: flags.quotes ?? null,
     giveUpAfterMs: giveUpAfter,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     replyTimeoutMs: REPLY_TIMEOUT_MS,

@@ -1,6 +1,6 @@
 /**
  * `import FILE`: stores each record as JSON text under its key. A KeyLink sends each one until a server has acknowledged
- * it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window is in memory.
+ * it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window and the keys' hashes are in memory.
  *
  * Every record is counted once: acknowledged, skipped (blank), failed (no key, or refused for good), or not reached because of an
  * interruption. The exit code is 0 only if all were acknowledged or blank.
@@ -9,8 +9,10 @@
 import { utf8 } from "../../core/bytes.ts";
 import { crc32 } from "../../core/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { visibleLines } from "../../core/visible-text.ts";
 import { Progress } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
+import { shownKey } from "../transfer/escaped-bytes.ts";
 import { KeyLink } from "../transfer/key-link.ts";
 import { Rounds } from "../transfer/rounds.ts";
 import { type Checkpoint, readCheckpoint, removeCheckpoint, writeCheckpoint } from "./checkpoint.ts";
@@ -20,6 +22,7 @@ import type { InputRecord } from "./input-record.ts";
 import { type InputReader, openRecords } from "./input-records.ts";
 import type { ImportOptions } from "./options.ts";
 import { type KeyTemplate, keyOf, keyTemplate } from "./record-key.ts";
+import { ReplacedRecords } from "./replaced-records.ts";
 import { verifyImport } from "./verify.ts";
 
 const CHECKPOINT_EVERY_MS = 1_000;
@@ -28,6 +31,7 @@ const FAILURES_SHOWN = 20;
 const NEWLINE = utf8("\n");
 
 interface Sent {
+  readonly key: Uint8Array;
   /** Line number of its start, from 1. */
   readonly line: number;
   /** Number of records up to this one. */
@@ -67,6 +71,7 @@ class Import {
   readonly #key: KeyTemplate;
   #checkpointPath: string | null;
   readonly #progress = new Progress("import", "records", process.stderr);
+  readonly #replaced = new ReplacedRecords();
   readonly #link: KeyLink;
   readonly #rounds: Rounds<string | null>;
   /** Changes only with acknowledgements, so it can be saved at any time. */
@@ -166,11 +171,12 @@ class Import {
     const { line, bytes } = record;
     this.#readCount += 1;
     this.#crc = crc32(NEWLINE, crc32(bytes, this.#crc));
+    const key = keyOf(record, this.#key);
     if (this.#readCount <= resumedAt) {
       if (this.#readCount === resumedAt && this.#crc !== this.#state.crc) throw otherInput(this.#checkpointPath);
+      if (typeof key === "string") this.#stored(utf8(key), line);
       return false;
     }
-    const key = keyOf(record, this.#key);
     if (key === null) {
       this.#unsent.skipped += 1;
       return false;
@@ -182,19 +188,24 @@ class Import {
     }
     const before = this.#unsent;
     this.#unsent = { skipped: 0, failedCount: 0, failed: [] };
-    const sent = { line, count: this.#readCount, crc: this.#crc, before };
-    this.#rounds.push({ key: utf8(key), value: bytes, expiryMs: 0 }, (problem) => this.#answer(sent, problem));
+    const sent = { key: utf8(key), line, count: this.#readCount, crc: this.#crc, before };
+    this.#rounds.push({ key: sent.key, value: bytes, expiryMs: 0 }, (problem) => this.#answer(sent, problem));
     return true;
   }
 
-  #answer({ line, count, crc, before }: Sent, problem: string | null): void {
+  #answer({ key, line, count, crc, before }: Sent, problem: string | null): void {
     this.#advance(count, crc, before);
     if (problem === null) {
       this.#state.acknowledged += 1;
+      this.#stored(key, line);
       return;
     }
     this.#state.failedCount += 1;
     this.#keepFailures([{ line, reason: problem }]);
+  }
+
+  #stored(key: Uint8Array, line: number): void {
+    this.#replaced.add(key, () => `line ${line} (${shownKey(key)})`);
   }
 
   #advance(count: number, crc: number, before: Unsent): void {
@@ -244,8 +255,11 @@ class Import {
       `${this.#readCount} lines read, ${acknowledged} acknowledged, ${skipped} blank, ${failedCount} failed${rate}` +
         `${this.#retries > 0 ? `, ${this.#retries} retries` : ""}\n`,
     );
-    for (const { line, reason } of failed.slice(0, FAILURES_SHOWN)) process.stdout.write(`  line ${line}: ${reason}\n`);
+    for (const { line, reason } of failed.slice(0, FAILURES_SHOWN)) {
+      process.stdout.write(visibleLines(`  line ${line}: ${reason}\n`));
+    }
     if (failedCount > FAILURES_SHOWN) process.stdout.write(`  and ${failedCount - FAILURES_SHOWN} more\n`);
+    for (const line of this.#replaced.summary()) process.stdout.write(`${line}\n`);
   }
 }
 

@@ -10,23 +10,42 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { peek } from "./peek.ts";
 
 const READ_BYTES = 256 * 1024;
-const MAGIC_BYTES = 6;
+const HEAD_BYTES = 128;
 const STANDARD_INPUT = ["-", "/dev/stdin", "/dev/fd/0"];
 
-interface Packing {
-  readonly magic: readonly number[];
-  readonly name: string;
-  /** The decompressor, or advice if the format is refused. */
-  readonly unpack: (() => Transform) | string;
-}
+const DECOMPRESSORS: readonly { magic: RegExp; name: string; create: () => Transform }[] = [
+  { magic: /^1f8b/, name: "gzip", create: createGunzip },
+  { magic: /^28b52ffd/, name: "zstd", create: createZstdDecompress },
+];
 
-const PACKINGS: readonly Packing[] = [
-  { magic: [0x1f, 0x8b], name: "gzip", unpack: createGunzip },
-  { magic: [0x28, 0xb5, 0x2f, 0xfd], name: "zstd", unpack: createZstdDecompress },
-  { magic: [0xfd, 0x37, 0x7a, 0x58, 0x5a], name: "xz", unpack: "unpack it first: xz -dc FILE | … import -" },
-  { magic: [0x42, 0x5a, 0x68], name: "bzip2", unpack: "unpack it first: bzip2 -dc FILE | … import -" },
-  { magic: [0x50, 0x4b, 0x03, 0x04], name: "zip", unpack: "unpack it first; a spreadsheet has to be saved as CSV" },
-  { magic: [0x37, 0x7a, 0xbc, 0xaf], name: "7z", unpack: "unpack it first" },
+const hexOf = (text: string): string => Buffer.from(text).toHex();
+const SAVE_AS_CSV = "a spreadsheet has to be saved as CSV (File, Save As, CSV UTF-8), one file for each sheet";
+
+/** Files that are not read: their first bytes in hexadecimal, and what to do. The first match counts. */
+const REFUSED: readonly (readonly [magic: RegExp, what: string])[] = [
+  [/^fd377a585a/, "packed with xz: unpack it first: xz -dc FILE | … import -"],
+  [/^425a683[1-9]/, "packed with bzip2: unpack it first: bzip2 -dc FILE | … import -"],
+  [/^377abcaf/, "packed with 7z: unpack it first"],
+  [
+    new RegExp(`^504b0304.{52}(${["[Content_Types]", "_rels/", "docProps/", "xl/", "mimetype"].map(hexOf).join("|")})`),
+    `a workbook (.xlsx, .ods) or another office document: ${SAVE_AS_CSV}`,
+  ],
+  [/^504b0304/, `packed with zip: unpack it first; ${SAVE_AS_CSV}`],
+  [/^d0cf11e0a1b11ae1/, `an Excel workbook (.xls, or with a password) or another office document: ${SAVE_AS_CSV}`],
+  [
+    new RegExp(`^(${hexOf("REDIS00")}|${hexOf("VALKEY0")})3.3.f[a-f]`),
+    "an RDB file of Redis: load it with redis-server --dir DIRECTORY --dbfilename NAME, then import redis://127.0.0.1:6379",
+  ],
+  [
+    /^0{16}.{16}edda0ced/,
+    "an etcd snapshot or another bbolt file: run etcdutl snapshot restore FILE (before etcd 3.5: etcdctl), " +
+      "start etcd with that --data-dir, then import etcd://127.0.0.1:2379",
+  ],
+  [
+    new RegExp(`^${hexOf("SQLite format 3\0")}`),
+    "an SQLite database: write a table with sqlite3 -json, and import that",
+  ],
+  [new RegExp(`^${hexOf("PAR1")}15`), "a Parquet file: convert it to JSON lines or CSV"],
 ];
 
 export interface InputFile {
@@ -40,7 +59,7 @@ export async function isPipe(path: string): Promise<boolean> {
   return (await fileBytes(path)) === null;
 }
 
-/** Throws MISSING_FILE; while reading, CORRUPTION for incomplete compressed data, INVALID_ARGUMENT for another compression. */
+/** Throws MISSING_FILE; while reading, CORRUPTION for incomplete compressed data, INVALID_ARGUMENT for a format that is not read. */
 export async function openInput(path: string): Promise<InputFile> {
   const totalBytes = await fileBytes(path);
   const isStandard = STANDARD_INPUT.includes(path);
@@ -57,7 +76,7 @@ export async function openInput(path: string): Promise<InputFile> {
     }
   }
   const fraction = (): number | null => (totalBytes === null ? null : bytesRead / Math.max(1, totalBytes));
-  return { fraction, chunks: () => unpacked(counted(), path) };
+  return { fraction, chunks: () => readable(unpacked(counted(), path), path) };
 }
 
 /** Null if the input has no length. */
@@ -72,16 +91,22 @@ async function fileBytes(path: string): Promise<number | null> {
   }
 }
 
+async function* readable(source: AsyncGenerator<Uint8Array>, path: string): AsyncGenerator<Uint8Array> {
+  const { head, chunks } = await peek(source, HEAD_BYTES);
+  const hex = head.subarray(0, HEAD_BYTES).toHex();
+  const [, what] = REFUSED.find(([magic]) => magic.test(hex)) ?? [];
+  if (what !== undefined) throw new EnvelopeError("INVALID_ARGUMENT", `${path} is ${what}`);
+  yield* chunks;
+}
+
 async function* unpacked(raw: AsyncGenerator<Uint8Array>, path: string): AsyncGenerator<Uint8Array> {
-  const { head, chunks } = await peek(raw, MAGIC_BYTES);
-  const packing = PACKINGS.find(({ magic }) => magic.every((byte, i) => head[i] === byte));
-  if (packing === undefined) return yield* chunks;
-  const { name, unpack } = packing;
-  if (typeof unpack === "string")
-    throw new EnvelopeError("INVALID_ARGUMENT", `${path} is packed with ${name}: ${unpack}`);
+  const { head, chunks } = await peek(raw, HEAD_BYTES);
+  const decompressor = DECOMPRESSORS.find(({ magic }) => magic.test(head.subarray(0, HEAD_BYTES).toHex()));
+  if (decompressor === undefined) return yield* chunks;
+  const { name, create } = decompressor;
   try {
     // The iteration throws the errors of both streams.
-    yield* pipeline(Readable.from(chunks), unpack(), () => undefined) as AsyncIterable<Uint8Array>;
+    yield* pipeline(Readable.from(chunks), create(), () => undefined) as AsyncIterable<Uint8Array>;
   } catch (cause) {
     if (cause instanceof EnvelopeError) throw cause;
     throw new EnvelopeError("CORRUPTION", `${path} is not a whole ${name} stream: ${messageOf(cause)}`);

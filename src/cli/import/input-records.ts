@@ -1,20 +1,23 @@
 /**
  * The records of an input in any format: JSON lines, a JSON array, indented objects, or a table with a header. The format follows
- * from `--format`, the first character, or the file's name.
+ * from `--format`, the first characters, or the file's name.
  */
-import type { ImportInput, InputFormat } from "./options.ts";
-import { cellReader } from "./cell-types.ts";
+
+import { CSV_HEADER } from "../transfer/export-format.ts";
+import { CellReader } from "./cell-types.ts";
 import { type InputFile, openInput } from "./input-file.ts";
 import type { InputRecords } from "./input-record.ts";
-import { textLines } from "./text-lines.ts";
 import { jsonValues } from "./json-values.ts";
+import type { ImportInput, InputFormat } from "./options.ts";
 import { peek } from "./peek.ts";
+import { type KeyTemplate, keyTemplate } from "./record-key.ts";
 import { tableRecords } from "./table-records.ts";
 import { utf8Chunks } from "./text-encoding.ts";
-import type { KeyTemplate } from "./record-key.ts";
+import { textLines } from "./text-lines.ts";
 
 const SNIFFED_BYTES = 4096;
 const TABLE_NAME = /\.(csv|tsv|tab)(\.(gz|zst))?$/i;
+const JSON_OBJECT = /^\{\s*"[^"\r\n]*"\s*:/;
 const JSON_NAME = /\.(jsonl?|ndjson)(\.(gz|zst))?$/i;
 
 export interface InputReader extends Pick<InputFile, "fraction"> {
@@ -32,26 +35,28 @@ export async function openRecords(
   return { fraction: file.fraction, records: () => records };
 }
 
-/** The records of an input that is open already. Throws INVALID_ARGUMENT for invalid types at once. */
+/** The records of an input that is open already; `key` is null for an export. Throws INVALID_ARGUMENT for invalid types at once. */
 export function recordsOf(
   source: AsyncGenerator<Uint8Array>,
   input: ImportInput,
-  key: KeyTemplate,
+  key: KeyTemplate | null,
   note: (text: string) => void,
 ): InputRecords {
-  const cells = cellReader(input.types, input.decimalComma);
+  const cells = new CellReader(input, note);
+  const table = { ...input, key: key ?? keyTemplate("key"), isExport: key === null, cells, note };
   async function* records(): InputRecords {
     const { head, chunks } = await peek(utf8Chunks(source, input.encoding), SNIFFED_BYTES);
     const format = input.format ?? formatOf(new TextDecoder().decode(head), input.file);
-    if (format === "csv") yield* tableRecords(chunks, { key, separator: input.separator, cells, note });
+    if (format === "csv") yield* tableRecords(chunks, table);
     else yield* format === "json" ? jsonValues(chunks) : textLines(chunks);
   }
   return records();
 }
 
 function formatOf(head: string, path: string): InputFormat {
-  if (TABLE_NAME.test(path)) return "csv";
   const text = head.trimStart();
+  // `export` writes any format under any name.
+  if (text.startsWith(CSV_HEADER) || (TABLE_NAME.test(path) && !JSON_OBJECT.test(text))) return "csv";
   // An object that continues after its first line is indented.
   if (text.startsWith("[") || /^\{\s*[\r\n]/.test(text)) return "json";
   return /^\s*\{/m.test(text) || text === "" || JSON_NAME.test(path) ? "jsonl" : "csv";

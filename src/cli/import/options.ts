@@ -3,6 +3,8 @@ import type { Target } from "../../client/target.ts";
 
 export const FORMATS = ["jsonl", "json", "csv"] as const;
 export type InputFormat = (typeof FORMATS)[number];
+export const QUOTES = ["csv", "none"] as const;
+export type Quotes = (typeof QUOTES)[number];
 
 /** How the input is read. Null: detected. */
 export interface ImportInput {
@@ -15,6 +17,11 @@ export interface ImportInput {
   /** See cell-types.ts; null: text. */
   readonly types: string | null;
   readonly decimalComma: boolean;
+  readonly thousands: boolean;
+  /** Null: as in CSV, but marks that seem to be stray are reported (table-quotes.ts). */
+  readonly quotes: Quotes | null;
+  /** Skip no row below the header (extra-rows.ts). */
+  readonly allRows: boolean;
 }
 
 export interface ImportOptions extends ImportInput {

@@ -5,10 +5,13 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isRawNumber, parseExact } from "../../core/exact-json.ts";
-import { parsePath, type PathStep } from "../../core/json-path.ts";
+import { type PathStep, parsePath } from "../../core/json-path.ts";
 import type { InputRecord } from "./input-record.ts";
-import { NOT_UTF8, strictText } from "./text-encoding.ts";
 import { CollisionCheck } from "./key-collisions.ts";
+import { NOT_UTF8, strictText } from "./text-encoding.ts";
+
+/** `mongoexport` writes some ids as an object with one of these fields. */
+const MONGO_SCALARS = ["$oid", "$uuid", "$numberInt", "$numberLong"];
 
 export interface KeyProblem {
   readonly problem: string;
@@ -68,7 +71,8 @@ function keyIn(record: string, prefix: string, fields: readonly KeyField[], warn
   let key = prefix;
   for (const field of fields) {
     const value = valueAt(document, field);
-    if (value === undefined) return { problem: `no field ${field.text}${likeness(document, field)}` };
+    if (value === undefined)
+      return { problem: `no field ${field.text}${likeness(document, field) || wrapping(document, field)}` };
     const text = textOf(value, field);
     if (typeof text !== "string") return text;
     key += text + field.suffix;
@@ -90,7 +94,13 @@ function fieldPath(text: string, template: string): FieldPath {
 function textOf(value: unknown, path: FieldPath): string | KeyProblem {
   if (isRawNumber(value)) return value.rawJSON;
   if (typeof value === "number" || typeof value === "boolean") return String(value);
-  if (typeof value !== "string") return { problem: `field ${path.text} is not text, number or boolean` };
+  if (typeof value !== "string") {
+    const inner = Object.entries(Array.isArray(value) ? {} : (value ?? {}));
+    const [name = "", only] = inner[0] ?? [];
+    if (inner.length === 1 && MONGO_SCALARS.includes(name)) return textOf(only, path);
+    const example = name === "" ? "" : `; name a field inside it, such as ${path.text}${stepOf(name)}`;
+    return { problem: `field ${path.text} is not text, number or boolean${example}` };
+  }
   return value.isWellFormed() ? value : { problem: `field ${path.text} holds half of a character` };
 }
 
@@ -114,4 +124,19 @@ function likeness(document: unknown, { steps }: FieldPath): string {
   const asked = String(steps[0]).toLowerCase();
   const like = Object.keys(document).find((name) => name.trim().toLowerCase() === asked);
   return like === undefined || like === steps[0] ? "" : `; there is ${JSON.stringify(like)}`;
+}
+
+/** Names an array whose elements have the field, as in the answer of a web API. */
+function wrapping(document: unknown, field: FieldPath): string {
+  for (const [name, value] of Object.entries(Array.isArray(document) ? {} : (document ?? {}))) {
+    if (!Array.isArray(value) || valueAt(value[0], field) === undefined) continue;
+    const filter = `.${stepOf(name).replace(/^\./, "")}[]`.replaceAll("'", "'\\''");
+    return `; the records seem to be in the array ${name}: load them with jq -c '${filter}' FILE | … import -`;
+  }
+  return "";
+}
+
+/** A field's name as a further step of a path. */
+function stepOf(name: string): string {
+  return /^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 }

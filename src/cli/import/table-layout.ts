@@ -2,42 +2,49 @@
  * Finds the separator and the header of a table. The header is the first row that contains the columns named in the options, so
  * titles above it and the `sep=;` of spreadsheets are skipped. The separator is the one with which there is such a row.
  */
-import { EnvelopeError } from "../../core/errors.ts";
+
 import { parseAtOnce } from "../../../lib/vendor/csv.js";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { ImportInput } from "./options.ts";
 
 const SEPARATORS = [",", ";", "\t", "|"] as const;
 const ROWS_TRIED = 20;
 
-export const CSV_FORM = {
-  relax_column_count: true,
-  relax_quotes: true,
-  skip_records_with_error: true,
-  record_delimiter: "\n",
-} as const;
+/** The options of the parser. */
+export function csvForm(separator: string, { quotes }: Pick<ImportInput, "quotes">) {
+  const relaxed = { relax_column_count: true, relax_quotes: true, skip_records_with_error: true };
+  return { ...relaxed, delimiter: separator, record_delimiter: "\n", quote: quotes === "none" ? null : '"' };
+}
 
 export interface TableLayout {
   readonly separator: string;
-  /** Number of rows above the header. */
-  readonly titleRows: number;
+  /** The rows above the header, and the header, as they are written. */
+  readonly heads: readonly (readonly string[])[];
   /** A space follows every separator and belongs to no cell. */
   readonly isSpaced: boolean;
   /** Names by position; empty for a column without a name. */
   readonly columns: readonly string[];
+  /** Number of first columns whose names are made up here. Their empty cells are left out of a record. */
+  readonly unnamedCount: number;
   /** Messages about deviations from the options, and how they are handled. */
   readonly notes: readonly string[];
 }
 
 /** `sample`: the first lines. `required`: columns that the header must contain. Throws INVALID_ARGUMENT. */
-export function tableLayout(sample: string, required: readonly string[], separator: string | null): TableLayout {
-  const tried = (separator === null ? SEPARATORS : [separator]).map((one) => ({
-    separator: one,
-    rows: rowsOf(sample, one),
-  }));
+export function tableLayout(
+  sample: string,
+  required: readonly string[],
+  input: Pick<ImportInput, "separator" | "quotes">,
+): TableLayout {
+  const tried = (input.separator === null ? SEPARATORS : [input.separator]).map((separator) => {
+    const rows: string[][] = parseAtOnce(sample, { ...csvForm(separator, input), to: ROWS_TRIED });
+    return { separator, rows, hasRowNames: hasRowNames(rows, sample, separator) };
+  });
   const found = best(tried, required, (name) => name) ?? best(tried, required, (name) => name.toLowerCase());
   if (found === null) throw noHeader(tried, required);
   const twice = found.columns.find((name, i) => name !== "" && found.columns.indexOf(name) !== i);
   if (twice !== undefined) {
-    throw new EnvelopeError("INVALID_ARGUMENT", `the header (row ${found.titleRows + 1}) names ${twice} twice`);
+    throw new EnvelopeError("INVALID_ARGUMENT", `the header (row ${found.heads.length}) names ${twice} twice`);
   }
   return found;
 }
@@ -45,6 +52,29 @@ export function tableLayout(sample: string, required: readonly string[], separat
 interface Tried {
   readonly separator: string;
   readonly rows: readonly (readonly string[])[];
+  readonly hasRowNames: boolean;
+}
+
+/**
+ * R's write.table begins each row with its name, and gives that column no cell in the header. A separator inside a cell also
+ * makes a row too long, so the names must be quoted as R quotes them, or be the numbers of the rows between tabs.
+ */
+function hasRowNames(
+  [header = [], ...rows]: readonly (readonly string[])[],
+  sample: string,
+  separator: string,
+): boolean {
+  // The sample may end inside its last row.
+  const whole = sample.endsWith("\n") ? rows : rows.slice(0, -1);
+  if (!whole.every((row) => row.length === header.length + 1) || whole.every((row) => row.at(-1) === "")) return false;
+  if (separator === "\t" && whole.every(([name], i) => name === String(i + 1))) return true;
+  return sample.startsWith(`"${header.join(`"${separator}"`)}"\n"`);
+}
+
+/** Gives names to the first columns if they have none, as the index of pandas and the row names of R. */
+function named(header: readonly string[]): string[] {
+  const first = header.findIndex((name) => name.trim() !== "");
+  return header.map((name, i) => (i < first && !header.includes(`column${i + 1}`) ? `column${i + 1}` : name));
 }
 
 /** Among the separators with a valid header, the one with the most columns. */
@@ -54,14 +84,15 @@ function best(
   form: (name: string) => string,
 ): TableLayout | null {
   let found: TableLayout | null = null;
-  for (const { separator, rows } of tried) {
-    const titleRows = rows.findIndex((row) =>
-      required.every((key) => row.some((name) => form(name.trim()) === form(key))),
+  for (const { separator, rows, hasRowNames } of tried) {
+    const headers = rows.map((row, i) => (i === 0 && hasRowNames ? ["", ...row] : row));
+    const titleRows = headers.findIndex((row) =>
+      required.every((key) => named(row).some((name) => form(name.trim()) === form(key))),
     );
-    const header = rows[titleRows];
+    const header = headers[titleRows];
     if (header === undefined || header.length <= (found?.columns.length ?? 0)) continue;
     const notes: string[] = [];
-    const columns = header.map((written) => {
+    const columns = named(header).map((written) => {
       const name = written.trim();
       const key = required.find((one) => form(one) === form(name)) ?? name;
       if (key !== name) notes.push(`column ${name} is read as ${key}`);
@@ -69,13 +100,10 @@ function best(
     });
     if (titleRows > 0) notes.push(`the header is row ${titleRows + 1}; the rows above it are skipped`);
     const isSpaced = header.length > 1 && header.slice(1).every((name) => name.startsWith(" "));
-    found = { separator, isSpaced, titleRows, columns, notes };
+    const unnamedCount = header.findIndex((name) => name.trim() !== "");
+    found = { separator, isSpaced, heads: rows.slice(0, titleRows + 1), columns, unnamedCount, notes };
   }
   return found;
-}
-
-function rowsOf(sample: string, separator: string): string[][] {
-  return parseAtOnce(sample, { ...CSV_FORM, delimiter: separator, to: ROWS_TRIED });
 }
 
 function noHeader(tried: readonly Tried[], required: readonly string[]): EnvelopeError {

@@ -2,46 +2,50 @@
  * Tables with a header row (CSV, TSV): each row becomes a JSON object with the names of the header. Line ends become LF, even
  * inside cells, so that the result does not depend on the program that saved the table.
  */
+import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
 import { parse } from "../../../lib/vendor/csv.js";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
 import type { CellReader } from "./cell-types.ts";
+import { ExtraRows } from "./extra-rows.ts";
 import { type InputRecord, type InputRecords, RECORD_BYTES_MAX, TOO_LONG } from "./input-record.ts";
+import type { ImportInput } from "./options.ts";
 import { peek } from "./peek.ts";
-import { CSV_FORM, type TableLayout, tableLayout } from "./table-layout.ts";
-import { NOT_UTF8, strictText } from "./text-encoding.ts";
-import { textLines } from "./text-lines.ts";
 import type { KeyTemplate } from "./record-key.ts";
+import { csvForm, type TableLayout, tableLayout } from "./table-layout.ts";
+import { quoteFinding } from "./table-quotes.ts";
+import { NOT_UTF8 } from "./text-encoding.ts";
+import { textLines } from "./text-lines.ts";
 
 const SAMPLE_BYTES = 64 * 1024;
 const BATCH_ROWS = 256;
 const LF = utf8("\n");
 
-export interface TableOptions {
+export interface TableOptions extends Pick<ImportInput, "separator" | "quotes" | "allRows"> {
   readonly key: KeyTemplate;
-  /** Null: detected. */
-  readonly separator: string | null;
+  /** An export has no totals or footnotes, whatever its keys are called. */
+  readonly isExport: boolean;
   readonly cells: CellReader;
   readonly note: (text: string) => void;
 }
 
 interface ParsedRow {
-  readonly record: readonly Uint8Array[];
+  readonly record: readonly string[];
+  readonly raw: string;
   /** Number of lines read up to the end of the row. */
   readonly info: { readonly lines: number };
 }
 
 export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options: TableOptions): InputRecords {
-  const longLines: number[] = [];
-  const { head, chunks } = await peek(withLineFeeds(source, longLines), SAMPLE_BYTES);
-  const layout = tableLayout(new TextDecoder().decode(head), requiredColumns(options), options.separator);
+  const badLines = new Map<number, string>();
+  const { head, chunks } = await peek(withLineFeeds(source, badLines), SAMPLE_BYTES);
+  const layout = tableLayout(new TextDecoder().decode(head), requiredColumns(options), options);
   for (const note of layout.notes) options.note(note);
   const form = {
-    ...CSV_FORM,
-    delimiter: layout.separator,
+    ...csvForm(layout.separator, options),
     ltrim: layout.isSpaced,
-    encoding: null,
     info: true,
+    raw: true,
     max_record_size: RECORD_BYTES_MAX,
   };
   const rows = parse(form);
@@ -51,44 +55,83 @@ export async function* tableRecords(source: AsyncGenerator<Uint8Array>, options:
   });
   // An error of the source is thrown by the loop below.
   pipeline(Readable.from(chunks), rows, () => undefined);
+  const reader = new RowReader(layout, options);
   let batch: InputRecord[] = [];
   let rowNumber = 0;
   let endLine = 0;
   for await (const row of rows) {
-    const { record, info } = row as ParsedRow;
+    const { info } = row as ParsedRow;
     rowNumber += 1;
-    const isTooLong = longLines.some((line) => line > endLine && line <= info.lines);
-    if (isTooLong) batch.push({ line: endLine + 1, bytes: EMPTY_BYTES, problem: TOO_LONG });
-    else if (rowNumber > layout.titleRows + 1) batch.push(recordOf(record, endLine + 1, layout, options.cells));
+    const line = endLine + 1;
+    const isRecord = rowNumber > layout.heads.length;
+    const bad = takeProblem(badLines, line, info.lines);
+    // A title in another encoding does no harm.
+    const problem = (isRecord || bad === TOO_LONG ? bad : null) ?? reader.quoteProblem(row as ParsedRow, line);
+    if (problem !== null) batch.push({ line, bytes: EMPTY_BYTES, problem });
+    else if (isRecord) batch.push(reader.recordOf((row as ParsedRow).record, line));
     endLine = info.lines;
     if (batch.length < BATCH_ROWS) continue;
     yield batch;
     batch = [];
   }
   if (fault !== null) batch.push({ line: endLine + 1, bytes: EMPTY_BYTES, problem: `no row from here on: ${fault}` });
+  for (const note of reader.extras.notes()) options.note(note);
   yield batch;
 }
 
-function recordOf(cells: readonly Uint8Array[], line: number, layout: TableLayout, { read }: CellReader): InputRecord {
-  const bad = (problem: string): InputRecord => ({ line, bytes: EMPTY_BYTES, problem });
-  const texts: string[] = [];
-  for (const cell of cells) {
-    const text = strictText(cell);
-    if (text === null) return bad(NOT_UTF8);
-    texts.push(text);
+/** Turns the rows below the header into records, in order. */
+class RowReader {
+  readonly extras: ExtraRows;
+  readonly #layout: TableLayout;
+  readonly #options: TableOptions;
+  /** Each of these notes is given once. */
+  readonly #noted = new Set<string>();
+
+  constructor(layout: TableLayout, options: TableOptions) {
+    this.extras = new ExtraRows(layout, options.cells);
+    this.#layout = layout;
+    this.#options = options;
   }
-  if (texts.every((text) => text.trim() === "")) return { line, bytes: EMPTY_BYTES, problem: null };
-  const nameless = texts.findIndex((text, i) => text !== "" && (layout.columns[i] ?? "") === "");
-  if (nameless >= 0) return bad(`column ${nameless + 1} has a value and no name in the header`);
-  const fields: string[] = [];
-  for (const [i, name] of layout.columns.entries()) {
-    if (name === "") continue;
-    // Spreadsheets omit empty cells at the end of a row.
-    const value = read(name, texts[i] ?? "");
-    if ("problem" in value) return bad(value.problem);
-    fields.push(`${JSON.stringify(name)}:${value.json}`);
+
+  quoteProblem({ record, raw }: ParsedRow, line: number): string | null {
+    if (this.#options.quotes !== null || !raw.includes('"')) return null;
+    const finding = quoteFinding(record, raw, line, this.#layout);
+    if (finding?.isRefused === false) this.#noteOnce("quotes", `warning: line ${line}: ${finding.text}`);
+    return finding?.isRefused === true ? finding.text : null;
   }
-  return { line, bytes: utf8(`{${fields.join(",")}}`), problem: null };
+
+  recordOf(cells: readonly string[], line: number): InputRecord {
+    const { allRows, isExport } = this.#options;
+    const without = (problem: string | null): InputRecord => ({ line, bytes: EMPTY_BYTES, problem });
+    if (cells.every((cell) => cell.trim() === "")) return without(null);
+    if (!allRows && this.extras.isHeader(cells, line)) return without(null);
+    if (!allRows && !isExport && this.extras.isSummary(cells, line)) return without(null);
+    const fields = this.#fieldsOf(cells, line);
+    return typeof fields === "string" ? without(fields) : { line, bytes: utf8(`{${fields.join(",")}}`), problem: null };
+  }
+
+  /** The fields in JSON, or the problem of the row. */
+  #fieldsOf(cells: readonly string[], line: number): string[] | string {
+    const { columns, unnamedCount } = this.#layout;
+    const nameless = cells.findIndex((cell, i) => cell !== "" && (columns[i] ?? "") === "");
+    if (nameless >= 0) return `column ${nameless + 1} has a value and no name in the header`;
+    const fields: string[] = [];
+    for (const [i, name] of columns.entries()) {
+      // Spreadsheets omit empty cells at the end of a row.
+      const cell = cells[i] ?? "";
+      if (name === "" || (i < unnamedCount && cell === "")) continue;
+      if (i < unnamedCount) this.#noteOnce(name, `column ${i + 1} has no name in the header, and is read as ${name}`);
+      const value = this.#options.cells.read(name, cell, line);
+      if ("problem" in value) return value.problem;
+      fields.push(`${JSON.stringify(name)}:${value.json}`);
+    }
+    return fields;
+  }
+
+  #noteOnce(topic: string, note: string): void {
+    if (!this.#noted.has(topic)) this.#options.note(note);
+    this.#noted.add(topic);
+  }
 }
 
 /** The key address.city is a field in the column address if that holds JSON, and otherwise the name of a column. */
@@ -100,10 +143,25 @@ function requiredColumns({ key, cells }: TableOptions): string[] {
   return [...ofKey, ...cells.columns];
 }
 
-/** Ends every line with LF. The numbers of dropped lines are added to `longLines`. */
-async function* withLineFeeds(source: AsyncGenerator<Uint8Array>, longLines: number[]): AsyncGenerator<Uint8Array> {
+/** Ends every line with LF. Lines that are dropped for their length, or are not UTF-8, are added to `badLines`. */
+async function* withLineFeeds(
+  source: AsyncGenerator<Uint8Array>,
+  badLines: Map<number, string>,
+): AsyncGenerator<Uint8Array> {
   for await (const lines of textLines(source)) {
-    for (const { line, problem } of lines) if (problem !== null) longLines.push(line);
+    for (const { line, bytes, problem } of lines) {
+      if (problem !== null || !isUtf8(bytes)) badLines.set(line, problem ?? NOT_UTF8);
+    }
     yield Buffer.concat(lines.flatMap(({ bytes }) => [bytes, LF]));
   }
+}
+
+/** Removes these lines from `badLines`, and returns the first problem among them. */
+function takeProblem(badLines: Map<number, string>, first: number, last: number): string | null {
+  let problem: string | null = null;
+  for (let line = first; line <= last && badLines.size > 0; line++) {
+    problem ??= badLines.get(line) ?? null;
+    badLines.delete(line);
+  }
+  return problem;
 }

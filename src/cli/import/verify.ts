@@ -4,11 +4,11 @@
  * far stay in memory.
  */
 
-import type { Reply } from "../../client/reply.ts";
 import type { Target } from "../../client/target.ts";
-import { equalBytes, utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { Progress } from "../progress.ts";
+import { differences } from "../transfer/differences.ts";
 import { KeyLink } from "../transfer/key-link.ts";
 import { Rounds } from "../transfer/rounds.ts";
 import { isPipe } from "./input-file.ts";
@@ -61,7 +61,7 @@ async function verifyAt(
   let readCount = 0;
   let unreadable = 0;
   await using link = new KeyLink({ ...options, targets: [target], onRetry: () => undefined });
-  const rounds = new Rounds(options.pipeline, (round) => link.read(round.map(({ key }) => ["GET", key])));
+  const rounds = new Rounds(options.pipeline, (round) => differences(link, round));
   try {
     const input = await openRecords(options, template, () => undefined);
     for await (const batch of input.records()) {
@@ -73,9 +73,8 @@ async function verifyAt(
           continue;
         }
         if (!rounds.hasRoom) await rounds.room();
-        rounds.push({ key: utf8(key), value: record.bytes, expiryMs: 0 }, (reply) => {
+        rounds.push({ key: utf8(key), value: record.bytes, expiryMs: 0 }, (what) => {
           readCount += 1;
-          const what = difference(record.bytes, reply);
           if (what === null) wrong.delete(key);
           else wrong.set(key, { line: record.line, what });
         });
@@ -91,10 +90,4 @@ async function verifyAt(
     progress.endLine();
   }
   return { readCount, unreadable, wrong };
-}
-
-function difference(value: Uint8Array, reply: Reply): string | null {
-  if (reply.kind === "bytes") return equalBytes(reply.bytes, value) ? null : "different";
-  if (reply.kind === "null") return "missing";
-  return reply.kind === "error" ? `${reply.code} ${reply.message}` : `answered with ${reply.kind}`;
 }

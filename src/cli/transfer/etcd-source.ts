@@ -13,6 +13,8 @@ const TIMEOUT_MS = 30_000;
 const PAGE_KEYS_MIN = 8;
 const PAGE_KEYS_MAX = 2_048;
 const PAGE_BYTES = 4 * 1024 * 1024;
+/** etcd rounds the time of a lease down to seconds. */
+const LEASE_STEP_MS = 1_000;
 const ZERO = Uint8Array.of(0);
 /** Status codes of gRPC. */
 const OUT_OF_RANGE = 11;
@@ -90,6 +92,7 @@ export class EtcdSource implements KeySource {
         key: Buffer.from(found.key, "base64"),
         value: Buffer.from(found.value, "base64"),
         expiryMs: expiries.get(found.lease) ?? 0,
+        expirySlackMs: LEASE_STEP_MS,
       }));
       const last = entries.at(-1);
       if (last === undefined) return;
@@ -124,8 +127,7 @@ export class EtcdSource implements KeySource {
     for (const ID of leases) {
       if (ID === "0") continue;
       const { TTL } = await this.#call("lease/timetolive", { ID }, LEASE);
-      // etcd rounds down to seconds.
-      expiries.set(ID, Date.now() + 1000 * (Number(TTL) + 1));
+      expiries.set(ID, Date.now() + LEASE_STEP_MS * (Number(TTL) + 1));
     }
     return expiries;
   }

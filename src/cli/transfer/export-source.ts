@@ -13,7 +13,6 @@ import type { InputRecord, InputRecords } from "../import/input-record.ts";
 import { recordsOf } from "../import/input-records.ts";
 import type { ImportInput } from "../import/options.ts";
 import { peek } from "../import/peek.ts";
-import { keyTemplate } from "../import/record-key.ts";
 import { NOT_UTF8, strictText } from "../import/text-encoding.ts";
 import { entryOfRow, exportFields } from "./export-format.ts";
 import type { KeyEntry } from "./key-entry.ts";
@@ -32,7 +31,7 @@ export async function openExportSource(input: ImportInput, { note }: SourceOptio
   async function* found(): Found {
     const { head, chunks } = await peek(file.chunks(), 16);
     if (RESP_START.test(text(head.subarray(0, 16)))) yield* commandsOf(chunks, input.file);
-    else if (head.length > 0) yield* rowsOf(recordsOf(chunks, input, keyTemplate("key"), note));
+    else if (head.length > 0) yield* rowsOf(recordsOf(chunks, input, null, note));
   }
   return {
     name: resolve(input.file),
@@ -127,5 +126,6 @@ function entryOfCommand(command: Reply): KeyEntry | null {
   const [option = "", time] = rest.map((word) => replyText(word)?.toUpperCase());
   const ms = Number(time) * (MS_OF_OPTION.get(option) ?? 0);
   if (rest.length !== 2 || !Number.isSafeInteger(ms) || ms <= 0) return null;
-  return { key: key.bytes, value: value.bytes, expiryMs: option.endsWith("AT") ? ms : Date.now() + ms };
+  const expiry = option.endsWith("AT") ? { expiryMs: ms } : { expiryMs: Date.now() + ms, expirySlackMs: ms };
+  return { key: key.bytes, value: value.bytes, ...expiry };
 }

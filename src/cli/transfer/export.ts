@@ -24,6 +24,7 @@ const ROW_OF = {
   resp: setRequest,
 };
 type ExportFormat = keyof typeof ROW_OF;
+const NAME_OF: Record<ExportFormat, string> = { jsonl: "JSON lines", csv: "CSV", resp: "RESP" };
 
 export interface ExportOptions {
   /** A path, or "-" for standard output. */
@@ -60,7 +61,7 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   });
   if (file === "-") return await writeOut(chunks);
   await writeFile(chunks, file).finally(() => progress.endLine());
-  progress.note(`${keyCount} keys exported to ${file}`);
+  progress.note(`${keyCount} keys exported to ${file} as ${NAME_OF[format]}`);
 }
 
 async function* chunksOf(

@@ -3,9 +3,8 @@
  * after the last batch that is acknowledged completely, so an interrupted import continues there.
  */
 import { z } from "zod";
-import type { Reply } from "../../client/reply.ts";
 import type { Target } from "../../client/target.ts";
-import { equalBytes, utf8 } from "../../core/bytes.ts";
+import { byteString, utf8 } from "../../core/bytes.ts";
 import { crc32 } from "../../core/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/visible-text.ts";
@@ -13,17 +12,20 @@ import { readCheckpointAs, removeCheckpoint, writeCheckpoint } from "../import/c
 import { type Destination, whyElsewhere } from "../import/destination.ts";
 import { isPipe } from "../import/input-file.ts";
 import type { ImportOptions } from "../import/options.ts";
+import { ReplacedRecords } from "../import/replaced-records.ts";
 import { Progress } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
+import { differences } from "./differences.ts";
 import { shownKey } from "./escaped-bytes.ts";
-import type { KeyEntry, KeyWrite } from "./key-entry.ts";
+import type { KeyEntry } from "./key-entry.ts";
 import { KeyLink } from "./key-link.ts";
-import type { KeySource, SourceOptions } from "./key-source.ts";
+import { hasPrefix, type KeySource, type SourceOptions } from "./key-source.ts";
 import { isDatabase, openSource } from "./open-source.ts";
 import { Rounds } from "./rounds.ts";
 
 const CHECKPOINT_EVERY_MS = 1_000;
 const PROBLEMS_KEPT = 20;
+const WRONG_KEYS_MAX = 100_000;
 
 const CHECKPOINT = z.object({
   format: z.literal("envelopedb-import-keys/1"),
@@ -76,6 +78,10 @@ class Pass {
   /** Answers each key with its problem, or null. */
   readonly #rounds: Rounds<string | null>;
   readonly #task: string;
+  /** Only a file can have several records with one key. */
+  readonly #replaced: ReplacedRecords | null;
+  /** While comparing: the problems that a later record with the same key may still take back. */
+  readonly #wrong: Map<string, string> | null;
   #tally: Tally = { doneCount: 0, failedCount: 0, problems: [] };
   #checkpointPath: string | null = null;
   #checkpoint: KeysCheckpoint | null = null;
@@ -86,6 +92,8 @@ class Pass {
     this.#source = source;
     this.#progress = progress;
     this.#task = JSON.stringify([source.name, options.source.prefix.toHex(), options.bucket]);
+    this.#replaced = target === null && !isDatabase(options.file) ? new ReplacedRecords() : null;
+    this.#wrong = target === null ? null : new Map();
     const targets = target === null ? options.targets : [target];
     const link = new KeyLink({ ...options, targets, onRetry: (reason) => progress.noteRetry(reason) });
     this.#link = link;
@@ -116,10 +124,15 @@ class Pass {
     }
     if (this.#checkpointPath !== null) removeCheckpoint(this.#checkpointPath);
     this.#report(`${this.#tally.doneCount} keys imported, ${this.#tally.failedCount} failed`);
+    for (const line of this.#replaced?.summary() ?? []) process.stdout.write(`${line}\n`);
+    if (this.#tally.doneCount + this.#tally.failedCount > 0) return;
+    const selection = this.#options.source.prefix.length > 0 ? " that begin with the prefix" : "";
+    this.#progress.note(`warning: ${this.#source.name} has no keys${selection}`);
   }
 
   async compare({ address }: Target, interrupted: AbortSignal): Promise<void> {
     await unlessInterrupted(this.#walk(null, null), interrupted);
+    for (const problem of this.#wrong?.values() ?? []) this.#fail(problem);
     this.#report(`${address}: ${this.#tally.doneCount} keys as in the source, ${this.#tally.failedCount} not`);
   }
 
@@ -165,7 +178,7 @@ class Pass {
     let destination: Destination | null = null;
     for await (const { entries, problems, position } of this.#source.batches(start)) {
       for (const entry of entries) {
-        if (prefix.length > 0 && !equalBytes(entry.key.subarray(0, prefix.length), prefix)) continue;
+        if (!hasPrefix(entry.key, prefix)) continue;
         if (!rounds.hasRoom) await rounds.room();
         rounds.push(entry, (problem) => this.#count(entry, problem));
       }
@@ -184,8 +197,13 @@ class Pass {
   }
 
   #count({ key }: KeyEntry, problem: string | null): void {
-    if (problem === null) this.#tally.doneCount += 1;
-    else this.#fail(`${shownKey(key)}: ${problem}`);
+    const wrong = this.#wrong;
+    if (wrong !== null && wrong.size > 0) wrong.delete(byteString(key));
+    if (problem === null) {
+      this.#tally.doneCount += 1;
+      this.#replaced?.add(key, () => shownKey(key));
+    } else if (wrong === null || wrong.size === WRONG_KEYS_MAX) this.#fail(`${shownKey(key)}: ${problem}`);
+    else wrong.set(byteString(key), `${shownKey(key)}: ${problem}`);
   }
 
   #fail(problem: string): void {
@@ -212,18 +230,6 @@ class Pass {
     const more = failedCount > problems.length ? [`and ${failedCount - problems.length} more`] : [];
     process.stdout.write(visibleLines(`${[summary, ...problems, ...more].join("\n  ")}\n`));
   }
-}
-
-/** For each key, how the server's value differs from it, or null. */
-async function differences(link: KeyLink, round: readonly KeyWrite[]): Promise<(string | null)[]> {
-  const replies = await link.read(round.map(({ key }) => ["GET", key]));
-  return round.map((entry, i) => difference(entry, replies[i]!));
-}
-
-function difference({ value, expiryMs }: KeyWrite, reply: Reply): string | null {
-  if (reply.kind === "error") return `${reply.code} ${reply.message}`;
-  if (reply.kind === "bytes") return value !== null && equalBytes(reply.bytes, value) ? null : "different";
-  return expiryMs !== 0 && expiryMs <= Date.now() ? null : "missing";
 }
 
 async function unlessInterrupted(work: Promise<void>, interrupted: AbortSignal): Promise<void> {

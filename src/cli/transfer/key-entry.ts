@@ -5,6 +5,8 @@ export interface KeyEntry {
   readonly value: Uint8Array;
   /** Milliseconds since 1970; 0: never. */
   readonly expiryMs: number;
+  /** By how much another reading of the source may differ in `expiryMs`, because that is computed from the time left. */
+  readonly expirySlackMs?: number;
 }
 
 /** An entry to store, or with a null value a key to delete. */

@@ -1,0 +1,48 @@
+/** Counts the records of one input whose key an earlier record had. It remembers a 64-bit hash of each key, in 64 MiB at most. */
+
+const SLOTS_MIN = 2 ** 10;
+const SLOTS_MAX = 2 ** 23;
+const LOAD_MAX = 0.75;
+
+export class ReplacedRecords {
+  /** Open addressing; 0 is a free slot. */
+  #slots = new BigUint64Array(SLOTS_MIN);
+  #keyCount = 0;
+  #replacedCount = 0;
+  #first = "";
+  #isFull = false;
+
+  /** `name` describes the record; it is called only for the first replacement. */
+  add(key: Uint8Array, name: () => string): void {
+    const hash = Bun.hash.wyhash(key) || 1n;
+    const slot = slotOf(this.#slots, hash);
+    if (this.#slots[slot] === hash) {
+      if (this.#replacedCount++ === 0) this.#first = name();
+    } else if (this.#keyCount < LOAD_MAX * SLOTS_MAX) {
+      this.#slots[slot] = hash;
+      if (++this.#keyCount > LOAD_MAX * this.#slots.length) this.#grow();
+    } else this.#isFull = true;
+  }
+
+  /** A line for the summary, or none if no record was replaced. */
+  summary(): string[] {
+    const count = this.#replacedCount;
+    const limit = this.#isFull ? ` (only the first ${this.#keyCount} keys were watched)` : "";
+    if (count === 0) return this.#isFull ? [`no record was replaced by a later one${limit}`] : [];
+    const what = count === 1 ? "1 record was replaced by a later one" : `${count} records were replaced by later ones`;
+    return [`${what} with the same key, first by ${this.#first}${limit}`];
+  }
+
+  #grow(): void {
+    const slots = new BigUint64Array(2 * this.#slots.length);
+    for (const hash of this.#slots) if (hash !== 0n) slots[slotOf(slots, hash)] = hash;
+    this.#slots = slots;
+  }
+}
+
+/** The slot that has the hash, or the free one where it belongs. */
+function slotOf(slots: BigUint64Array, hash: bigint): number {
+  let slot = Number(BigInt.asUintN(30, hash)) % slots.length;
+  while (slots[slot] !== 0n && slots[slot] !== hash) slot = (slot + 1) % slots.length;
+  return slot;
+}
