@@ -5,7 +5,7 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { type BucketKeeps, keepFields } from "../core/bucket-keeps.ts";
-import { text, utf8 } from "../core/bytes.ts";
+import { EMPTY_BYTES, text, utf8 } from "../core/bytes.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import { quotaFields } from "./bucket-quota.ts";
@@ -32,6 +32,10 @@ const UNFINISHED: Result = errorResult(
   "UNKNOWN_OUTCOME",
   "the bucket is dropped or emptied, but not every shard has confirmed it in time; it is being finished",
 );
+
+const UNREAD = errorResult("UNKNOWN_OUTCOME", "the bucket is created, but its settings could not be read in time");
+/** The value of a command that drops a bucket and leaves its quota to the next one of the name. */
+const KEEPS_QUOTA = Uint8Array.of(1);
 
 interface Fenced {
   readonly result: Result;
@@ -68,7 +72,11 @@ export class BucketAdmin {
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
       if (result.kind === "integer") {
         this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
-        return this.settings.ensure(this.#catalog.ref(name), done);
+        // The bucket may have got the quota of an earlier one.
+        return this.lookUp(name, (found) => {
+          if (found.kind === "error" && found.code !== "NO_BUCKET") done(UNREAD);
+          else this.settings.ensure(this.#catalog.ref(name), done);
+        });
       }
       // Another node may have created it, and this node may not know it yet.
       const isThere = result.kind === "error" && result.code === "BUCKET_EXISTS";
@@ -91,8 +99,8 @@ export class BucketAdmin {
     });
   }
 
-  drop(name: string, done: (result: Result) => void): void {
-    this.#retire(CommandType.dropBucket, name, done);
+  drop(name: string, done: (result: Result) => void, keepsQuota = false): void {
+    this.#retire(CommandType.dropBucket, name, done, keepsQuota ? KEEPS_QUOTA : EMPTY_BYTES);
   }
 
   /** Calls that arrive while the bucket is being emptied share the next run. */
@@ -158,8 +166,8 @@ export class BucketAdmin {
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 
-  #retire(type: CommandType, name: string, done: (result: Result) => void): void {
-    this.#access.command(CATALOG_SHARD, type, utf8(name), new Uint8Array(0), (result) => {
+  #retire(type: CommandType, name: string, done: (result: Result) => void, value = EMPTY_BYTES): void {
+    this.#access.command(CATALOG_SHARD, type, utf8(name), value, (result) => {
       if (result.kind !== "integer") return done(result);
       const id = Number(result.value);
       if (type === CommandType.dropBucket) this.#catalog.forget(name, id);

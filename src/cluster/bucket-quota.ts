@@ -22,3 +22,12 @@ export function quotaFields({ bytes, keys, rate }: Partial<BucketQuota>): QuotaF
     ...(rate === undefined ? {} : { rate }),
   };
 }
+
+/** The wanted limits, where they are stricter than the present ones. */
+export function stricterLimits(wanted: Partial<BucketQuota>, present: BucketQuota): Partial<BucketQuota> {
+  const isStricter = ([name, limit]: [string, number]): boolean => {
+    const before = present[name as keyof BucketQuota];
+    return before === 0 || (limit > 0 && limit < before);
+  };
+  return Object.fromEntries(Object.entries(wanted).filter(isStricter));
+}

@@ -169,8 +169,8 @@ export interface Coordinator {
   ): void;
   /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
   alterBucket(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
-  /** Drops a bucket; ok, or NO_BUCKET. */
-  dropBucket(name: string, waiter: Waiter, tag: number): void;
+  /** Drops a bucket; ok, or NO_BUCKET. `keepsQuota`: the next bucket of this name gets its quota. */
+  dropBucket(name: string, waiter: Waiter, tag: number, keepsQuota?: boolean): void;
   /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */
   renewBucket(name: string, waiter: Waiter, tag: number): void;
 

@@ -40,6 +40,8 @@ export const Feature = {
   clusterSettings: 17,
   /** The read of backups, and their reports in the catalog. */
   backups: 19,
+  /** A dropped bucket can leave its quota to the next one of its name, and a user's first snapshots are never refused. */
+  tenantShares: 20,
 } as const;
 export type Feature = (typeof Feature)[keyof typeof Feature];
 

@@ -12,7 +12,7 @@ import { text, viewOf } from "../core/bytes.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { errorResult } from "../record/result.ts";
 
-const PREFIX = "fence/";
+export const FENCE_PREFIX = "fence/";
 export const FENCED = errorResult("FENCED", "the bucket was dropped or emptied under this id");
 
 export class FenceSet {
@@ -41,8 +41,8 @@ export class FenceSet {
 
   learn(change: SystemChange): void {
     const key = text(change.key);
-    if (!key.startsWith(PREFIX)) return;
-    const bucket = Number(key.slice(PREFIX.length));
+    if (!key.startsWith(FENCE_PREFIX)) return;
+    const bucket = Number(key.slice(FENCE_PREFIX.length));
     if (change.value === null) this.#applied.delete(bucket);
     else this.#applied.add(bucket);
     this.#expected.delete(bucket);

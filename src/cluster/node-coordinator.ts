@@ -32,7 +32,7 @@ export class NodeCoordinator extends Router implements Coordinator {
   readonly #sessions: SessionAdmin;
 
   constructor(node: NodeParts) {
-    super(node, new KeyUse(node.environment.clock, node.questions));
+    super(node, new KeyUse(node.environment.clock, node.questions, (name) => node.catalog.ref(name).id));
     this.#node = node;
     this.shardCount = node.lanes.length;
     this.pointsPerShard = node.tokens.pointsPerShard;
@@ -108,8 +108,9 @@ export class NodeCoordinator extends Router implements Coordinator {
     return (historyMs ?? changesMs) !== undefined && !this.features.isAgreed(Feature.moments);
   }
 
-  dropBucket(name: string, waiter: Waiter, tag: number): void {
-    this.dispatcher.buckets.drop(name, (result) => waiter.resolve(tag, result));
+  dropBucket(name: string, waiter: Waiter, tag: number, keepsQuota = false): void {
+    const canKeep = this.features.isAgreed(Feature.tenantShares);
+    this.dispatcher.buckets.drop(name, (result) => waiter.resolve(tag, result), keepsQuota && canKeep);
   }
 
   renewBucket(name: string, waiter: Waiter, tag: number): void {

@@ -20,6 +20,7 @@ import { replaceFile } from "../log/replace-file.ts";
 import type { UserRecord } from "../record/access-format.ts";
 import { Access } from "../server/access/access.ts";
 import { AuditLog } from "../server/access/audit-log.ts";
+import { FormerRights } from "../server/access/former-rights.ts";
 import { RecordedAct } from "../server/access/recorded-act.ts";
 import { passwordOf } from "../server/access/user-options.ts";
 import { errorOf } from "../server/error-reply.ts";
@@ -77,6 +78,7 @@ export class NodeAccess {
     const { loginChecks: checksMax } = settings;
     const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax };
     this.access = new Access(node.access, realPasswords, audit, clock, log, options);
+    node.coordinator.moments.guardWith(new FormerRights(this.access, node.coordinator.moments));
     this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
     node.access.catalog.onChange(() => this.#rememberLogin());
   }

@@ -11,8 +11,9 @@ export function isLease(leaseMs: number): boolean {
   return leaseMs >= 1 && leaseMs <= CLIENT_LEASE_MS_MAX;
 }
 
-export function viewAt(moments: Moments, point: PastPoint): PastView {
-  return point.kind === "snapshot" ? moments.at(stampOfNumber(point.value)) : moments.history(whenOf(point));
+/** `owner`: the user who reads (`sessionOwner`). */
+export function viewAt(moments: Moments, point: PastPoint, owner: string): PastView {
+  return point.kind === "snapshot" ? moments.at(stampOfNumber(point.value), owner) : moments.history(whenOf(point));
 }
 
 /** The point as a moment of a history, where a snapshot stands for its version. */

@@ -6,6 +6,7 @@
  *                                                  it is the id; the revision counts alterations, absent: none
  *   next-bucket      u32                            the first id never given out; 64 when absent
  *   pending/<id>     name                           dropped or renewed, and not yet fenced in every shard
+ *   quota/<name>     MessagePack map                the limits of a dropped bucket, which the next one of the name gets
  *
  * The seed decides in which shard a key is (core/token-table.ts). A bucket that is renewed keeps it: a command of a session
  * that is retried afterwards must reach the shard that has its result.
@@ -25,6 +26,8 @@ import type { CommandContext } from "./command-context.ts";
 export const FENCE_PREFIX = "fence/";
 const BUCKET_PREFIX = "bucket/";
 const PENDING_PREFIX = "pending/";
+const QUOTA_PREFIX = "quota/";
+const QUOTA_FIELDS = ["quotaBytes", "quotaKeys", "rate"];
 const NEXT_BUCKET = utf8("next-bucket");
 const FIRST_FREE_BUCKET = 64;
 const NUMBERED_BUCKETS = 16;
@@ -63,9 +66,16 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   const profile = decodeProfile(context.command.value());
   if (profile === null) return errorResult("INVALID_ARGUMENT", "the profile is not MessagePack");
   if (!hasRoomFor(context)) return null;
-  return integerResult(giveId(context, name, null, profile.value, 0));
+  const quotaKey = utf8(`${QUOTA_PREFIX}${name}`);
+  const quota = context.systemValue(quotaKey);
+  if (quota === null) return integerResult(giveId(context, name, null, profile.value, 0));
+  const limited = { ...(isMap(profile.value) ? profile.value : {}), ...(decode(quota) as object) };
+  context.setSystem(quotaKey, null);
+  // The revision makes the entry newer than the one that the creating node assumes.
+  return integerResult(giveId(context, name, null, limited, 1));
 }
 
+/** With any value, the command leaves the bucket's quota to the next bucket of its name. */
 export function applyDropBucket(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
@@ -74,6 +84,11 @@ export function applyDropBucket(context: CommandContext): Result | null {
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
   if (!hasRoomFor(context)) return null;
+  const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
+    ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
+  );
+  if (context.command.value().length > 0 && limits.length > 0)
+    context.setSystem(utf8(`${QUOTA_PREFIX}${name}`), encode(Object.fromEntries(limits)));
   context.setSystem(utf8(`${BUCKET_PREFIX}${name}`), null);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
   return integerResult(known.id);
@@ -158,7 +173,7 @@ function giveId(
 }
 
 function bucketEntry(id: number, seed: number | null, profile: unknown, revision: number): Uint8Array {
-  if (revision > 0) return encode({ id, seed, profile, revision });
+  if (revision > 0) return encode({ id, seed: seed ?? id, profile, revision });
   return encode(seed === null ? { id, profile } : { id, seed, profile });
 }
 

@@ -50,6 +50,7 @@ test("a node counts for two periods, only while it is asked, and at most 16 buck
       serve: (topic, answer) => topics.set(topic, answer),
       askAll: (topic, bucket, done) => done({ nodes: [{ report: topics.get(topic)(bucket) }] }),
     },
+    () => 1,
   );
   const operations = async (bucket: string): Promise<number> => {
     use.count(bucket, key("k"), true);

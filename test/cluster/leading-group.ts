@@ -272,7 +272,7 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
       features: ALL_FEATURES,
       random: new Random(1),
     },
-    new KeyUse(new StillClock(), { serve: () => undefined }),
+    new KeyUse(new StillClock(), { serve: () => undefined }, () => 1),
   );
   return Object.assign(router, {
     backlog,

@@ -66,6 +66,9 @@ test("buckets are made and unmade by those who may, and scanned under their pref
     dropBucket: ["admin orders *"],
     emptyBucket: ["admin orders *"],
     describeBucket: ["read orders *"],
+    openSession: ["any null *"],
+    takeSnapshot: ["any null *"],
+    renewSnapshot: ["any null *"],
   };
   for (const request of SAMPLE_REQUESTS) {
     const { type } = request;

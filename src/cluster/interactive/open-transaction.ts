@@ -60,6 +60,8 @@ export class OpenTransaction implements InteractiveTransaction {
   readonly #deadlineMs: number;
   readonly #calls: Call[] = [];
   #lineage: Lineage;
+  /** The locks of an earlier attempt that this one has begun with. */
+  #inherited: readonly WantedLock[] = [];
   #draft: Draft | null;
   #queuedBytes = 0;
   #isRunning = false;
@@ -132,6 +134,12 @@ export class OpenTransaction implements InteractiveTransaction {
     if (!this.#isCommitSent) this.#end(errorResult("ABORTED", `the transaction ${why}; ${NOTHING_DONE}`));
   }
 
+  rightsChanged(): void {
+    if (this.#ending !== null || this.#isCommitSent) return;
+    const locks = [...this.#locks.wanted.values(), ...this.#inherited];
+    if (!locks.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) this.#fail(rightLost());
+  }
+
   fail(why: string): void {
     this.execute("", [], 0, () => this.rollBack(why));
   }
@@ -148,10 +156,8 @@ export class OpenTransaction implements InteractiveTransaction {
     const { locks, conflictCount, needsMoment } = this.#lineage;
     if (conflictCount === 0) return OK;
     this.#locks.delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** conflictCount);
-    yield* this.#locks.take(
-      locks.filter(({ bucket, key }) => this.#terms.mayLock(bucket, key)),
-      false,
-    );
+    this.#inherited = locks.filter(({ bucket, key }) => this.#terms.mayLock(bucket, key));
+    yield* this.#locks.take(this.#inherited, false);
     if (needsMoment) yield* this.#reads.view();
     return OK;
   }
@@ -175,6 +181,8 @@ export class OpenTransaction implements InteractiveTransaction {
   }
 
   *#lock(locks: readonly WantedLock[]): Steps<Result> {
+    // The call may have waited behind others since its rights were checked.
+    if (!locks.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     for (const lock of locks) this.#locks.want(lock);
     this.#locks.delayMs = DELAY_MS_MAX;
     yield* this.#locks.take(locks, false);
@@ -184,8 +192,7 @@ export class OpenTransaction implements InteractiveTransaction {
   *#commit(once: Once | undefined): Steps<Result> {
     const { coordinator } = this.#host;
     const writes = this.#openDraft().writes();
-    if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key)))
-      throw new EnvelopeError("FORBIDDEN", "this user has lost the right to write a key of the transaction");
+    if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
     if (writes.length > 0) {
       const operations = writes.map(({ bucket, key, value, expiryMs }): TransactionOperation => {
@@ -304,6 +311,10 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#reads.close();
     this.#locks.close();
   }
+}
+
+function rightLost(): EnvelopeError {
+  return new EnvelopeError("FORBIDDEN", "this user has lost the right to write a key of the transaction");
 }
 
 /** Not in a slab, which a transaction would keep alive for long. */

@@ -64,14 +64,14 @@ export class ReadSet {
   /** The moment of all further reads. Throws CONFLICT if an earlier read is outdated. */
   *view(): Steps<PastView> {
     const { coordinator, node } = this.#host;
-    if (this.#moment !== null) return coordinator.moments.at(this.#moment.stamp);
+    if (this.#moment !== null) return coordinator.moments.at(this.#moment.stamp, this.#owner);
     const leaseMs = Math.max(1, Math.ceil(this.#deadlineMs - node.time.monotonicMs()));
     const taken = yield* awaited<Moment | Result>((done) =>
       coordinator.moments.take({ leaseMs, owner: this.#owner }, done),
     );
     if ("kind" in taken) throwIfError(taken);
     else this.#moment = taken;
-    const view = coordinator.moments.at(this.#moment!.stamp);
+    const view = coordinator.moments.at(this.#moment!.stamp, this.#owner);
     if (this.#isClosed) this.close();
     if (!(yield* this.#areCurrent([...this.keys.values()], view))) throw conflict();
     return view;

@@ -17,7 +17,12 @@ const BUCKETS_MAX = 16;
 
 type Questions = Pick<NodeQuestions, "serve" | "askAll">;
 
+/** The id is absent in the answers of older builds. */
+type Summary = TallySummary & { readonly bucketId?: number };
+
 interface Watch {
+  /** The id that the name had when the counting began. The keys of a dropped or emptied bucket are not reported. */
+  readonly bucketId: number;
   readonly present: KeyTally;
   readonly previous: KeyTally | null;
   /** In the present period. */
@@ -29,9 +34,11 @@ export class KeyUse {
   isOn = false;
   readonly #clock: Clock;
   readonly #questions: Questions;
+  readonly #idOf: (bucket: string) => number;
   readonly #watches = new Map<string, Watch>();
 
-  constructor(clock: Clock, questions: Questions) {
+  constructor(clock: Clock, questions: Questions, idOf: (bucket: string) => number) {
+    this.#idOf = idOf;
     this.#clock = clock;
     this.#questions = questions;
     questions.serve(TOPIC, (bucket) => (typeof bucket === "string" ? this.#summaries(bucket) : []));
@@ -50,14 +57,18 @@ export class KeyUse {
   async report(bucket: string): Promise<KeyUseReport> {
     const { mergeTallies } = await import("./key-tally.ts");
     return new Promise((resolve) =>
-      this.#questions.askAll<TallySummary[]>(TOPIC, bucket, ({ nodes }) => {
+      this.#questions.askAll<Summary[]>(TOPIC, bucket, ({ nodes }) => {
         const missingNodes = nodes.filter(({ report }) => report === null).map(({ name }) => name);
-        resolve({ bucket, ...mergeTallies(nodes.flatMap(({ report }) => report ?? [])), missingNodes });
+        const id = this.#idOf(bucket);
+        const summaries = nodes.flatMap(({ report }) => report ?? []).filter(({ bucketId = id }) => bucketId === id);
+        resolve({ bucket, ...mergeTallies(summaries), missingNodes });
       }),
     );
   }
 
-  #summaries(bucket: string): TallySummary[] {
+  #summaries(bucket: string): Summary[] {
+    const bucketId = this.#idOf(bucket);
+    if (this.#watches.get(bucket)?.bucketId !== bucketId) this.#watches.delete(bucket);
     const watch = this.#watches.get(bucket);
     if (watch === undefined) {
       void import("./key-tally.ts").then(({ KeyTally }) =>
@@ -68,20 +79,21 @@ export class KeyUse {
     watch.wasAsked = true;
     this.#watches.delete(bucket);
     this.#watches.set(bucket, watch);
-    return [watch.present, watch.previous].flatMap((tally) => tally?.summary(this.#clock.monotonicMs()) ?? []);
+    const tallies = [watch.present, watch.previous].filter((tally) => tally !== null);
+    return tallies.map((tally) => ({ ...tally.summary(this.#clock.monotonicMs()), bucketId }));
   }
 
   #begin(bucket: string, newTally: () => KeyTally): void {
     if (this.#watches.has(bucket)) return;
     if (this.#watches.size === BUCKETS_MAX) this.#watches.delete(this.#watches.keys().next().value!);
-    this.#watches.set(bucket, { present: newTally(), previous: null, wasAsked: true });
+    this.#watches.set(bucket, { bucketId: this.#idOf(bucket), present: newTally(), previous: null, wasAsked: true });
     if (!this.isOn) this.#clock.after(PERIOD_MS, () => this.#endPeriod(newTally));
     this.isOn = true;
   }
 
   #endPeriod(newTally: () => KeyTally): void {
-    for (const [bucket, { present, wasAsked }] of this.#watches) {
-      if (wasAsked) this.#watches.set(bucket, { present: newTally(), previous: present, wasAsked: false });
+    for (const [bucket, { bucketId, present, wasAsked }] of this.#watches) {
+      if (wasAsked) this.#watches.set(bucket, { bucketId, present: newTally(), previous: present, wasAsked: false });
       else this.#watches.delete(bucket);
     }
     this.isOn = this.#watches.size > 0;

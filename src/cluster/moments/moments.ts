@@ -25,6 +25,8 @@ export interface TakeOptions {
   readonly keepsLater?: boolean;
   /** A logged-in user, who can hold a limited number. The id means nothing with another owner. Not with `isDurable`. */
   readonly owner?: string;
+  /** The caller can do without the moment, so it does not get one beyond `snapshotsMax`. */
+  readonly isOptional?: boolean;
 }
 
 /** The end of a millisecond of this node's wall clock, or a version. */
@@ -58,6 +60,22 @@ export interface VersionsPage {
   readonly entriesMax: number;
 }
 
+/** A user's read of a held moment. */
+export interface PinnedRead {
+  readonly owner: string;
+  readonly stamp: Stamp;
+  /** The bucket's name, and the id that the name had at the moment. */
+  readonly name: string;
+  readonly id: number;
+  /** The key, or the prefix of a scan. */
+  readonly key: Uint8Array;
+}
+
+export interface PastGuard {
+  /** Ok, or the refusal. */
+  check(read: PinnedRead, done: Done): void;
+}
+
 export interface Moments {
   /** Whether this is the only node. Then a moment needs neither a pause nor a sync. */
   readonly isLocal: boolean;
@@ -71,8 +89,10 @@ export interface Moments {
   renew(moment: Moment, leaseMs: number, done: Done): void;
   /** Without `done` it waits a little for other releases, with which it shares a command. */
   release(moment: Moment, done?: Done): void;
-  /** Reads a moment that is held. A name means the bucket that had it then. */
-  at(stamp: Stamp): PastView;
+  /** Reads a moment that is held. A name means the bucket that had it then. The reads of an `owner` pass the guard. */
+  at(stamp: Stamp, owner?: string): PastView;
+  /** A key of the system bucket of shard 0, at a moment that is held or (null) now. Result: stamped or nil. */
+  catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void;
   /** As `scan` of that view, for a bucket given by its id. */
   scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void;
   /** Reads buckets with the setting `history`. */

@@ -1,6 +1,6 @@
 /** Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread only. */
 import { ownedSession } from "../../core/session-owner.ts";
-import { firstStampAt, stampOf } from "../../core/stamp-order.ts";
+import { firstStampAt, stampNumber, stampOf } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { decodeWhole, encodeWhole } from "../../core/whole-message.ts";
 import type { Timer } from "../../env/clock.ts";
@@ -17,6 +17,7 @@ import type {
   Moment,
   Moments,
   NamedBucket,
+  PastGuard,
   PastScan,
   PastView,
   PastWaiter,
@@ -82,24 +83,29 @@ export class NodeMoments implements Moments {
 
   take(options: TakeOptions, done: (moment: Moment | Failure) => void): void {
     const { random, time, features } = this.#node;
-    const { isDurable = false, keepsLater = false, owner = "" } = options;
+    const { isDurable = false, keepsLater = false, isOptional = false, owner = "" } = options;
     const leaseMs = wholeLease(options.leaseMs);
     const id = (random.u32() * 2 ** 19 + random.below(2 ** 19)) * 2 + (isDurable ? 1 : 0);
     const answered = (result: Result): void => {
-      if (result.kind === "written") return done({ stamp: stampOf(result), id, owner });
-      this.#owners.forget(owner, id);
+      this.#owners.forget(owner, String(id));
+      if (result.kind === "written") {
+        this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);
+        return done({ stamp: stampOf(result), id, owner });
+      }
       done(result.kind === "error" ? result : { kind: "error", code: "PROTOCOL", message: "a moment without a stamp" });
     };
     if (!features.isAgreed(Feature.moments)) return answered(NOT_UPGRADED);
-    if (!this.#owners.admits(owner, id, time.monotonicMs(), leaseMs)) return answered(OWNER_FULL);
-    const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater });
+    const mayBeAssured = owner !== "" && !isOptional && features.isAgreed(Feature.tenantShares);
+    const isAssured = mayBeAssured && this.#owners.isAssured(owner, time.monotonicMs());
+    if (!this.#owners.admits(owner, String(id), time.monotonicMs(), leaseMs)) return answered(OWNER_FULL);
+    const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater, isAssured });
     this.#dispatcher.call(0, CallType.takeMoment, body, answered);
   }
 
   renew({ stamp, id, owner = "" }: Moment, leaseMs: number, done: Done): void {
     const { time, features } = this.#node;
     if (!features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
-    if (!this.#owners.admits(owner, id, time.monotonicMs(), leaseMs)) return done(OWNER_FULL);
+    if (!this.#owners.admits(owner, shareName(stamp, id), time.monotonicMs(), leaseMs)) return done(OWNER_FULL);
     const renewals = [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }];
     logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), (result) => {
       if (result.kind === "error" && result.code === "HISTORY_GONE") this.release({ stamp, id, owner });
@@ -110,7 +116,7 @@ export class NodeMoments implements Moments {
   release({ stamp, id, owner = "" }: Moment, done?: Done): void {
     const { time, features } = this.#node;
     if (!features.isAgreed(Feature.moments)) return done?.(OK);
-    this.#owners.forget(owner, id);
+    this.#owners.forget(owner, shareName(stamp, id));
     this.#releases.push({ stamp, holder: holderOf(id, owner), leaseMs: 0 });
     if (done !== undefined) this.#releasers.push(done);
     if (this.#releases.length >= RELEASES_MAX) this.#sendReleases();
@@ -118,8 +124,16 @@ export class NodeMoments implements Moments {
     else if (this.#releasers.length === 1) time.soon(this.#sendReleases);
   }
 
-  at(stamp: Stamp): PastView {
-    return new RoutedView(this.#terms(stamp, true));
+  guardWith(guard: PastGuard): void {
+    this.#routes.guard = guard;
+  }
+
+  at(stamp: Stamp, owner = ""): PastView {
+    return new RoutedView(this.#terms(stamp, true, owner));
+  }
+
+  catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
+    this.#routes.catalogEntry(key, stamp, done);
   }
 
   scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void {
@@ -141,9 +155,9 @@ export class NodeMoments implements Moments {
     this.#routes.read(name, key, { kind: "versions", key, ...page, bytesMax: PAGE_BYTES_MAX }, taken);
   }
 
-  #terms(stamp: Stamp, isPinned: boolean): ViewTerms {
+  #terms(stamp: Stamp, isPinned: boolean, owner = ""): ViewTerms {
     const { lanes, time } = this.#node;
-    const read: ViewTerms["read"] = (name, target, query, done) => this.#routes.read(name, target, query, done);
+    const read: ViewTerms["read"] = (name, target, query, done) => this.#routes.read(name, target, query, done, owner);
     return { shardCount: lanes.length, stamp, isPinned, since: null, aheadMs: time.aheadMs, read };
   }
 
@@ -163,6 +177,11 @@ export class NodeMoments implements Moments {
       for (const done of releasers) done(result);
     });
   };
+}
+
+/** It has the stamp, because a release with another stamp leaves the pin in place and must not free the share. */
+function shareName(stamp: Stamp, id: number): string {
+  return `${stampNumber(stamp)}-${id}`;
 }
 
 /** The number of a user's holder is even, so it never names a durable pin. */

@@ -9,6 +9,7 @@
  * Main thread only.
  */
 import type { PastQuery } from "../../bridge/past-read-format.ts";
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, laterStamp, stampMs, stampOf } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
@@ -18,7 +19,7 @@ import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
 import { Feature } from "../features.ts";
 import { ConnectionOrdering } from "../operation.ts";
 import { SharedRun } from "../shared-run.ts";
-import type { Done } from "./moments.ts";
+import type { Done, PastGuard } from "./moments.ts";
 import { renewCommand } from "./pin-commands.ts";
 
 /** A moment that is at most this far ahead is waited for, because a client's clock may be ahead. */
@@ -37,6 +38,8 @@ export type Target = number | Uint8Array;
 type Resolved = (place: BucketPlace | Result) => void;
 
 export class PastRoutes {
+  /** Null if the node has no users to check. */
+  guard: PastGuard | null = null;
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
   /** By moment and name: the bucket, or the callers that wait for it. */
@@ -50,27 +53,39 @@ export class PastRoutes {
     this.#dispatcher = dispatcher;
   }
 
-  /** Reads a bucket by its name. */
-  read(name: string, target: Target, query: PastQuery, done: Done): void {
+  /** Reads a bucket by its name. `owner`: the user who reads; empty if the present rights are all that counts. */
+  read(name: string, target: Target, query: PastQuery, done: Done, owner = ""): void {
     if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done);
-    this.#resolve(name, query.stamp, (place) =>
-      "kind" in place ? done(place) : this.send(place.id, this.#shardOf(place, target), query, done),
-    );
+    const { stamp } = query;
+    this.#resolve(name, stamp, (place) => {
+      if ("kind" in place) return done(place);
+      const send = (): void => this.send(place.id, this.#shardOf(place, target), query, done);
+      if (owner === "" || this.guard === null) return send();
+      const key = "key" in query ? query.key : query.prefix;
+      this.guard.check({ owner, stamp, name, id: place.id, key }, (verdict) =>
+        verdict.kind === "error" ? done(verdict) : send(),
+      );
+    });
+  }
+
+  catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
+    if (stamp === null)
+      this.#submit(0, { type: "stamped", bucket: SYSTEM_BUCKET, key, metadataOnly: false, isWatched: false }, done);
+    else this.send(SYSTEM_BUCKET, 0, { kind: "get", stamp, isPinned: true, key, metadataOnly: false }, done);
   }
 
   send(bucket: number, shard: number, query: PastQuery, done: Done): void {
     if (!this.#node.features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
+    this.#submit(shard, { type: "past", bucket, query }, done);
+  }
+
+  #submit(shard: number, read: ReadRequest, done: Done): void {
     // With an ordering of its own, the read waits neither for open writes nor for other reads.
     const ordering = new ConnectionOrdering(this.#node.lanes.length, 0);
     // A deposed leader that has the pin gives the same answer.
-    if ("isPinned" in query && query.isPinned) ordering.readMode = "lease";
+    if (read.type === "past" && "isPinned" in read.query && read.query.isPinned) ordering.readMode = "lease";
     const waiter = { resolve: (_: number, result: Result) => done(result) };
-    this.#dispatcher.submit({ kind: "read", read: { type: "past", bucket, query } }, shard, {
-      bucket: null,
-      ordering,
-      waiter,
-      tag: 0,
-    });
+    this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter, tag: 0 });
   }
 
   #shardOf({ seed }: BucketPlace, target: Target): number {
@@ -88,8 +103,7 @@ export class PastRoutes {
     const callers = [done];
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
     this.#names.set(label, callers);
-    const query = { kind: "get", stamp, isPinned: true, key: bucketKey(name), metadataOnly: false } as const;
-    this.send(SYSTEM_BUCKET, 0, query, (result) => {
+    this.catalogEntry(bucketKey(name), stamp, (result) => {
       const found = result.kind === "error" ? result : placeOf(name, result.kind === "stamped" ? result.value : null);
       const place = found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`);
       if ("kind" in place) this.#names.delete(label);

@@ -13,7 +13,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, stampOf } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
-import { type Holder, isDurable } from "../../record/pin-format.ts";
+import { type Holder, isExempt } from "../../record/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -141,10 +141,10 @@ export class Taker {
       if (isOverLimit)
         this.#unpin(
           stamp,
-          moment.holders.filter((holder) => !isDurable(holder)),
+          moment.holders.filter((holder) => !isExempt(holder)),
         );
       const taken: Result = { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result: OK };
-      for (const { holder, answer } of askers) answer(isOverLimit && !isDurable(holder) ? TOO_MANY : taken);
+      for (const { holder, answer } of askers) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
       this.#next(0);
     });
   }

@@ -1,5 +1,6 @@
 /** The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only. */
-import { text } from "../../core/bytes.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { byteString, text } from "../../core/bytes.ts";
 import { globPrefix } from "../../core/glob.ts";
 import { Right } from "../../record/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -9,6 +10,8 @@ import type { Principal } from "./principal.ts";
 /** The server's own channels and those of Sentinels. A login is enough for them. */
 const OWN_CHANNEL = /^(?:__key|__redis__|[+-])/;
 const OWN_CHANNEL_BYTES = 9;
+/** A channel of keyspace notifications, up to its key or event. */
+const KEYSPACE_CHANNEL = /^(__key(?:space|event)@)(.+?)__:/s;
 
 export function maySubscribe(
   principal: Principal,
@@ -22,4 +25,14 @@ export function maySubscribe(
     if (!isOwn && !principal.may(Right.read, bucket, rangeOf(name))) return false;
   }
   return principal.isLoggedIn;
+}
+
+/** False if the channel's name holds a bucket or a key that the user may not read. */
+export function mayKnowOf(principal: Principal, channel: Uint8Array, numbers: Pick<Coordinator, "bucket">): boolean {
+  const [head, kind = "", label = ""] = KEYSPACE_CHANNEL.exec(byteString(channel)) ?? [];
+  if (head === undefined) return true;
+  const name = text(channel.subarray(kind.length, kind.length + label.length));
+  const bucket = numbers.bucket(name).selects ?? name;
+  if (kind === "__keyevent@") return principal.sees(bucket);
+  return principal.may(Right.read, bucket, rangeOf(channel.subarray(head.length)));
 }

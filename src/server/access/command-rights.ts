@@ -21,6 +21,8 @@ type Need =
   /** No rights; permitted even before the login. */
   | { readonly kind: "nothing" }
   | { readonly kind: "login" }
+  /** Any right, anywhere. */
+  | { readonly kind: "some" }
   /** Read, on the declared keys. Each command of the script is checked when it is called. */
   | { readonly kind: "script" }
   /** On every key among the arguments. */
@@ -43,6 +45,7 @@ type Need =
 
 const NOTHING: Need = { kind: "nothing" };
 const LOGIN: Need = { kind: "login" };
+const SOME: Need = { kind: "some" };
 const SCRIPT: Need = { kind: "script" };
 const READ_KEYS: Need = { kind: "keys", rights: Right.read };
 const BOTH_KEYS: Need = { kind: "keys", rights: Right.read | Right.write };
@@ -76,6 +79,8 @@ const NEEDS: Readonly<Record<string, Need>> = {
   info: LOGIN,
   read: LOGIN,
   snapshot: LOGIN,
+  "snapshot take": SOME,
+  "snapshot renew": SOME,
   versions: READ_KEYS,
   wait: LOGIN,
   waitaof: LOGIN,
@@ -263,6 +268,8 @@ export function judge(
       return "allowed";
     case "login":
       return principal.isLoggedIn ? "allowed" : "command";
+    case "some":
+      return principal.hasRights ? "allowed" : "command";
     case "script":
       if (!principal.isLoggedIn) return "command";
       return deniedIndex(principal, Right.read, bucket, { ...entry, keys: scriptKeys(request) }, request) === 0

@@ -177,6 +177,11 @@ export class ConnectionLogin {
   }
 }
 
+/** The id of the user in a `sessionOwner` that is not empty. */
+export function userIdOf(owner: string): number {
+  return (JSON.parse(owner) as readonly [number])[0];
+}
+
 function limitText({ bucket, prefix, rights }: Grant): readonly [string, string, number] {
   return [bucket, prefix.toHex(), rights];
 }

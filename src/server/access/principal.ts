@@ -53,6 +53,11 @@ export class Principal {
     return this.grants.some((grant) => (grant.rights & rights) !== 0);
   }
 
+  /** Without any right a user takes nothing of what all users share. */
+  get hasRights(): boolean {
+    return this.hasAny(ALL_RIGHTS);
+  }
+
   /** Whether the user has any right in this bucket. To others the bucket seems not to exist. */
   sees(bucket: string): boolean {
     if (this.#limit !== null && !this.#limit.sees(bucket)) return false;

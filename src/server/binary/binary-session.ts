@@ -250,9 +250,9 @@ export class BinarySession {
   #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
     const act = actOf(request);
     const pending = this.#pending.beginOther(id, deadlineMs, act !== null);
-    const sees = (bucket: string): boolean => this.#guard.sees(bucket);
     const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
-    if (act === null || request.type === "listBuckets") return bucketRequest(this.#coordinator, request, sees, answer);
+    if (act === null || request.type === "listBuckets")
+      return bucketRequest(this.#coordinator, request, this.#guard, answer);
     this.#guard.record(act, request.bucket, (recorded) => {
       if (recorded === null) return answer(NOT_RECORDED);
       const end = (reply: BinaryReply): void => {
@@ -264,7 +264,7 @@ export class BinarySession {
       recorded.begin();
       // The rights may have changed while the line was written.
       const objection = this.#guard.objection(request);
-      if (objection === null) bucketRequest(this.#coordinator, request, sees, end);
+      if (objection === null) bucketRequest(this.#coordinator, request, this.#guard, end);
       else end(objection);
     });
   }

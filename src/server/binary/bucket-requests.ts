@@ -6,6 +6,7 @@ import type { PageResult, Result } from "../../record/result.ts";
 import type { BinaryReply, BinaryRequest, BucketDescription } from "../../wire/binary-messages.ts";
 import { isBucketName } from "../bucket-name.ts";
 import { KeyWalk } from "../key-walk.ts";
+import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
 
 export type BucketRequest = Extract<
@@ -30,23 +31,17 @@ export function bucketNameProblem(name: string): BinaryReply | null {
   return isBucketName(name) ? null : INVALID_NAME;
 }
 
-/** `sees`: whether the client may know of a bucket. */
-export function bucketRequest(
-  coordinator: Coordinator,
-  request: BucketRequest,
-  sees: (bucket: string) => boolean,
-  answer: Answer,
-): void {
+export function bucketRequest(coordinator: Coordinator, request: BucketRequest, guard: Guard, answer: Answer): void {
   if (request.type === "listBuckets") {
     const resolve = (_: number, result: Result): void =>
-      answer(failed(result) ?? { type: "buckets", buckets: described(coordinator, sees) });
+      answer(failed(result) ?? { type: "buckets", buckets: described(coordinator, guard) });
     coordinator.refreshBuckets({ resolve }, 0);
     return;
   }
   const problem = bucketNameProblem(request.bucket);
   if (problem !== null) answer(problem);
   else if (request.type === "describeBucket") describe(coordinator, request.bucket, request.countKeys, answer);
-  else change(coordinator, request, answer);
+  else change(coordinator, request, guard, answer);
 }
 
 type Change = Extract<
@@ -54,9 +49,9 @@ type Change = Extract<
   { readonly type: "createBucket" | "configureBucket" | "dropBucket" | "emptyBucket" }
 >;
 
-function change(coordinator: Coordinator, request: Change, answer: Answer): void {
+function change(coordinator: Coordinator, request: Change, guard: Guard, answer: Answer): void {
   const waiter = { resolve: (_: number, result: Result) => answer(failed(result) ?? DONE) };
-  if (request.type === "dropBucket") coordinator.dropBucket(request.bucket, waiter, 0);
+  if (request.type === "dropBucket") coordinator.dropBucket(request.bucket, waiter, 0, !guard.isOperator);
   else if (request.type === "emptyBucket") coordinator.renewBucket(request.bucket, waiter, 0);
   else {
     const keeps = request.type === "createBucket" ? {} : keepFields(request.historyMs, request.changesMs);
@@ -95,8 +90,8 @@ function count(coordinator: Coordinator, bucket: BucketRef, answer: Answer): voi
   new KeyWalk(coordinator, bucket, null, "count", visitor, null).start();
 }
 
-function described(coordinator: Coordinator, sees: (bucket: string) => boolean): readonly BucketDescription[] {
-  const buckets = coordinator.buckets().filter(({ name }) => sees(name));
+function described(coordinator: Coordinator, guard: Guard): readonly BucketDescription[] {
+  const buckets = coordinator.buckets().filter(({ name }) => guard.sees(name));
   return buckets.map(({ name }) => description(coordinator.bucket(name), NOT_COUNTED));
 }
 

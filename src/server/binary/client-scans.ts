@@ -101,7 +101,9 @@ export class ClientScans {
     if (request.type === "scan")
       return moments.isLocal ? new OneMomentScan(this.#coordinator, request.limit) : this.#coordinator;
     const { at, since } = request;
-    return since === null ? viewAt(moments, at) : moments.differences(whenOf(since), whenOf(at));
+    return since === null
+      ? viewAt(moments, at, this.#guard.sessionOwner)
+      : moments.differences(whenOf(since), whenOf(at));
   }
 
   #end(id: number, reply = ENDING): void {

@@ -2,6 +2,7 @@
  * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread only.
  */
 import { utf8 } from "../../core/bytes.ts";
+import { Right } from "../../record/access-format.ts";
 import type { BinaryRequest, Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
@@ -19,6 +20,8 @@ export interface Guard {
   objection(request: BinaryRequest): ErrorReply | null;
   sees(bucket: string): boolean;
   mayLock(bucket: string, key: Uint8Array): boolean;
+  /** Whether the user has the right `cluster`. */
+  readonly isOperator: boolean;
   /** `done` gets the act when it is in the audit log; null if that failed, and then it must not be executed. */
   record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void;
   /** The client has used a session that does not exist, has ended, or belongs to another user. */
@@ -39,6 +42,7 @@ export const OWN_PROCESS: Guard = {
   objection: () => null,
   sees: () => true,
   mayLock: () => true,
+  isOperator: true,
   record: (_act, _bucket, done) => done(UNRECORDED),
   missedSession: () => undefined,
   sessionOwner: "",
@@ -62,6 +66,10 @@ export class LoginGuard implements Guard {
 
   get sessionOwner(): string {
     return this.#login.sessionOwner;
+  }
+
+  get isOperator(): boolean {
+    return this.#login.principal.mayEverywhere(Right.cluster);
   }
 
   /** On an open node a client is the user `default`, as in Redis without passwords, unless it logs in as another one. */
@@ -104,8 +112,9 @@ export class LoginGuard implements Guard {
     if (this.sessionOwner !== "") this.#login.refused("session", "", "it has ended, or is not theirs");
   }
 
-  readonly #has = (rights: number, bucket: string, key: Uint8Array | null): boolean => {
+  readonly #has = (rights: number, bucket: string | null, key: Uint8Array | null): boolean => {
     const { principal } = this.#login;
+    if (bucket === null) return principal.hasRights;
     return rights === 0 ? principal.sees(bucket) : principal.may(rights, bucket, key === null ? null : KEY.over(key));
   };
 }

@@ -230,7 +230,7 @@ export class KeyRequests implements Waiter {
     if (problem !== null || operations.length === 0)
       return this.#sink.reply(id, problem ?? { type: "results", results: [] });
     const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
-    const view = viewAt(this.#coordinator.moments, request.at);
+    const view = viewAt(this.#coordinator.moments, request.at, this.#guard.sessionOwner);
     this.#runBatch(pending, operations, (place, waiter) => {
       const { key, type } = operations[place]!;
       view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place);

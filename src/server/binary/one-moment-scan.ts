@@ -80,7 +80,7 @@ export class OneMomentScan {
   }
 
   #takeMoment(then: () => void): void {
-    this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER }, (taken) => {
+    this.#coordinator.moments.take({ leaseMs: LEASE_MS, owner: OWNER, isOptional: true }, (taken) => {
       if (!("kind" in taken)) this.#moment = taken;
       then();
     });

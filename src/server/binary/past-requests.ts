@@ -53,7 +53,7 @@ export class PastRequests {
         return moments.release({ stamp: stampOfNumber(request.version), id: request.id, owner }, done);
       case "countAt":
       case "versions":
-        return this.#walk(request, done);
+        return this.#walk(request, owner, done);
       default:
         unreachable(request);
     }
@@ -81,7 +81,7 @@ export class PastRequests {
     });
   }
 
-  #walk(request: Extract<Request, { readonly bucket: string }>, done: Done): void {
+  #walk(request: Extract<Request, { readonly bucket: string }>, owner: string, done: Done): void {
     const { moments } = this.#coordinator;
     const bucket = { name: request.bucket };
     const resolve = (_: number, result: Result): void => {
@@ -90,7 +90,7 @@ export class PastRequests {
     };
     this.#walkCount += 1;
     if (request.type === "countAt")
-      return viewAt(moments, request.at).count(bucket, detachedRange(request), { resolve }, 0);
+      return viewAt(moments, request.at, owner).count(bucket, detachedRange(request), { resolve }, 0);
     const before = request.before === 0n ? null : stampOfNumber(request.before);
     const entriesMax = Math.min(request.limit || VERSIONS_OF_PAGE_MAX, VERSIONS_OF_PAGE_MAX);
     moments.versions(bucket, new Uint8Array(request.key), { before, entriesMax }, { resolve }, 0);

@@ -6,8 +6,11 @@ import { unreachable } from "../../core/assert.ts";
 import type { BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
 
-/** Bits of `Right`, on a key or (null) on the whole bucket. 0: any right in the bucket; without one it seems not to exist. */
-type Ask = (rights: number, bucket: string, key: Uint8Array | null) => boolean;
+/**
+ * Bits of `Right`, on a key or (null) on the whole bucket. 0: any right in the bucket; without one it seems not to exist. Without a
+ * bucket: any right at all.
+ */
+type Ask = (rights: number, bucket: string | null, key: Uint8Array | null) => boolean;
 
 const ANY = 0;
 
@@ -42,13 +45,14 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "describeBucket":
       return ask(request.countKeys ? bucketRights("countKeys") : ANY, request.bucket, null);
     case "openSession":
+    case "takeSnapshot":
+    case "renewSnapshot":
+      return ask(ANY, null, null);
     case "closeSession":
     case "begin":
     case "commit":
     case "rollback":
     case "settle":
-    case "takeSnapshot":
-    case "renewSnapshot":
     case "releaseSnapshot":
     case "hello":
     case "ping":

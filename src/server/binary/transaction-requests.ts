@@ -64,6 +64,10 @@ export class TransactionRequests {
     });
   }
 
+  rightsChanged(): void {
+    for (const transaction of this.#open.values()) transaction.rightsChanged();
+  }
+
   /** The client has disconnected. */
   end(): void {
     for (const transaction of this.#open.values()) transaction.rollBack("has lost its client");

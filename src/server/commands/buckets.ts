@@ -1,4 +1,5 @@
 /** Commands on buckets: choose, list, create, drop, empty; and maintenance of the node. */
+import { stricterLimits } from "../../cluster/bucket-quota.ts";
 import { Right } from "../../record/access-format.ts";
 import { durabilityText } from "../../record/durability.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
@@ -159,16 +160,24 @@ function bucket(client: ConnectedClient, request: RequestArguments): void {
   else if (action === "create") createBucket(client, name, options);
   else if (action === "quota") client.coordinator.alterBucket(name, options.quota, whenDone(replyWhenDone(client)), 0);
   else if (action === "alter") client.coordinator.alterBucket(name, options.keeps, whenDone(replyWhenDone(client)), 0);
-  else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0);
+  else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0, !isOperator(client));
 }
 
-/** A user who may create the bucket may set its first limits. They apply when the answer arrives. */
+function isOperator({ login }: ConnectedClient): boolean {
+  return login.principal.mayEverywhere(Right.cluster);
+}
+
+/**
+ * A user who may create the bucket may set its first limits. They apply when the answer arrives. Only an operator may raise those
+ * that an earlier bucket of the name has left.
+ */
 function createBucket(client: ConnectedClient, name: string, { durability, quota, keeps }: BucketOptions): void {
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const created: Done = (error) => {
-    if (error !== null || Object.keys(quota).length === 0) done(error);
-    else coordinator.alterBucket(name, quota, whenDone(done), 0);
+    const limits = isOperator(client) ? quota : stricterLimits(quota, coordinator.bucket(name).quota);
+    if (error !== null || Object.keys(limits).length === 0) done(error);
+    else coordinator.alterBucket(name, limits, whenDone(done), 0);
   };
   coordinator.createBucket(name, durability, whenDone(created), 0, keeps);
 }

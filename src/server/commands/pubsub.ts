@@ -4,6 +4,7 @@ import { globMatches } from "../../core/glob.ts";
 import { Right } from "../../record/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { mayKnowOf } from "../access/channel-rights.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
 import { Subscriptions, type Topic, type TopicKind, wildBytes } from "../messages/channels.ts";
@@ -116,7 +117,8 @@ function seenTopics(client: ConnectedClient, kind: TopicKind): Topic[] {
 }
 
 /** A user sees the subscriptions that it could make itself. */
-function seenCount({ login }: ConnectedClient, { receivers, prefix }: Topic): number {
+function seenCount({ login, coordinator }: ConnectedClient, { receivers, prefix }: Topic): number {
+  if (!mayKnowOf(login.principal, prefix, coordinator)) return 0;
   const key = rangeOf(prefix);
   return [...receivers].filter(({ session }) => login.principal.may(Right.read, session.bucket.name, key)).length;
 }

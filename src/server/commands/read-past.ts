@@ -51,7 +51,7 @@ export function readPast(
   const command = onKeys.find((one) => one.name === name && one.flags.includes("readonly"));
   if (command === undefined && name !== "scan" && name !== "dbsize") return client.replyError(NO_READ);
   if (!client.acceptsInner(INNER)) return;
-  const view = viewAt(coordinator.moments, point);
+  const view = viewAt(coordinator.moments, point, client.login.sessionOwner);
   const timeMs = kind === "time" ? Number(point.value) : stampMs(stampOfNumber(point.value));
   if (command !== undefined) return command.handler(pastClient(client, view, timeMs), INNER);
   if (name === "scan") scan(client, INNER, view);

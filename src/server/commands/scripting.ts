@@ -104,9 +104,9 @@ function submit(client: ConnectedClient, invocation: Invocation, byteCount: numb
     });
 }
 
-function compile({ port, share }: ConnectedClient, source: string): Script | string {
+function compile({ port, share, login }: ConnectedClient, source: string): Script | string {
   const beganMs = port.clock.monotonicMs();
-  const script = port.scripts.cache.add(source);
+  const script = port.scripts.cache.add(source, login.principal.name);
   share.worked(1000 * (port.clock.monotonicMs() - beganMs));
   return script;
 }
@@ -115,7 +115,7 @@ function load(client: ConnectedClient, request: RequestArguments): void {
   const script = compile(client, stringAt(request, 2));
   if (typeof script === "string") return client.replyError(script);
   const answer = replyLater(client);
-  client.port.scripts.cache.share(script, () => answer(null, script.sha));
+  client.port.scripts.cache.share(script, client.login.principal.name, () => answer(null, script.sha));
 }
 
 function exists(client: ConnectedClient, request: RequestArguments): void {
@@ -127,15 +127,17 @@ function exists(client: ConnectedClient, request: RequestArguments): void {
 function flushScripts(client: ConnectedClient, request: RequestArguments): void {
   if (!hasFlushOption(request)) return client.replyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   const done = replyWhenDone(client);
-  client.port.scripts.cache.flush(() => done(null));
+  client.port.scripts.cache.flush(concernedUser(client), () => done(null));
+}
+
+/** The user whose scripts a command concerns; null: all users. */
+function concernedUser({ login: { principal } }: ConnectedClient): string | null {
+  return principal.mayEverywhere(Right.cluster) ? null : principal.name;
 }
 
 function kill(client: ConnectedClient): void {
-  const { principal } = client.login;
   const done = replyWhenDone(client);
-  client.port.scripts.kill(principal.mayEverywhere(Right.cluster) ? null : principal.name, (count) =>
-    done(count === 0 ? NOT_BUSY : null),
-  );
+  client.port.scripts.kill(concernedUser(client), (count) => done(count === 0 ? NOT_BUSY : null));
 }
 
 function flushFunctions(client: ConnectedClient, request: RequestArguments): void {

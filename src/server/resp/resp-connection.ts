@@ -207,6 +207,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   // ── who it is ──
 
   principalChanged(): void {
+    this.transactions.open?.rightsChanged();
     this.#chooseTenant();
     this.#intake.parser.isRestricted = this.login.isStranger;
   }

@@ -126,12 +126,13 @@ export class Batch implements Stage {
     const { view, scheduler } = this;
     const slow = this.#slow;
     const bytes = run.bytes + view.byteCount + this.outputBytes;
-    scheduler.heldBytes += bytes;
+    const { principal } = run.caller.login;
+    scheduler.hold(principal.name, bytes);
     if (slow !== null) scheduler.slowJobs.add(slow);
-    if (!scheduler.hasMemory && bytes > MODEST_BYTES) view.failure = NO_MEMORY;
+    if (!scheduler.hasMemoryFor(principal) && bytes > MODEST_BYTES) view.failure = NO_MEMORY;
     else if (awaited !== null) yield* awaited;
     if (view.failure === null && !scheduler.hasTime) yield scheduler.nextSlice(slow !== null);
-    scheduler.heldBytes -= bytes;
+    scheduler.hold(principal.name, -bytes);
     if (slow !== null) scheduler.slowJobs.delete(slow);
     if (slow?.isKilled === true) view.failure = KILLED;
   }

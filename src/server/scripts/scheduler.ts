@@ -5,12 +5,15 @@
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/repeated-line.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
+import type { Principal } from "../access/principal.ts";
 import type { ScriptHost, Wait } from "./host.ts";
 
 /** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;
 /** All unfinished scripts may have so many times the memory of one. */
 const MEMORY_SHARES = 4;
+/** The scripts of a user with any right may hold this much together, whatever those of other users hold. */
+const ASSURED_BYTES = 4 * 1024 * 1024;
 /** A script leaves about as much garbage as this traffic. */
 const TRAFFIC_BYTES_PER_MS = 32 * 1024;
 /** For shorter work the real traffic causes enough collections. */
@@ -27,9 +30,10 @@ export class Scheduler {
   readonly random: Random;
   readonly logged: RepeatedLine;
   readonly slowJobs = new Set<SlowJob>();
-  /** Of the scripts that are paused or waiting. */
-  heldBytes = 0;
   garbage: YoungGarbage | undefined;
+  /** Of the scripts that are paused or waiting: together, and by user. */
+  #heldBytes = 0;
+  readonly #heldBy = new Map<string, number>();
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
@@ -47,8 +51,18 @@ export class Scheduler {
     return this.#spentMs < this.#sliceMs;
   }
 
-  get hasMemory(): boolean {
-    return this.heldBytes <= MEMORY_SHARES * this.host.settings.scriptMemoryBytes;
+  /** Counts the memory of a user's script that begins to wait; a negative number when it continues. */
+  hold(user: string, byteCount: number): void {
+    const ofUser = (this.#heldBy.get(user) ?? 0) + byteCount;
+    this.#heldBytes += byteCount;
+    if (ofUser > 0) this.#heldBy.set(user, ofUser);
+    else this.#heldBy.delete(user);
+  }
+
+  hasMemoryFor(principal: Principal): boolean {
+    const { scriptMemoryBytes } = this.host.settings;
+    if (this.#heldBytes <= MEMORY_SHARES * scriptMemoryBytes) return true;
+    return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
   }
 
   /** Work begins. Returns the time. */

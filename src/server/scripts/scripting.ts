@@ -55,13 +55,14 @@ export interface Job {
 export interface ScriptStore {
   readonly count: number;
   readonly byteCount: number;
-  /** Compiles a script and keeps it on this node, or returns an error reply. */
-  add(source: string): Script | string;
+  /** Compiles a script and keeps it on this node for a user, by default `default`, or returns an error reply. */
+  add(source: string, user?: string): Script | string;
   find(sha: string): Script | null;
   /** These three involve all nodes that can be reached. */
-  share(script: Script, done: () => void): void;
+  share(script: Script, user: string, done: () => void): void;
   exist(shas: readonly string[], done: (found: readonly boolean[]) => void): void;
-  flush(done: () => void): void;
+  /** Removes the scripts of this user, or of all users. */
+  flush(user: string | null, done: () => void): void;
 }
 
 export interface Scripting {

@@ -81,7 +81,7 @@ export class Scripts implements Scripting, LaneOwner {
     const asked = new Set<string>();
     state.isFetching = true;
     for (const step of job.steps.filter(lacksScript)) {
-      if (!asked.has(step.sha)) yield (resume) => this.cache.fetch(step.sha, resume);
+      if (!asked.has(step.sha)) yield (resume) => this.cache.fetch(step.sha, job.caller.login.principal.name, resume);
       step.script = this.cache.find(step.sha);
       asked.add(step.sha);
     }

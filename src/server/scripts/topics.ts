@@ -1,7 +1,7 @@
 /** Requests about scripts to all nodes, this one included. Until `join`, this node is the only one. Main thread only. */
 import type { NodeQuestions } from "../../cluster/node-questions.ts";
 
-type Topic = `script.${"load" | "source" | "exists" | "flush" | "kill"}`;
+type Topic = `script.${"load" | "source" | "exists" | "flush" | "forget" | "kill"}`;
 
 export class Topics {
   readonly #served = new Map<Topic, (argument: unknown) => unknown>();

@@ -5,7 +5,7 @@
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import { decodeWhole, encodeWhole } from "../../core/whole-message.ts";
-import { isDurable, PIN, PIN_MOMENT, type Pin, pinKey, RENEW_PINS } from "../../record/pin-format.ts";
+import { isDurable, isExempt, PIN, PIN_MOMENT, type Pin, pinKey, RENEW_PINS } from "../../record/pin-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
 import { MOMENT_GONE } from "./past-reads.ts";
@@ -13,7 +13,7 @@ import { MOMENT_GONE } from "./past-reads.ts";
 const PIN_BYTES_MAX = 80;
 const INVALID = errorResult("INVALID_ARGUMENT", "these are no pins");
 
-/** The result is the number of holders that were refused for the limits: none, or all that are not durable. */
+/** The result is the number of holders that were refused for the limits: none, or all that are not exempt. */
 export function applyPinMoment(context: CommandContext): Result | null {
   const asked = decodeWhole(PIN_MOMENT, context.command.value());
   if (asked === null) return INVALID;
@@ -24,7 +24,7 @@ export function applyPinMoment(context: CommandContext): Result | null {
   // A later command would change an open version in place.
   store.writeOpen();
   pins.removeExpired(nowMs, stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
-  const admitted = pins.hasRoomFor(holders.length) ? holders : holders.filter(isDurable);
+  const admitted = pins.hasRoomFor(holders.length) ? holders : holders.filter(isExempt);
   for (const { holder, keepsLater, leaseMs } of admitted)
     keep(context, pins.leased({ stamp, holder, keepsLater }, nowMs, leaseMs));
   return integerResult(holders.length - admitted.length);

@@ -65,7 +65,7 @@ export class Pins {
     return this.#all().some(isDurable);
   }
 
-  /** Whether a new moment with so many holders is within the limits. Durable pins are exempt. */
+  /** Whether a new moment with so many holders is within the limits. Durable and assured pins are exempt. */
   hasRoomFor(holderCount: number): boolean {
     return this.#moments.size < this.#limits.snapshotsMax && this.#pinCount + holderCount <= PINS_MAX;
   }
