@@ -1,4 +1,7 @@
-/** Imports from files that the real LevelDB, LMDB and RocksDB write. Each test is skipped without its library or program. */
+/**
+ * Imports from files that the real LevelDB, LMDB and RocksDB write. Each test is skipped without its library or
+ * program.
+ */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import {
   existsSync,

@@ -139,6 +139,10 @@ describe("types", () => {
     expect(german.column("n")).toEqual(["192.168.100.200", 1_200_000_000]);
   });
 
+  test("an empty key cell is called empty", async () => {
+    expect((await load("id,n\n,kg\n", "--key id --types auto")).out).toContain("line 2: field id is empty");
+  });
+
   test("booleans of SQL are read where the column is declared", async () => {
     const table = oneColumn(["t", "F", "1", "0"]);
     expect((await load(table, "--key id --types n:boolean")).column("n")).toEqual([true, false, true, false]);
@@ -234,6 +238,7 @@ describe("the summary", () => {
   });
 
   test("warns if there was nothing to import", async () => {
+    expect(await load("id,n\n")).toMatchObject({ code: 0, err: containing("has no records") });
     expect(await load("key,value\na,1\n", "--prefix b")).toMatchObject({
       code: 0,
       err: containing("has no keys that"),

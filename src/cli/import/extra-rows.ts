@@ -1,7 +1,7 @@
 /**
- * Recognizes rows of a table that are no records: a repeated header, totals and footnotes. A row is skipped only with proof,
- * because "Total" may be a real key. The proof of a total is that its numbers are the sums of their columns; footnotes directly
- * below it go with it. Rows that only look like these are imported. A note names the lines of both.
+ * Recognizes rows of a table that are no records: a repeated header, totals and footnotes. A row is skipped only with
+ * proof, because "Total" may be a real key. The proof of a total is that its numbers are the sums of their columns;
+ * footnotes directly below it go with it. Rows that only look like these are imported. A note names the lines of both.
  */
 import type { CellReader } from "./cell-types.ts";
 import type { TableLayout } from "./table-layout.ts";
@@ -10,7 +10,7 @@ const TOTAL_WORD = "(?:grand |sub-? ?)?totals?|sum|summe|gesamt(?:summe|ergebnis
 const TOTAL = new RegExp(`^(?:${TOTAL_WORD}) ?:?$`, "i");
 /** "Total 2026", but also "Total Recall". */
 const MAYBE_TOTAL = new RegExp(`^(?:${TOTAL_WORD})(?:$|[ :(])`, "i");
-const FOOTNOTE = /^(?:(?:foot)?notes?|sources?|quelle|hinweis)\s*:|^[*†©]|^[([]\d+[)\]]|^\(\d+ rows?\)/i;
+const FOOTNOTE = /^(?:(?:foot)?notes?|sources?|quelle|hinweis)\s*:|^(?:[*†©]|```)|^[([]\d+[)\]]|^\(\d+ rows?\)/i;
 const SENTENCE = /\S+ +\S+ +\S+ +\S/;
 const LINES_SHOWN = 10;
 

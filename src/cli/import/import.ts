@@ -115,6 +115,7 @@ class Import {
     }
     if (this.#checkpointPath !== null) removeCheckpoint(this.#checkpointPath);
     this.#report((performance.now() - startedAt) / 1000);
+    if (this.#state.acknowledged + this.#state.failedCount === 0) note("warning: the input has no records");
     return this.#state.failedCount === 0 ? 0 : 1;
   }
 

@@ -34,7 +34,7 @@ const REFUSED: readonly (readonly [magic: RegExp, what: string])[] = [
   [/^d0cf11e0a1b11ae1/, `an Excel workbook (.xls, or with a password) or another office document: ${SAVE_AS_CSV}`],
   [
     new RegExp(`^(${hexOf("REDIS00")}|${hexOf("VALKEY0")})3.3.f[a-f]`),
-    "an RDB file of Redis: load it with redis-server --dir DIRECTORY --dbfilename NAME, then import redis://127.0.0.1:6379",
+    "an RDB file of Redis: load it with redis-server --dir DIRECTORY --dbfilename NAME --save '', then import redis://127.0.0.1:6379",
   ],
   [
     /^0{16}.{16}edda0ced/,

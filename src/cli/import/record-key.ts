@@ -94,6 +94,7 @@ function fieldPath(text: string, template: string): FieldPath {
 function textOf(value: unknown, path: FieldPath): string | KeyProblem {
   if (isRawNumber(value)) return value.rawJSON;
   if (typeof value === "number" || typeof value === "boolean") return String(value);
+  if (value === null) return { problem: `field ${path.text} is empty (null)` };
   if (typeof value !== "string") {
     const inner = Object.entries(Array.isArray(value) ? {} : (value ?? {}));
     const [name = "", only] = inner[0] ?? [];

@@ -1,4 +1,7 @@
-/** Counts the records of one input whose key an earlier record had. It remembers a 64-bit hash of each key, in 64 MiB at most. */
+/**
+ * Counts the records of one input whose key an earlier record had. It remembers a 64-bit hash of each key, in 64 MiB at
+ * most.
+ */
 
 const SLOTS_MIN = 2 ** 10;
 const SLOTS_MAX = 2 ** 23;

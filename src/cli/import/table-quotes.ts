@@ -1,6 +1,6 @@
 /**
- * Finds quotation marks that have joined cells or rows by mistake. The parser accepts a stray mark, because tables without
- * quoting have them as text. But such a mark at the start of a cell makes the parser read on to the next one.
+ * Finds quotation marks that have joined cells or rows by mistake. The parser accepts a stray mark, because tables
+ * without quoting have them as text. But such a mark at the start of a cell makes the parser read on to the next one.
  */
 import type { TableLayout } from "./table-layout.ts";
 

@@ -1,4 +1,6 @@
-/** Compares keys with what a server has stored, for `--verify`: the value byte for byte, and the expiry within a second. */
+/**
+ * Compares keys with what a server has stored, for `--verify`: the value byte for byte, and the expiry within a second.
+ */
 import type { Reply } from "../../client/reply.ts";
 import { replyText } from "../../client/reply.ts";
 import { equalBytes } from "../../core/bytes.ts";

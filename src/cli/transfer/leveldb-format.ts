@@ -1,6 +1,6 @@
 /**
- * Decodes the files of LevelDB (doc/log_format.md and doc/table_format.md of google/leveldb), and checks every checksum of
- * what it reads. Integers are little-endian; a `slice` is a varint length and that many bytes.
+ * Decodes the files of LevelDB (doc/log_format.md and doc/table_format.md of google/leveldb), and checks every checksum
+ * of what it reads. Integers are little-endian; a `slice` is a varint length and that many bytes.
  *
  *   log, manifest   blocks of 32 KiB with fragments: crc u32 | length u16 | type u8 | data
  *   record of a log       sequence u64 | count u32 | count × (1, key slice, value slice  or  0, key slice)

@@ -3,8 +3,8 @@
  * LMDB 0.9. Version 2, which the npm package lmdb writes, has a longer page header and counts offsets from its end.
  * LMDB has no checksums, so only damage to the structure can be found.
  *
- *   page         number u64 | version 2: transaction u64 | key size u16 | flags u16 | lower u16 | upper u16 | offsets u16
- *   pages 0, 1   header | magic u32 | version u32 | 16 bytes | free tree | main tree | last page u64 | transaction u64
+ *   page         number u64 | version 2: 8 bytes | key size u16 | flags u16 | lower u16 | upper u16 | offsets u16
+ *   pages 0, 1   header | magic u32 | version u32 | 16 bytes | free tree | main tree | 8 bytes | transaction u64
  *   tree         page size u32 | flags u16 | depth u16 | 3 counts of pages u64 | entries u64 | root u64
  *   branch node  child u48 | key length u16 | key
  *   leaf node    value length u32 | flags u16 | key length u16 | key | the value, or the number of its first page u64

@@ -1,6 +1,6 @@
 /**
- * Expands a block in Snappy's raw format (format_description.txt of google/snappy): the expanded length as a varint, then
- * elements. The two low bits of an element's first byte give its kind.
+ * Expands a block in Snappy's raw format (format_description.txt of google/snappy): the expanded length as a varint,
+ * then elements. The two low bits of an element's first byte give its kind.
  *
  *   0  literal   length − 1 in the upper 6 bits; 60 to 63 there mean that it follows in 1 to 4 bytes
  *   1  copy      length − 4 in bits 2 to 4; the distance in the upper 3 bits and one more byte

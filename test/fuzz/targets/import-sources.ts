@@ -1,4 +1,7 @@
-/** The files of LevelDB and LMDB. Checksums are computed after the mutation, or the decoders behind them would never be reached. */
+/**
+ * The files of LevelDB and LMDB. Checksums are computed after the mutation, or the decoders behind them would never be
+ * reached.
+ */
 
 import { checksumOf, logVersions, readManifest, tableVersions } from "../../../src/cli/transfer/leveldb-format.ts";
 import { leavesOf, readSnapshot } from "../../../src/cli/transfer/lmdb-format.ts";
