@@ -90,12 +90,16 @@ export abstract class GroupState {
     return this.core?.proposer.commitTimes ?? NO_LATENCIES;
   }
 
-  /** On the leader: the committed entries that each other replica has not confirmed. */
+  /**
+   * On the leader: the committed entries that each other replica has not confirmed. A new leader knows nothing
+   * about the log of a replica that it has not heard from, such as its dead predecessor, so that one is left out.
+   */
   get lags(): readonly { readonly id: NodeId; readonly entries: number }[] {
     const { voters, learners } = this.configuration;
     return [...voters, ...learners].flatMap((id) => {
       const progress = id === this.self ? null : (this.core?.raft.progressOf(id) ?? null);
-      return progress === null ? [] : [{ id, entries: Math.max(0, this.commitIndex - progress.matchIndex) }];
+      if (progress === null || (progress.matchIndex === 0 && !Number.isFinite(progress.silentTicks))) return [];
+      return [{ id, entries: Math.max(0, this.commitIndex - progress.matchIndex) }];
     });
   }
 

@@ -1,8 +1,10 @@
 /** What surrounds every page: navigation, the health of the cluster, theme and user. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { otherConsoles } from "../overview/console-links.ts";
+import type { Figures } from "../overview/shard-rows.ts";
 import { link, useAddress } from "./address.ts";
-import type { Session } from "./api.ts";
+import { ApiError, type Session } from "./api.ts";
 import { useLive } from "./live.ts";
 import { BackupsPage } from "./pages/backups.tsx";
 import { BucketsPage } from "./pages/buckets.tsx";
@@ -47,6 +49,8 @@ const SECTIONS = {
     { path: "settings", title: "Settings", Page: SettingsPage, icon: "M3 6h14M3 14h14M7 3v6M13 11v6" },
   ],
 };
+/** No answer at all, or that of a proxy which got none. */
+const SILENT_STATUSES = [0, 502, 504];
 const HEALTH_TONES = { healthy: "good", degraded: "warn", unavailable: "bad" } as const;
 
 interface FrameProps {
@@ -97,10 +101,30 @@ export function Frame(props: FrameProps): VNode {
         </div>
         {Page === undefined ? <Empty>Choose a page from the menu.</Empty> : live && <Page live={live} query={query} />}
         <div class="toast">
-          <Failure error={error && new Error(`The figures are out of date. ${error.message}`)} />
+          {live && error instanceof ApiError && SILENT_STATUSES.includes(error.status) ? (
+            <LostNode figures={live.figures} />
+          ) : (
+            <Failure error={error && new Error(`The figures are out of date. ${error.message}`)} />
+          )}
         </div>
       </main>
     </div>
+  );
+}
+
+function LostNode({ figures }: { readonly figures: Figures }): VNode {
+  const others = otherConsoles(figures, new URL(location.href));
+  return (
+    <p class="failure" role="alert">
+      The figures are out of date. <Name text={figures.node} />, the node of this console, does not answer.
+      {others.length > 0 && " The cluster may still work. Open the console of"}
+      {others.map(({ name, url }, i) => (
+        <span key={name}>
+          {i === 0 ? " " : " or "}
+          <a href={url}>{name}</a>
+        </span>
+      ))}
+    </p>
   );
 }
 

@@ -285,7 +285,10 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await sees("unreachable", row("n3"));
     await sees("n3 does not answer");
     await cluster.kill(0);
-    await sees("The figures are out of date");
+    await sees("The figures are out of date. n1, the node of this console, does not answer");
+    const other = await page.getByRole("alert").getByRole("link", { name: "n2" }).getAttribute("href");
+    expect((await (await fetch(`${other}v1/session`)).json()).loginRequired).toBe(true);
+    expect(other).not.toContain(origin);
     await expectUsable();
   });
 });
