@@ -4,6 +4,7 @@
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { text as textOf } from "../core/bytes.ts";
+import { visibleLines } from "../core/visible-text.ts";
 import { splitCommandLine } from "../client/command-line.ts";
 import { type Reply, replyText } from "../client/reply.ts";
 import { RespClient } from "../client/resp-client.ts";
@@ -79,15 +80,21 @@ export class PromptSession {
     return { output: `(connection) ${await promise}`, failed: true };
   }
 
-  /** The server's description of a command, or the names of all. */
+  /** The server's description and syntax of a command, or the names of all. */
   async help(command: string): Promise<Outcome> {
     const name = command.trim().toUpperCase();
     if (name === "") return { output: `${this.#commandNames.join(" ")}\n\nhelp COMMAND explains one.`, failed: false };
-    const [, docs] = await this.#ask("COMMAND", "DOCS", name);
+    const words = name.split(/\s+/);
+    const [, docs] = await this.#ask("COMMAND", "DOCS", words[0]!);
     if (docs === undefined || !("items" in docs)) return { output: `there is no command ${name}`, failed: true };
     const at = docs.items.findIndex((item) => replyText(item) === "summary");
     const summary = docs.items[at + 1];
-    return { output: `${name}: ${summary === undefined ? "" : replyText(summary)}`, failed: false };
+    const title = `${words[0]}: ${summary === undefined ? "" : replyText(summary)}`;
+    // An older server has no HELP, and gives no syntax.
+    const syntax = (await this.#ask("HELP", ...words))
+      .map(replyText)
+      .filter((line) => !title.endsWith(`: ${line?.trim()}`));
+    return { output: visibleLines([title, ...syntax].join("\n")), failed: false };
   }
 
   /** Requests the names of commands and buckets. Without an answer there is no completion. */

@@ -54,6 +54,7 @@ test("the prompt greets, explains commands, and keeps passwords out of its histo
   ] as const;
   const { shown } = await converse(server.port, typed, home.path);
   server.stop();
+  expect(shown).toContain("GET <key>");
   expect(shown).toContain("Type a command, help for a list");
   expect(await Bun.file(join(home.path, ".envelopedb_history")).text()).toBe("help get\n");
 }, 60_000);

@@ -6,6 +6,7 @@ import type { ConnectedClient } from "../command-client.ts";
 import { detailsOf } from "./kit/command-details.ts";
 import { type CommandInfo, type CommandKeys, type SubcommandInfo, scriptKeys } from "../command-info.ts";
 import { type CommandEntry, NO_KEYS } from "../command-table.ts";
+import { HELP_COMMAND } from "./help.ts";
 import { containerCommand, hasArity, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX } from "../texts.ts";
 import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "./kit/replies.ts";
@@ -29,6 +30,7 @@ export const COMMAND_COMMANDS: readonly CommandEntry[] = [
     arity: -1,
     handler: (client, request) => (request.count === 1 ? INFO : CONTAINER).handler(client, request),
   },
+  HELP_COMMAND,
 ];
 
 function list(client: ConnectedClient, request: RequestArguments): void {
