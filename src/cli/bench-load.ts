@@ -19,6 +19,9 @@ const KEY_PREFIX = "key:";
 const KEY_DIGITS = 12;
 const ZERO = 0x30;
 const REOPEN_MS = 100;
+const STOP_MS_MAX = 1_000;
+const FILL_BATCH_BYTES = 100_000;
+const FILL_CLIENTS = 4;
 
 export interface LoadOptions {
   readonly targets: readonly Target[];
@@ -36,6 +39,8 @@ export interface LoadOptions {
 export interface LoadCounts {
   readonly histogram: Histogram;
   opCount: number;
+  /** GETs that were sent. */
+  readCount: number;
   missCount: number;
   readonly errors: Map<string, number>;
   /** The first message of each error code. */
@@ -46,6 +51,13 @@ interface Template {
   readonly bytes: Uint8Array;
   /** Offset of the key's last digit. */
   readonly lastDigit: number;
+}
+
+/** The load that writes each key once, in as many operations as there are keys. */
+export function filling(options: LoadOptions): LoadOptions {
+  let filled = 0;
+  const pipeline = Math.ceil(FILL_BATCH_BYTES / Math.max(100, options.valueBytes));
+  return { ...options, clients: FILL_CLIENTS, pipeline, reads: 0, nextKey: () => filled++ };
 }
 
 export class Load {
@@ -88,6 +100,12 @@ export class Load {
       this.#fail = reject;
       for (const client of this.#clients) client.next();
     });
+  }
+
+  /** Ends the run early. Replies that are under way get a moment to arrive. */
+  stop(): void {
+    this.#remaining = 0;
+    setTimeout(this.#done, STOP_MS_MAX).unref();
   }
 
   /** The number of operations that the calling connection may send now; 0 ends its part of the run. */
@@ -208,11 +226,12 @@ class LoadClient {
 
   #build(count: number): void {
     const { nextKey, random, reads } = this.#load.options;
-    const { get, set } = this.#load;
+    const { get, set, counts } = this.#load;
     const batch = this.#batch;
     let offset = 0;
     for (let i = 0; i < count; i++) {
       const chosen = reads > 0 && random.fraction() < reads ? get : set;
+      if (chosen === get && counts !== null) counts.readCount += 1;
       batch.set(chosen.bytes, offset);
       writeDigits(batch, offset + chosen.lastDigit, nextKey());
       offset += chosen.bytes.length;

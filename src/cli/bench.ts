@@ -8,20 +8,30 @@ import { fixedCredentials } from "../env/credentials.ts";
 import type { Network } from "../env/network.ts";
 import { RealNetwork } from "../env/real-network.ts";
 import { TlsNetwork } from "../env/tls-network.ts";
+import { EnvelopeError } from "../core/errors.ts";
 import { Random } from "../core/random.ts";
+import type { Reply } from "../client/reply.ts";
 import { RespClient } from "../client/resp-client.ts";
 import type { Target, TargetTls } from "../client/target.ts";
-import { Load, type LoadCounts } from "./bench-load.ts";
+import { filling, Load, type LoadCounts } from "./bench-load.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { processMicros } from "./process-time.ts";
+import { Progress } from "./progress.ts";
+import { exitCodeOf, stopSignals } from "./stop-signals.ts";
+import { printWarning } from "./surroundings.ts";
 
 const SIGNIFICANT_DIGITS = 3;
 const LATENCY_MICROS_MAX = 600_000_000;
 const PING_MS_MAX = 3_000;
+const BUCKET_MS_MAX = 30_000;
+const PROGRESS_MS = 250;
+const PROGRESS_LINE_MS = 2_000;
 
 export interface BenchOptions {
   readonly targets: readonly Target[];
   readonly bucket: string | null;
+  /** Work in a new bucket, which is filled first and dropped at the end. */
+  readonly scratch: boolean;
   readonly clients: number;
   /** Ignored when `seconds` is given. */
   readonly ops: number;
@@ -50,6 +60,7 @@ export interface BenchResult {
   /** Operations answered without an error. */
   readonly ops: number;
   readonly opsPerSecond: number;
+  readonly readCount: number;
   /** GETs of missing keys. */
   readonly misses: number;
   readonly latencyMicros: {
@@ -66,47 +77,63 @@ export interface BenchResult {
   readonly clientMicrosPerOp: number;
 }
 
-/** Runs the benchmark and prints the result. Returns the exit code: 0 if no operation failed. Throws UNAVAILABLE, PROTOCOL. */
-export async function runBench(options: BenchOptions): Promise<number> {
-  const result = await measure(options).catch(async (cause: unknown) => {
-    await ping(options);
+/**
+ * Runs the benchmark and prints the result, after a signal that of the time until then. Returns the exit code: 0 if no operation
+ * failed and no signal came. Throws UNAVAILABLE, PROTOCOL.
+ */
+export async function runBench(given: BenchOptions): Promise<number> {
+  const stop = stopSignals([], (code) => process.exit(code));
+  await using scratch = given.scratch ? await createScratch(given.targets) : null;
+  const options = { ...given, bucket: scratch?.name ?? given.bucket };
+  // If every operation failed, a single request finds the reason, such as a port with or without TLS.
+  const ping = (): Promise<Reply> => ask(options.targets, PING_MS_MAX, "PING");
+  const result = await measure(options, stop).catch(async (cause: unknown) => {
+    await ping();
     throw cause;
   });
-  if (result.ops === 0) await ping(options);
-  process.stdout.write(options.json ? `${JSON.stringify(result)}\n` : describe(result));
+  if (result.ops === 0 && !stop.aborted) await ping();
+  process.stdout.write(options.json ? `${JSON.stringify(result)}\n` : describe(result, options.scratch));
+  if (stop.aborted) return exitCodeOf(stop.reason);
   return result.errorCount === 0 ? 0 : 1;
 }
 
-/** If every operation failed, sends a single request to find the reason, such as a port with or without TLS, and throws it. */
-async function ping({ targets }: BenchOptions): Promise<void> {
-  const timeouts = { connectTimeoutMs: PING_MS_MAX, replyTimeoutMs: PING_MS_MAX };
-  const client = await RespClient.connect({
-    targets,
-    ...timeouts,
-    protocol: 2,
-    bucket: null,
-    onPush: () => undefined,
-  });
+async function createScratch(targets: readonly Target[]): Promise<{ readonly name: string } & AsyncDisposable> {
+  const name = `bench-${crypto.randomUUID().slice(0, 8)}`;
+  const change = async (action: string): Promise<void> => {
+    const reply = await ask(targets, BUCKET_MS_MAX, "BUCKET", action, name);
+    if (reply.kind !== "error") return;
+    throw new EnvelopeError("UNAVAILABLE", `BUCKET ${action} ${name} failed: ${reply.code} ${reply.message}`);
+  };
+  await change("CREATE");
+  const left = ({ message }: Error): void => printWarning(`the bucket ${name} may be left; drop it (${message})`);
+  return { name, [Symbol.asyncDispose]: () => change("DROP").catch(left) };
+}
+
+/** One command on a connection of its own. */
+async function ask(targets: readonly Target[], replyTimeoutMs: number, ...command: string[]): Promise<Reply> {
+  const timeouts = { connectTimeoutMs: PING_MS_MAX, replyTimeoutMs };
+  const client = await RespClient.connect({ targets, ...timeouts, protocol: 2, bucket: null, onPush: () => undefined });
   try {
-    await client.command("PING");
+    return await client.command(...command);
   } finally {
     client.close();
   }
 }
 
-async function measure(options: BenchOptions): Promise<BenchResult> {
+async function measure(options: BenchOptions, stop: AbortSignal): Promise<BenchResult> {
   const random = new Random(options.seed);
   const nextKey = keyDistribution(options.distribution, options.keys, random);
-  const load = new Load(networkTo(options.targets[0]?.tls ?? null), { ...options, nextKey, random });
-  const counts = newCounts();
+  const network = networkTo(options.targets[0]?.tls ?? null);
+  if (options.scratch) await fill(new Load(network, filling({ ...options, nextKey, random })), options.keys, stop);
+  const load = new Load(network, { ...options, nextKey, random });
   try {
     await load.connect();
-    if (options.warmup > 0) await load.run(newCounts(), options.warmup, Number.POSITIVE_INFINITY);
+    if (options.warmup > 0) await runPhase("warm-up", load, { ops: options.warmup, seconds: null }, stop);
+    const counts = newCounts();
     const serversBefore = options.serverPids.map(processMicros);
     const ownBefore = process.cpuUsage();
     const startedAt = performance.now();
-    if (options.seconds === null) await load.run(counts, options.ops, Number.POSITIVE_INFINITY);
-    else await load.run(counts, Number.POSITIVE_INFINITY, options.seconds);
+    await runPhase("bench", load, options, stop, counts);
     const seconds = (performance.now() - startedAt) / 1000;
     const own = process.cpuUsage(ownBefore);
     const serverMicros = difference(serversBefore, options.serverPids.map(processMicros));
@@ -116,13 +143,58 @@ async function measure(options: BenchOptions): Promise<BenchResult> {
   }
 }
 
+async function fill(load: Load, keys: number, stop: AbortSignal): Promise<void> {
+  const counts = newCounts();
+  try {
+    await load.connect();
+    await runPhase("fill", load, { ops: keys, seconds: null }, stop, counts);
+  } finally {
+    load.close();
+  }
+  const [failure] = counts.firstMessages;
+  if (failure !== undefined) throw new EnvelopeError("UNAVAILABLE", `the bucket was not filled: ${failure.join(" ")}`);
+}
+
+/** Runs the load to its limit or to the signal, and shows its progress. */
+async function runPhase(
+  label: string,
+  load: Load,
+  { ops, seconds }: Pick<BenchOptions, "ops" | "seconds">,
+  stop: AbortSignal,
+  counts = newCounts(),
+): Promise<void> {
+  if (stop.aborted) return;
+  const progress = new Progress(label, "operations", process.stderr, PROGRESS_LINE_MS);
+  const startedAt = performance.now();
+  const timer = setInterval(() => {
+    const fraction = seconds === null ? counts.opCount / ops : (performance.now() - startedAt) / 1000 / seconds;
+    progress.update(counts.opCount, fraction);
+  }, PROGRESS_MS);
+  const end = (): void => load.stop();
+  stop.addEventListener("abort", end);
+  try {
+    await load.run(counts, seconds === null ? ops : Number.POSITIVE_INFINITY, seconds ?? Number.POSITIVE_INFINITY);
+  } finally {
+    stop.removeEventListener("abort", end);
+    clearInterval(timer);
+    progress.endLine();
+  }
+}
+
 export function newCounts(): LoadCounts {
   const histogram = build({
     lowestDiscernibleValue: 1,
     highestTrackableValue: LATENCY_MICROS_MAX,
     numberOfSignificantValueDigits: SIGNIFICANT_DIGITS,
   });
-  return { histogram: histogram as Histogram, opCount: 0, missCount: 0, errors: new Map(), firstMessages: new Map() };
+  return {
+    histogram: histogram as Histogram,
+    opCount: 0,
+    readCount: 0,
+    missCount: 0,
+    errors: new Map(),
+    firstMessages: new Map(),
+  };
 }
 
 function difference(before: readonly (number | null)[], after: readonly (number | null)[]): number | null {
@@ -162,7 +234,8 @@ function summarize(
     distribution: options.distribution,
     seconds: round(seconds, 3),
     ops: opCount,
-    opsPerSecond: Math.round(opCount / seconds),
+    opsPerSecond: Math.round(opCount / Math.max(seconds, Number.EPSILON)),
+    readCount: counts.readCount,
     misses: counts.missCount,
     latencyMicros: {
       mean: round(opCount === 0 ? 0 : histogram.mean, 1),
@@ -178,7 +251,7 @@ function summarize(
   };
 }
 
-function describe(result: BenchResult): string {
+function describe(result: BenchResult, isFilled: boolean): string {
   const { latencyMicros: latency } = result;
   const figure = (value: number): string => value.toLocaleString("en-US");
   const lines = [
@@ -194,6 +267,10 @@ function describe(result: BenchResult): string {
   ];
   for (const [code, { count, first }] of Object.entries(result.errors))
     lines.push(`  ${code} ${figure(count)}: ${first}`);
+  if (result.misses > 0) {
+    const share = `${round((100 * result.misses) / result.readCount, 1)}% of ${figure(result.readCount)} reads missed`;
+    lines.push(isFilled ? share : `${share}, which is cheaper than a hit; --scratch fills a bucket first`);
+  }
   return `${lines.join("\n")}\n`;
 }
 

@@ -122,8 +122,12 @@ async function namedRefusal(
 ): Promise<EnvelopeError> {
   if (action !== "REMOVE" && action !== "TRANSFER") return refusal;
   const name = action === "TRANSFER" ? rest[1] : rest[0];
-  const isMember = rowsOf(await answer(client, ["MEMBER", "LIST"])).some((member) => member.get("name") === name);
+  const isMember = (await memberNames(client)).includes(name);
   return isMember ? refusal : new EnvelopeError("NO_MEMBER", refusal.message);
+}
+
+export async function memberNames(client: RespClient): Promise<readonly (string | undefined)[]> {
+  return rowsOf(await answer(client, ["MEMBER", "LIST"])).map((member) => member.get("name"));
 }
 
 export async function withClient<T>(

@@ -5,7 +5,7 @@ import { holdProcess } from "../env/hold-process.ts";
 import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from "../node/node-recovery.ts";
-import { settingsOf } from "./node.ts";
+import { settingsOf } from "./node-settings.ts";
 import { textTable } from "./text-table.ts";
 
 const PARTIAL_TRANSACTIONS =
@@ -23,7 +23,7 @@ export interface RecoverOptions {
 
 /** Makes a node the only member of its own cluster. Throws if the directory cannot be opened or recovered. */
 export async function recoverCluster({ name, directory, configFile, isDryRun }: RecoverOptions): Promise<number> {
-  const settings = settingsOf({ flags: { data: directory }, configFile, exitWithParent: false });
+  const settings = settingsOf({ flags: { data: directory }, configFile });
   const environment = realEnvironment(pinoLog("warn", { node: name }));
   // Timers of the environment do not keep a process alive.
   const letGo = holdProcess();

@@ -6,15 +6,12 @@
  * process ends, so no child outlives it. Dead nodes are reported and not restarted.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
 import { standardError } from "../env/log-output.ts";
-import { isNodeFile } from "../env/private-files.ts";
-import { RealDisk } from "../env/real-disk.ts";
 import { authorityFile, certificateFlags, writeCertificates } from "./certs.ts";
 import { formatChildLine, streamLines } from "./child-log.ts";
-import { layOutCluster, type NodePlace, nodeFlags, requireFreePorts } from "./cluster-layout.ts";
+import { layOutCluster, type NodePlace, nodeFlags, prepareDirectory, requireFreePorts } from "./cluster-layout.ts";
 import { type ShardLeader, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "./launcher.ts";
 import { ownProcess, typedCommand } from "./own-command.ts";
@@ -51,8 +48,8 @@ export interface ClusterOptions {
 export async function runCluster(options: ClusterOptions): Promise<number> {
   const places = layOutCluster(options.nodes, options.basePort, options.data);
   await requireFreePorts(places);
-  prepareDirectories(places, options.clear);
-  const certificates = options.tls ? await certificatesFor(places, options.data) : null;
+  for (const { data } of places) prepareDirectory(data, options.clear);
+  const certificates = options.tls ? await certificatesFor(places) : null;
   const children = places.map((place) => new NodeProcess(place, places, options, certificates));
   const signals = stopSignals([], () => {
     for (const child of children) child.kill();
@@ -90,7 +87,7 @@ class NodeProcess {
   constructor(place: NodePlace, all: readonly NodePlace[], options: ClusterOptions, certificates: string | null) {
     this.place = place;
     const tls = certificates === null ? [] : [...certificateFlags(certificates, place.id), ...TLS_EVERYWHERE];
-    this.flags = [...nodeFlags(place, all, availableParallelism()), ...tls, ...options.nodeFlags];
+    this.flags = [...nodeFlags(place, all), ...tls, ...options.nodeFlags];
     this.#child = Bun.spawn(ownProcess(["node", ...this.flags, "--exit-with-parent"]), {
       stdin: "pipe",
       stdout: "pipe",
@@ -237,27 +234,10 @@ stop all:                Ctrl-C
 }
 
 /** The directory with the certificates of all nodes, existing and new ones. */
-async function certificatesFor(places: readonly NodePlace[], data: string): Promise<string> {
-  const out = join(data, "certs");
+async function certificatesFor(places: readonly NodePlace[]): Promise<string> {
+  const out = join(places[0]!.data, "../certs");
   const nodes = places.map(({ id }) => id).filter((id) => !existsSync(join(out, `${id}.pem`)));
   const clients = existsSync(join(out, "client.pem")) ? [] : ["client"];
   await writeCertificates({ out, cluster: CLUSTER, nodes, hosts: LOCAL_HOSTS, clients, days: CERTIFICATE_DAYS });
   return out;
-}
-
-/** Locks each directory for a moment, so that data of a running node is never deleted. Throws DIRECTORY_IN_USE. */
-function prepareDirectories(places: readonly NodePlace[], clear: boolean): void {
-  const disk = new RealDisk();
-  for (const { data } of places) {
-    const existed = disk.exists(data);
-    disk.makeDirectory(data);
-    disk.lock(data).release();
-    if (!clear || !existed) continue;
-    const strangers = disk.list(data).filter((name) => !isNodeFile(name));
-    if (strangers.length > 0) {
-      const what = `${data} holds ${strangers.slice(0, 3).join(", ")}, which no node has put there`;
-      throw new EnvelopeError("CONFIG", `${what}: not cleared`);
-    }
-    disk.removeTree(data);
-  }
 }

@@ -4,16 +4,24 @@
  * but makes it check its certificates. With `exitWithParent` it belongs to a `cluster`: it stops when its standard input closes,
  * and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
-import { readFileSync, writeSync } from "node:fs";
-import { availableParallelism } from "node:os";
-import { type NodeSettings, resolveSettings } from "../node/config.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { writeSync } from "node:fs";
+import type { NodeSettings } from "../node/config.ts";
 import type { Logger } from "../env/environment.ts";
 import { holdProcess } from "../env/hold-process.ts";
 import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
-import { startNode } from "../node/start-node.ts";
+import { type RunningNode, startNode } from "../node/start-node.ts";
+import { isLeftOut, joinAgain } from "./cleared-member.ts";
+import {
+  establishedOthers,
+  type LocalMember,
+  memberFlags,
+  prepareDirectory,
+  refuseBesideMembers,
+} from "./cluster-layout.ts";
+import { type GivenSettings, settingsOf } from "./node-settings.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
+import { printWarning, warnOfVariables } from "./surroundings.ts";
 
 const STOP_MS_MAX = 5_000;
 const STANDARD_OUTPUT = 1;
@@ -22,30 +30,48 @@ interface Failure {
   readonly reason: string;
 }
 
-export interface NodeCommand {
-  /** Settings from the command line, by name. */
-  readonly flags: Readonly<Record<string, string | undefined>>;
-  readonly configFile: string | null;
+export interface NodeCommand extends GivenSettings {
   readonly exitWithParent: boolean;
+  /** Null unless the node is a member of the cluster on this machine. */
+  readonly member: LocalMember | null;
 }
 
 /** Runs until it is stopped. Returns the exit code. Throws the reason if the node cannot start. */
 export async function runNode(command: NodeCommand): Promise<number> {
-  const settings = settingsOf(command);
+  const { member, configFile } = command;
+  const flags = member === null ? command.flags : memberFlags(member, command.flags);
+  const warnings: string[] = [];
+  // The parent has reported the variables.
+  if (!command.exitWithParent) warnOfVariables((why) => warnings.push(why));
+  let settings: NodeSettings;
+  try {
+    settings = settingsOf({ flags, configFile }, (why) => warnings.push(why));
+    refuseBesideMembers(settings.data);
+  } catch (cause) {
+    for (const why of warnings) printWarning(why);
+    throw cause;
+  }
+  if (member?.clear) prepareDirectory(settings.data, true);
   const log = pinoLog(settings.logLevel, { node: settings.id });
   log.levels.set(settings.logLevel, settings.logModules);
+  for (const why of warnings) log.warn("a setting may be wrong", { why });
   const hasTls = settings.tlsCertificate !== undefined;
   const ignored = [...(command.exitWithParent ? ["SIGINT" as const] : []), ...(hasTls ? ["SIGHUP" as const] : [])];
   const signals = stopSignals(ignored, (code) => process.exit(code));
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
+  const others = member === null ? [] : establishedOthers(member, settings.data);
   const node = await startNode(settings, realEnvironment(log));
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
-  const failed = new Promise<Failure>((resolve) => node.onFailure((reason) => resolve({ reason })));
   tell(`${settings.id} ready on ${node.clientAddress}\n`, log);
-  const asked = new Promise<string>((resolve) => node.onShutdown(() => resolve("a client asked for it")));
-  const end = await Promise.race([failed, asked, whenAborted(stop)]);
+  const ended = endOf(node, stop);
+  if (others.length > 0 && (await Promise.race([ended, isLeftOut(node, others, stop)])) === true) {
+    log.warn("the other members have kept their data, so this one is removed from them and joins again");
+    await node.stop();
+    return joinAgain(settings, { flags, configFile }, others, stop);
+  }
+  const end = await ended;
   if (typeof end !== "string") {
     log.error("ending, because this node cannot go on", { because: end.reason });
     return 1;
@@ -62,30 +88,19 @@ export async function runNode(command: NodeCommand): Promise<number> {
   return 0;
 }
 
+/** Resolves with the node's failure, or with the reason to stop it. */
+function endOf(node: RunningNode, stop: AbortSignal): Promise<Failure | string> {
+  const failed = new Promise<Failure>((resolve) => node.onFailure((reason) => resolve({ reason })));
+  const asked = new Promise<string>((resolve) => node.onShutdown(() => resolve("a client asked for it")));
+  return Promise.race([failed, asked, whenAborted(stop)]);
+}
+
 /** Writes a line to standard output. A failure does not stop the node. */
 function tell(line: string, log: Logger): void {
   try {
     writeSync(STANDARD_OUTPUT, line);
   } catch (cause) {
     log.warn("standard output cannot be written", { why: (cause as Error).message });
-  }
-}
-
-/** Merges all sources for this machine. Throws CONFIG. */
-export function settingsOf(command: NodeCommand): NodeSettings {
-  return resolveSettings({
-    flags: command.flags,
-    environment: process.env,
-    file: command.configFile === null ? null : { path: command.configFile, text: readText(command.configFile) },
-    cores: availableParallelism(),
-  });
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    throw new EnvelopeError("CONFIG", `settings file ${path} cannot be read: ${(cause as Error).message}`);
   }
 }
 

@@ -13,6 +13,7 @@ import type { BenchOptions } from "./bench.ts";
 import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
 import { addClusterChanges } from "./cluster-commands.ts";
+import type { LocalMember } from "./cluster-layout.ts";
 import { addImport } from "./import/command.ts";
 import { ENGINE_PROFILES, type EngineProfile } from "../sim/engine-profiles.ts";
 import { type Weather, WEATHERS } from "../sim/weathers.ts";
@@ -20,6 +21,7 @@ import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.t
 import type { PromptOptions } from "./prompt.ts";
 import { addAudit, addCerts } from "./security-commands.ts";
 import { byGroup, groupOf } from "./setting-groups.ts";
+import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
 import { addExport } from "./transfer/export-command.ts";
 import { addTerminalViews } from "./terminal/commands.ts";
@@ -31,6 +33,8 @@ import { visibleLines } from "../core/visible-text.ts";
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 const FIRST_PORT = 9_001;
+const NODES = 3;
+const PORT = wholeNumber(1, 65_535);
 
 let exitCode = 0;
 const finish = (code: number): void => {
@@ -39,6 +43,9 @@ const finish = (code: number): void => {
 
 /** Runs the command in `args` (without the program's name) and returns the exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
+  unsetEmptyVariables();
+  // A node logs its warnings, and completion must stay silent.
+  if (args[0] !== "node" && args[0] !== "complete") warnOfVariables(printWarning);
   const program = new Command("envelopedb")
     .description("A durable, replicated key-value database.")
     .version(manifest.version, "-V, --version")
@@ -84,6 +91,8 @@ function failure(cause: unknown): number {
   return cause.code === "CONFIG" || cause.code === "INVALID_ARGUMENT" ? EXIT_USAGE : EXIT_FAILED;
 }
 
+type NodeFlags = Record<string, string> & Partial<LocalMember> & { exitWithParent?: true; config?: string };
+
 function addNode(parent: Command): void {
   const command = parent.command("node").description("run one node in this process");
   for (const { name, flag, variable, description, fallback, choices } of byGroup(settingDocs())) {
@@ -95,11 +104,21 @@ function addNode(parent: Command): void {
   }
   command
     .option("--config <file>", "TOML file with settings by their names [ENVELOPEDB_CONFIG]")
+    .option("--clear", "with a port: delete the data of this member first")
+    .option("--nodes <count>", `with a port: members of the cluster (default: ${NODES})`, wholeNumber(1, 99))
+    .option("--base-port <port>", `with a port: that of the first member (default: ${FIRST_PORT})`, PORT)
     .addOption(new Option("--exit-with-parent").hideHelp())
-    .action(async (options: Record<string, string> & { exitWithParent?: true; config?: string }) => {
+    .argument("[port]", "run the member with this client port of what `cluster` starts: 9001 is n1", PORT)
+    .action(async (port: number | undefined, options: NodeFlags) => {
       const { runNode } = await import("./node.ts");
-      const { exitWithParent = false, config = process.env["ENVELOPEDB_CONFIG"] ?? null, ...flags } = options;
-      exitCode = await runNode({ flags, configFile: config, exitWithParent });
+      const { exitWithParent = false, config, clear, nodes, basePort, ...flags } = options;
+      if (port === undefined && (clear ?? nodes ?? basePort) !== undefined) {
+        throw new EnvelopeError("CONFIG", "--clear, --nodes and --base-port need a member's port: node 9001 --clear");
+      }
+      const cluster = { clear: clear ?? false, nodes: nodes ?? NODES, basePort: basePort ?? FIRST_PORT };
+      const member = port === undefined ? null : { port, ...cluster };
+      const configFile = config ?? process.env["ENVELOPEDB_CONFIG"] ?? null;
+      exitCode = await runNode({ flags, configFile, exitWithParent, member });
     });
 }
 
@@ -119,13 +138,8 @@ function addCluster(parent: Command): void {
   const command = parent
     .command("cluster")
     .description("run several nodes on this machine, each a process of its own")
-    .option("--nodes <count>", "how many", wholeNumber(1, 99), 3)
-    .option(
-      "--base-port <port>",
-      "client port of the first; peer is 100 above, HTTP 200",
-      wholeNumber(1, 65_535),
-      FIRST_PORT,
-    )
+    .option("--nodes <count>", "how many", wholeNumber(1, 99), NODES)
+    .option("--base-port <port>", "client port of the first; peer is 100 above, HTTP 200", PORT, FIRST_PORT)
     .option("--data <directory>", "data of node n1 is in n1 below it", "./data")
     .option("--clear", "delete the data of these nodes first", false)
     .option(
@@ -173,7 +187,17 @@ interface BenchFlags
   extends TargetFlags,
     Pick<
       BenchOptions,
-      "clients" | "ops" | "pipeline" | "valueBytes" | "reads" | "keys" | "distribution" | "warmup" | "seed" | "json"
+      | "clients"
+      | "ops"
+      | "pipeline"
+      | "valueBytes"
+      | "reads"
+      | "keys"
+      | "distribution"
+      | "warmup"
+      | "seed"
+      | "json"
+      | "scratch"
     > {
   readonly bucket?: string;
   readonly seconds?: number;
@@ -191,6 +215,11 @@ function addBench(parent: Command): void {
   bench
     .description("put a load on running servers and measure it by the wall clock")
     .option("--bucket <name>", "bucket to work in")
+    .addOption(
+      new Option("--scratch", "create a bucket, fill it with all keys, and drop it at the end")
+        .default(false)
+        .conflicts("bucket"),
+    )
     .option("--clients <count>", "connections", wholeNumber(1, 10_000), 50)
     .option("--ops <count>", "operations in all", wholeNumber(1, 1e12), 20_000)
     .option("--seconds <seconds>", "so long, instead of --ops", realNumber(0.001, 86_400))

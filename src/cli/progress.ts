@@ -10,6 +10,7 @@ export class Progress {
   readonly #label: string;
   readonly #noun: string;
   readonly #out: NodeJS.WriteStream;
+  readonly #plainEveryMs: number;
   readonly #startedAt = performance.now();
   #shownAt = performance.now();
   #shownCount = 0;
@@ -19,7 +20,8 @@ export class Progress {
   #first: { readonly at: number; readonly fraction: number } | null = null;
 
   /** `noun` names the counted items. */
-  constructor(label: string, noun: string, out: NodeJS.WriteStream) {
+  constructor(label: string, noun: string, out: NodeJS.WriteStream, plainEveryMs = PLAIN_EVERY_MS) {
+    this.#plainEveryMs = plainEveryMs;
     this.#label = label;
     this.#noun = noun;
     this.#out = out;
@@ -29,7 +31,7 @@ export class Progress {
   update(count: number, fraction: number | null): void {
     const now = performance.now();
     if (fraction !== null) this.#first ??= { at: now, fraction };
-    const every = this.#out.isTTY ? TERMINAL_EVERY_MS : PLAIN_EVERY_MS;
+    const every = this.#out.isTTY ? TERMINAL_EVERY_MS : this.#plainEveryMs;
     if (now - this.#shownAt < every) return;
     const rate = ((count - this.#shownCount) * 1000) / (now - this.#shownAt);
     this.#shownAt = now;

@@ -26,10 +26,15 @@ export function stopSignals(ignored: readonly StopSignal[], again: (exitCode: nu
           isSameRequest = false;
         });
         stop.abort(signal);
-      } else if (!isSameRequest) again(EXIT_BASE + NUMBERS[signal]);
+      } else if (!isSameRequest) again(exitCodeOf(signal));
     });
   }
   return stop.signal;
+}
+
+/** As a shell reports a process that the signal has ended. */
+export function exitCodeOf(signal: StopSignal): number {
+  return EXIT_BASE + NUMBERS[signal];
 }
 
 /** A busy thread gets signals late. The event loop polls once more, so those that arrived in time are handled before `run`. */

@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import type { Target, TargetTls } from "../client/target.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { targetList } from "./options.ts";
+import { homePath } from "./surroundings.ts";
 
 const FIRST_ADDRESS = "127.0.0.1:9001";
 
@@ -47,7 +48,7 @@ export function targetsOf(flags: TargetFlags): readonly Target[] {
 export function readPem(path: string | undefined): string | null {
   if (path === undefined) return null;
   try {
-    return readFileSync(path, "utf8");
+    return readFileSync(homePath(path), "utf8");
   } catch (cause) {
     throw new EnvelopeError("CONFIG", `${path} cannot be read: ${(cause as NodeJS.ErrnoException).code}`);
   }

@@ -5,6 +5,7 @@
 import { availableParallelism } from "node:os";
 import { type ConnectOptions, type Settings, settingsOf } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
+import { memoryLimit } from "../env/memory-limit.ts";
 import { type NodeSettings, type SettingName, settingsFrom, type SettingValues } from "../node/config.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -116,7 +117,7 @@ export function nodeSettings({ path, log: _, replace: _replace, ...options }: Da
   if (typeof path !== "string") throw new InvalidArgumentError(`path is the data directory, not ${typeof path}`);
   const given = chosen(options, OPEN_SETTINGS, "open", CLIENT_SETTINGS);
   const defaults = path === IN_MEMORY ? { ...DEFAULTS, ...MEMORY_DEFAULTS } : DEFAULTS;
-  const settings = settingsFrom({ ...defaults, ...given, data: path }, "open", availableParallelism());
+  const settings = settingsFrom({ ...defaults, ...given, data: path }, "open", availableParallelism(), memoryLimit());
   const complete = { ...settings, areShardsSaid: given.shards !== undefined };
   return path === IN_MEMORY ? inMemory(complete, given.memtableBytes !== undefined) : complete;
 }

@@ -22,6 +22,7 @@ import type { SettingScope } from "../core/node-figures.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { KEYSPACE_FLAGS } from "../server/messages/keyspace-flags.ts";
 import { HTTP_SHAPE } from "./config-http.ts";
+import { readToml, type SettingsFile } from "./config-file.ts";
 import { TLS_SHAPE, tlsFault } from "./config-tls.ts";
 import { defaultShards, type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
 
@@ -31,6 +32,9 @@ const GIB = 1024 * MIB;
 
 /** The longest key the record format can express: 24 bits of length. */
 const KEY_BYTES_FORMAT_MAX = 0xff_ffff;
+
+/** Memtables that must hold the largest entry may take this part of memoryBytes. */
+const MEMTABLES_SHARE_MAX = 1 / 2;
 
 const PLANNED: readonly (SettingName & keyof MemoryPlan)[] = [
   "memtableBytes",
@@ -134,7 +138,7 @@ const SHAPE = {
   memoryBytes: bytes(128 * MIB, 1024 * GIB)
     .optional()
     .describe(
-      "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes and logTailBytes unless they are set (default: their own defaults)",
+      "planned memory: determines memtableBytes, blockCacheBytes, rowCacheBytes and logTailBytes unless they are set (default: their own defaults, lowered to fit the limit of a cgroup)",
     ),
   memtableBytes: bytes(64 * KIB, 2 * GIB)
     .default(64 * MIB)
@@ -369,15 +373,20 @@ export type NodeSettings = Readonly<
   }
 >;
 
-export interface SettingSources {
+interface Machine {
+  /** Processor cores. */
+  readonly cores: number;
+  /** Bytes that the system lets this process use, if it has a limit. */
+  readonly memoryLimit?: number | null;
+}
+
+export interface SettingSources extends Machine {
   /** The values of the command line, as text, by setting name. */
   readonly flags: Readonly<Record<string, string | undefined>>;
   /** The process environment. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The TOML file, if there is one. */
-  readonly file: { readonly path: string; readonly text: string } | null;
-  /** Processor cores of this machine. */
-  readonly cores: number;
+  readonly file: SettingsFile | null;
 }
 
 interface Found {
@@ -437,21 +446,26 @@ export function parseSetting(key: string, text: string): { readonly value: unkno
 
 /** Merges the sources into the settings of one node. Throws EnvelopeError CONFIG. */
 export function resolveSettings(sources: SettingSources): NodeSettings {
-  const file = sources.file === null ? {} : readToml(sources.file.path, sources.file.text);
-  return resolved((key) => pick(key, sources, file), sources.cores);
+  const file = sources.file === null ? {} : readSettings(sources.file);
+  return resolved((key) => pick(key, sources, file), sources);
 }
 
 /**
  * The settings of one node from a program's values. Error messages contain `origin`. Throws EnvelopeError CONFIG.
  */
-export function settingsFrom(given: SettingValues, origin: string, cores: number): NodeSettings {
+export function settingsFrom(
+  given: SettingValues,
+  origin: string,
+  cores: number,
+  memoryLimit: number | null = null,
+): NodeSettings {
   for (const key of Object.keys(given)) {
     if (!isSetting(key)) throw new EnvelopeError("CONFIG", `${key} (from ${origin}) is not a setting`);
   }
-  return resolved((key) => (given[key] === undefined ? null : { value: given[key], origin }), cores);
+  return resolved((key) => (given[key] === undefined ? null : { value: given[key], origin }), { cores, memoryLimit });
 }
 
-function resolved(find: (key: SettingName) => Found | null, cores: number): NodeSettings {
+function resolved(find: (key: SettingName) => Found | null, machine: Machine): NodeSettings {
   const origins = new Map<SettingName, string>();
   const values: Record<string, unknown> = {};
   for (const key of settingNames()) {
@@ -462,19 +476,18 @@ function resolved(find: (key: SettingName) => Found | null, cores: number): Node
     values[key] = parsed.data;
   }
   // Each value has been parsed by its own schema.
-  return complete(values as Parsed, origins, cores);
+  return complete(values as Parsed, origins, machine);
 }
 
 /** Checks the rules between settings and fills in computed defaults. */
-function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, machineCores: number): NodeSettings {
-  const wish = resourceWish(written, origins, machineCores);
+function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, machine: Machine): NodeSettings {
+  const wish = resourceWish(written, origins, machine);
   // The founders of a cluster must choose the same number, whatever their cores.
   const isAlone = written.peers.length <= 1 && written.join === undefined;
   const shards =
     written.shards ?? (isAlone ? defaultShards(wish, leastArenaBytes(written.keyBytesMax, written.valueBytesMax)) : 1);
   const parsed = { ...written, ...planResources(wish, shards) };
-  const origin = (key: SettingName): string =>
-    origins.get(key) ?? (PLANNED.some((one) => one === key) ? origins.get("memoryBytes") : undefined) ?? "default";
+  const origin = (key: SettingName): string => origins.get(key) ?? "default";
   const own = parsed.peers.find((peer) => peer.name === parsed.id);
   const names = new Set(parsed.peers.map((peer) => peer.name));
   const addresses = new Set(parsed.peers.map((peer) => peer.address));
@@ -494,15 +507,26 @@ function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, ma
   }
   const fault = tlsFault(parsed);
   if (fault !== null) throw refused(fault.setting, origin(fault.setting), undefined, fault.why);
-  const arenaBytes = leastArenaBytes(parsed.keyBytesMax, parsed.valueBytesMax);
-  if (parsed.memtableBytes < arenaBytes) {
-    const least = `must hold the largest entry: at least ${arenaBytes} bytes (16/15 of keyBytesMax + valueBytesMax + 8 KiB)`;
-    throw refused("memtableBytes", origin("memtableBytes"), parsed.memtableBytes, least);
-  }
+  const memtableBytes = fittingMemtable(parsed, origins);
   const peer = parsed.peer ?? own?.address ?? "127.0.0.1:9101";
   const members = parsed.peers.length > 0 ? parsed.peers : [{ name: parsed.id, address: peer }];
   const { cores: _cores, memoryBytes: _memoryBytes, ...rest } = parsed;
-  return { ...rest, wish, areShardsSaid: written.shards !== undefined, peer, peers: members };
+  return { ...rest, memtableBytes, wish, areShardsSaid: written.shards !== undefined, peer, peers: members };
+}
+
+/** A planned memtable grows until it holds the largest entry. Throws CONFIG if memtableBytes or memoryBytes forbids that. */
+function fittingMemtable(parsed: Parsed & { shards: number }, origins: ReadonlyMap<SettingName, string>): number {
+  const { memtableBytes, memtableArenas, memoryBytes, shards, keyBytesMax, valueBytesMax } = parsed;
+  const arenaBytes = leastArenaBytes(keyBytesMax, valueBytesMax);
+  if (memtableBytes >= arenaBytes) return memtableBytes;
+  if (origins.has("memtableBytes")) {
+    const least = `must hold the largest entry: at least ${arenaBytes} bytes (16/15 of keyBytesMax + valueBytesMax + 8 KiB)`;
+    throw refused("memtableBytes", origins.get("memtableBytes")!, memtableBytes, least);
+  }
+  const leastMiB = Math.ceil((arenaBytes * memtableArenas * shards) / MEMTABLES_SHARE_MAX / MIB);
+  if (memoryBytes === undefined || memoryBytes >= leastMiB * MIB) return arenaBytes;
+  const why = `must be at least ${leastMiB}MiB for ${shards} shards (a lower valueBytesMax or fewer shards need less)`;
+  throw refused("memoryBytes", origins.get("memoryBytes")!, memoryBytes, why);
 }
 
 /**
@@ -517,46 +541,32 @@ export function settingsForShards(settings: NodeSettings, shards: number): NodeS
   };
 }
 
-function resourceWish(
-  { cores, workers, compactors, memoryBytes, memtableArenas, tableIo, replayBytes }: Parsed,
-  origins: ReadonlyMap<SettingName, string>,
-  machineCores: number,
-): ResourceWish {
-  const memory =
-    memoryBytes === undefined
-      ? null
-      : {
-          memoryBytes,
-          memtableArenas,
-          tableIo,
-          replayBytes,
-          follows: PLANNED.filter((key) => !origins.has(key)),
-        };
-  return { cores: cores ?? machineCores, workers, compactors, memory };
+/** A limit of the machine only lowers the defaults, because other processes may share it. */
+function resourceWish(parsed: Parsed, origins: ReadonlyMap<SettingName, string>, machine: Machine): ResourceWish {
+  const { cores, workers, compactors, memtableArenas, tableIo, replayBytes } = parsed;
+  const memoryBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
+  const follows = PLANNED.filter((key) => !origins.has(key));
+  const ceiling = parsed.memoryBytes === undefined ? Object.fromEntries(follows.map((key) => [key, parsed[key]])) : {};
+  const memory = memoryBytes === null ? null : { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling };
+  return { cores: cores ?? machine.cores, workers, compactors, memory };
 }
 
 function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<string, unknown>>): Found | null {
   const flagged = sources.flags[key];
   if (flagged !== undefined) return { value: flagged, origin: flagName(key) };
   const variable = sources.environment[variableName(key)];
-  if (variable !== undefined) return { value: variable, origin: variableName(key) };
+  const isUnset = variable === undefined || (variable === "" && !SHAPE[key].safeParse("").success);
+  if (!isUnset) return { value: variable, origin: variableName(key) };
   const written = Object.hasOwn(file, key) ? file[key] : undefined;
   if (written !== undefined) return { value: written, origin: sources.file?.path ?? "file" };
   return null;
 }
 
-function readToml(path: string, text: string): Record<string, unknown> {
-  let parsed: unknown;
-  try {
-    parsed = Bun.TOML.parse(text);
-  } catch (cause) {
-    throw new EnvelopeError("CONFIG", `${path} is not TOML: ${cause instanceof Error ? cause.message : String(cause)}`);
-  }
-  const table = parsed as Record<string, unknown>;
-  for (const key of Object.keys(table)) {
-    if (!isSetting(key)) throw new EnvelopeError("CONFIG", `${key} (from ${path}) is not a setting`);
-  }
-  return table;
+function readSettings(file: SettingsFile): Record<string, unknown> {
+  const table = readToml(file);
+  const key = Object.keys(table).find((one) => !isSetting(one));
+  if (key === undefined) return table;
+  throw new EnvelopeError("CONFIG", `${key} (from ${file.path}) is not a setting`);
 }
 
 function refused(key: SettingName, origin: string, value: unknown, why: string): EnvelopeError {
@@ -572,7 +582,7 @@ function settingNames(): SettingName[] {
   return Object.keys(SHAPE) as SettingName[];
 }
 
-function flagName(key: string): string {
+export function flagName(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 

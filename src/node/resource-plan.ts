@@ -42,6 +42,8 @@ export interface MemoryWish {
   readonly replayBytes: number;
   /** The settings that are not set explicitly and follow from the plan. */
   readonly follows: readonly (keyof MemoryPlan)[];
+  /** Values that the plan does not exceed. */
+  readonly ceiling: Partial<MemoryPlan>;
 }
 
 export interface ResourceWish {
@@ -74,7 +76,7 @@ export function planResources(wish: ResourceWish, shards: number): ThreadPlan & 
 }
 
 function planMemory(wish: MemoryWish, { shards, workers }: ThreadPlan): Partial<MemoryPlan> {
-  const { memoryBytes, memtableArenas, tableIo, replayBytes, follows } = wish;
+  const { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } = wish;
   /** Number of threads with shards; 1 if only the main thread has some. */
   const hosts = Math.max(1, Math.min(workers, shards));
   const part = (share: number, count: number): number => Math.floor((memoryBytes * share) / count);
@@ -86,7 +88,7 @@ function planMemory(wish: MemoryWish, { shards, workers }: ThreadPlan): Partial<
     rowCacheBytes: Math.min(ROW_CACHE_BYTES_MAX, part(ROWS_SHARE, 1)),
     logTailBytes: Math.min(LOG_TAIL_BYTES_MAX, part(LOG_TAILS_SHARE, shards)),
   };
-  return Object.fromEntries(follows.map((key) => [key, plan[key]]));
+  return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
 }
 
 /** With one or two cores another thread costs more than it helps. With many cores a few threads are enough. */

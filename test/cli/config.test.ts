@@ -94,7 +94,41 @@ describe("settings", () => {
     expect(plan({ memoryBytes: "64GiB" })).toMatchObject({ memtableBytes: 256 * MIB, blockCacheBytes: 4096 * MIB });
     expect(plan({ memoryBytes: "64GiB", replayBytes: "1GiB" })).toMatchObject({ memtableBytes: 1024 * MIB });
     expect(plan({ memoryBytes: "512MiB", blockCacheBytes: "0" })).toMatchObject({ blockCacheBytes: 0 });
-    expect(refusal({ flags: { memoryBytes: "128MiB" } })).toContain("memtableBytes (from --memory-bytes)");
+  });
+
+  test("a small plan keeps the longest value, or names the least memory", () => {
+    for (const memoryBytes of ["128MiB", "256MiB"]) {
+      const { memtableBytes, valueBytesMax } = resolveSettings({ ...NOTHING, flags: { memoryBytes } });
+      expect([valueBytesMax, Math.floor(memtableBytes / 2 ** 20)]).toEqual([16 * 2 ** 20, 17]);
+    }
+    const message = refusal({ flags: { memoryBytes: "256MiB", shards: "4" } });
+    const [, memoryBytes] = /^memoryBytes .* at least (\d+MiB) .*valueBytesMax/.exec(message);
+    expect(resolveSettings({ ...NOTHING, flags: { memoryBytes, shards: "4" } }).shards).toBe(4);
+  });
+
+  test("the limit of a cgroup lowers the defaults, and refuses nothing", () => {
+    const MIB = 2 ** 20;
+    const within = (mib: number, flags = {}) => resolveSettings({ ...NOTHING, memoryLimit: mib * MIB, flags });
+    expect(within(256)).toMatchObject({ shards: 1, blockCacheBytes: 16 * MIB, valueBytesMax: 16 * MIB });
+    expect(within(64, { shards: "8" }).memtableBytes).toBeWithin(17 * MIB, 18 * MIB);
+    expect(within(65_536)).toMatchObject({ memtableBytes: 64 * MIB, blockCacheBytes: 64 * MIB });
+    expect(within(256, { memoryBytes: "3GiB", shards: "1" }).memtableBytes).toBe(128 * MIB);
+  });
+
+  test("an empty variable is unset, unless empty is a value", () => {
+    const file = { path: "node.toml", text: "shards = 5\nrack = 'a'\n" };
+    const environment = { ENVELOPEDB_JOIN: "", ENVELOPEDB_SHARDS: "", ENVELOPEDB_RACK: "" };
+    expect(resolveSettings({ ...NOTHING, file, environment })).toMatchObject({ join: undefined, shards: 5, rack: "" });
+  });
+
+  test("a mistake in the file is named with its line, wherever it stands", () => {
+    const sound = ["# note", "httpHosts = '''", "a'''", "", "peers = [", '  "n1=a:1",', "]", "rack = 'a'"];
+    for (const wrong of ["data = ./x", "data 'x'", 'data = "x']) {
+      for (const at of [0, 1, 3, 4, 7, 8]) {
+        const text = sound.toSpliced(at, 0, wrong).join("\r\n");
+        expect(refusal({ file: { path: "node.toml", text } })).toMatch(new RegExp(`line ${at + 1}\\b`));
+      }
+    }
   });
 
   test("a node that shares its machine plans for its part of the cores", () => {
@@ -140,7 +174,8 @@ describe("settings", () => {
     for (const { name, flag, variable } of settingDocs()) {
       const nonsense = /^(data|.*File)$/.test(name) ? "" : "no such = value!";
       expect(refusal({ flags: { [name]: nonsense } })).toContain(`${name} (from ${flag})`);
-      expect(refusal({ environment: { [variable]: nonsense } })).toContain(`${name} (from ${variable})`);
+      if (nonsense !== "")
+        expect(refusal({ environment: { [variable]: nonsense } })).toContain(`${name} (from ${variable})`);
       const text = `${name} = ${JSON.stringify(nonsense)}`;
       expect(refusal({ file: { path: "/etc/n.toml", text } })).toContain(`${name} (from /etc/n.toml)`);
     }

@@ -80,6 +80,7 @@ describe("the command", () => {
     const env = { ENVELOPEDB_INITIAL_USER: "ann", ENVELOPEDB_INITIAL_PASSWORD_FILE: join(user.path, "missing") };
     const run = await runMain(["tune", "--config", user.file, "--only", "compactors,logIo", ...load], "", env);
     expect(run).toMatchObject({ code: 0, err: "" });
+    expect(run.out).toMatch(/round 5 of 5: trying 1, \d+ s left/);
     expect(run.out).toContain("no time is left; try it with --only logIo");
     expect(run.out).toMatch(/sync \d+ µs[\s\S]*\n {2}0 .* ops\/s.*\n {2}1 .* ops\/s/);
     expect(readFileSync(user.file, "utf8")).toMatch(/^# tune, compactors: 1 was .* of 5 rounds/);
@@ -98,7 +99,7 @@ describe("the command", () => {
   test("starts from the shards of the directory, and leaves nothing behind when it is interrupted", async () => {
     using user = userDirectory("");
     await (await open({ path: user.data, shards: 3 })).close();
-    const child = spawnMain(["tune", "--config", user.file, "--only", "shards"]);
+    const child = spawnMain(["tune", "--config", user.file, "--only", "logIo,shards"]);
     let out = "";
     for await (const chunk of child.stdout) {
       out += Buffer.from(chunk).toString();
@@ -107,6 +108,7 @@ describe("the command", () => {
     child.kill("SIGINT");
     expect(await child.exited).toBe(1);
     expect(out).toContain("shards, now 3");
+    expect(out).not.toContain("logIo, now");
     expect(readFileSync(user.file, "utf8")).toBe(user.text);
     expect(readdirSync(user.path).sort()).toEqual(["data", "node.toml"]);
   }, 60_000);

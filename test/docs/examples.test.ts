@@ -109,10 +109,12 @@ for (const document of DOCUMENTS) {
       const file = join(directory, `${basename(document)}-${i + 1}.ts`);
       writeFileSync(file, code);
       const { targets } = code.includes("certs/") ? await secureServer() : server;
-      const { out, errors } = await run([process.execPath, file], targets);
-      expect(errors).toBe("");
       const expected = [...code.matchAll(PRINTED)].map(([, printed = ""]) => printed);
-      expect(out.trimEnd().split("\n")).toEqual(expected);
+      for (let round = document === "../README.md" ? 2 : 1; round > 0; round--) {
+        const { out, errors } = await run([process.execPath, file], targets);
+        expect(errors).toBe("");
+        expect(out.trimEnd().split("\n")).toEqual(expected);
+      }
     }, 60_000);
   }
 }

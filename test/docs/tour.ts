@@ -1,11 +1,12 @@
 /**
- * Takes the tour in a copy of the checkout: runs every command of docs/tour.md, on free ports. A comment after a
+ * Takes the README and then the tour in one copy of the checkout, twice: runs every command of them, on free ports.
+ * A comment after a
  * command is a part of its output. So this also shows that the single program contains console, sketches and terminal views.
  *
  *   bun run test:tour
  */
 import { afterAll, expect, test } from "bun:test";
-import { cpSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { follow, freeBasePort } from "../cli/followed-cluster.ts";
 import { HAS_TMUX, openTerminal } from "../cli/tmux.ts";
@@ -18,10 +19,17 @@ const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers",
 const running: Bun.Subprocess[] = [];
 
 afterAll(async () => {
-  for (const child of running) child.kill();
-  await Promise.all(running.map(({ exited }) => exited));
+  await stopAll();
   removeProjects();
 }, 60_000);
+
+/** The load ends before its cluster. */
+async function stopAll(): Promise<void> {
+  for (const child of running.splice(0).reverse()) {
+    child.kill();
+    await child.exited;
+  }
+}
 
 function onPorts(line: string, base: number): string {
   if (/envelopedb cluster/.test(line)) return `${line} --base-port ${base}`;
@@ -29,31 +37,51 @@ function onPorts(line: string, base: number): string {
   return line.replace(/:(920\d)\b/, (_, port) => `:${base + Number(port) - 9001}`);
 }
 
+function start(command: readonly string[], cwd: string) {
+  const env = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
+  const child = Bun.spawn([...command], { cwd, env, stderr: "ignore" });
+  running.push(child);
+  return follow(child.stdout);
+}
+
+async function takeReadme(cwd: string, base: number): Promise<void> {
+  await start([process.execPath, "run", "cluster", "--base-port", String(base)], cwd).until(/leaders: shard 0 n\d/);
+  for (const [, command] of textOf("README.md").matchAll(/^\$ npx bun (run .*)/gm)) {
+    succeed(["sh", "-c", `"${process.execPath}" ${command} --target 127.0.0.1:${base}`], cwd);
+  }
+  writeFileSync(join(cwd, "example.ts"), blocksIn("README.md", "ts")[0]);
+  expect(succeed([process.execPath, "example.ts"], cwd)).toContain("Ann");
+}
+
+async function takeTour(cwd: string, base: number): Promise<void> {
+  for (const line of blocksIn(TOUR, "sh").join("").trim().split("\n")) {
+    const [typed, shown = ""] = line.split(/ +# /);
+    const command = onPorts(typed, base);
+    const [, name] = command.split(" ");
+    if (name === "cluster") await start(command.split(" "), cwd).until(/leaders: shard 0 n\d/);
+    else if (name === "bench") start(command.split(" "), cwd);
+    else if (name === "top" || name === "explore") {
+      using terminal = openTerminal(`cd "${cwd}" && ${command}`);
+      await terminal.shows(shown);
+      terminal.press("q");
+      await terminal.shows("exit 0");
+    } else if (name === "doctor")
+      expect(run(["sh", "-c", command], cwd).out).toMatch(/ok +clock-skew.*problems? found/s);
+    else expect(succeed(["sh", "-c", command], cwd)).toContain(shown);
+  }
+  expect(running.map(({ exitCode }) => exitCode)).toEqual([null, null]);
+}
+
 test.skipIf(!HAS_TMUX || Bun.which("npx") === null || Bun.which("curl") === null)(
-  "every command of the tour does what the page says",
+  "every command of the README and the tour does what the page says, also the second time",
   async () => {
     const cwd = temporaryProject();
     for (const name of CHECKOUT) cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
     const base = await freeBasePort();
-    for (const line of blocksIn(TOUR, "sh").join("").trim().split("\n")) {
-      const [typed, shown = ""] = line.split(/ +# /);
-      const command = onPorts(typed, base);
-      const [, name] = command.split(" ");
-      if (name === "cluster" || name === "bench") {
-        const env = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
-        const child = Bun.spawn(command.split(" "), { cwd, env, stderr: "ignore" });
-        running.push(child);
-        if (name === "cluster") await follow(child.stdout).until(/leaders: shard 0 n\d/);
-      } else if (name === "top" || name === "explore") {
-        using terminal = openTerminal(`cd "${cwd}" && ${command}`);
-        await terminal.shows(shown);
-        terminal.press("q");
-        await terminal.shows("exit 0");
-      } else if (name === "doctor")
-        expect(run(["sh", "-c", command], cwd).out).toMatch(/ok +clock-skew.*problems? found/s);
-      else expect(succeed(["sh", "-c", command], cwd)).toContain(shown);
+    for (const take of [takeReadme, takeTour, takeReadme, takeTour]) {
+      await stopAll();
+      await take(cwd, base);
     }
-    expect(running.map(({ exitCode }) => exitCode)).toEqual([null, null]);
     if (CHROMIUM === null) return;
     await using browser = await launchBrowser();
     const page = await browser.newPage();

@@ -2,12 +2,22 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/visible-text.ts";
 import { Progress } from "../progress.ts";
+import { homePath } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
 import { Archive } from "./archive.ts";
 import { DirectoryLocation } from "./directory-location.ts";
 import type { Location } from "./location.ts";
-import { type Backup, filesOf, newBackupId, partsOf, sha256Of, type Span, stampTime } from "./manifest-format.ts";
+import {
+  type Backup,
+  filesOf,
+  Folder,
+  newBackupId,
+  partsOf,
+  sha256Of,
+  type Span,
+  stampTime,
+} from "./manifest-format.ts";
 import { Pin } from "./pin.ts";
 import { prune, type Pruned, type Retention } from "./prune.ts";
 import { chainFrom, orDamage, Repository } from "./repository.ts";
@@ -178,7 +188,7 @@ function locationOf(flags: CommonFlags, retries: RetryOptions): Location {
   if (location.startsWith("s3:")) {
     return new S3Location(location, () => s3Settings(flags, process.env, exportedVariables()), retries);
   }
-  if (location !== "" && !location.includes("://")) return new DirectoryLocation(location);
+  if (location !== "" && !location.includes("://")) return new DirectoryLocation(homePath(location, Folder.backups));
   throw new EnvelopeError("INVALID_ARGUMENT", "a location is a directory or s3://bucket/prefix");
 }
 

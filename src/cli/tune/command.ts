@@ -1,6 +1,7 @@
 /** The command line of `tune`. */
 import { type Command, Option } from "commander";
 import { nameList, realNumber, wholeNumber } from "../options.ts";
+import { homePath } from "../surroundings.ts";
 import type { TuneOptions } from "./tune.ts";
 
 export function addTune(parent: Command, finish: (exitCode: number) => void): void {
@@ -20,6 +21,6 @@ export function addTune(parent: Command, finish: (exitCode: number) => void): vo
     .option("--dry-run", "write no settings", false)
     .action(async (options: TuneOptions) => {
       const { runTune } = await import("./tune.ts");
-      finish(await runTune(options));
+      finish(await runTune({ ...options, config: homePath(options.config) }));
     });
 }

@@ -7,13 +7,12 @@ import { Random } from "../../core/random.ts";
 import { RealClock } from "../../env/real-clock.ts";
 import { RealNetwork } from "../../env/real-network.ts";
 import { type NodeSettings, type SettingName, settingDocs } from "../../node/config.ts";
-import { Load, type LoadOptions } from "../bench-load.ts";
+import { filling, Load, type LoadOptions } from "../bench-load.ts";
 import { newCounts } from "../bench.ts";
 import { ownProcess } from "../own-command.ts";
 import type { Sample } from "./verdict.ts";
 
 const DATA_BYTES_MAX = 32_000_000;
-const FILL_BATCH_BYTES = 100_000;
 const ANY_PORT = "127.0.0.1:0";
 /** A trial takes only these from the user's settings. So it never has their data, addresses, cluster, users or certificates. */
 const INHERITED = [
@@ -57,9 +56,7 @@ export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSe
     const keys = Math.min(mix.keys, Math.ceil(DATA_BYTES_MAX / mix.valueBytes));
     const random = new Random(1);
     const load = { ...mix, targets: parseTargets(address), bucket: null, random, nextKey: () => random.below(keys) };
-    let filled = 0;
-    const pipeline = Math.ceil(FILL_BATCH_BYTES / Math.max(100, mix.valueBytes));
-    await measure({ ...load, clients: 4, pipeline, reads: 0, nextKey: () => filled++ }, keys, Infinity);
+    await measure(filling(load), keys, Infinity);
     const seconds = Math.max(ms / 2, endMs - performance.now()) / 1000;
     await measure(load, Infinity, seconds * 0.4);
     return await measure(load, Infinity, seconds * 0.6);

@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { RealDisk } from "../../env/real-disk.ts";
 import { type NodeSettings, settingDocs, settingsForShards } from "../../node/config.ts";
 import { withStoredShape } from "../../node/stored-shape.ts";
-import { settingsOf } from "../node.ts";
+import { settingsOf } from "../node-settings.ts";
 import { typedCommand } from "../own-command.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { describeMachine } from "./machine.ts";
@@ -31,8 +31,9 @@ export interface TuneOptions extends Mix {
   readonly dryRun: boolean;
 }
 
-/** The values to try besides the current one. */
+/** The values to try besides the current one. Shards come first, because the best number of threads depends on them. */
 const CANDIDATES = {
+  shards: ({ wish }) => [1, 2, Math.min(8, wish.cores)],
   workers({ shards, wish, peers, join }) {
     const most = Math.max(1, Math.min(shards, wish.cores - 1));
     // Without a worker a slow sync delays heartbeats, which a trial on one node cannot show.
@@ -43,7 +44,6 @@ const CANDIDATES = {
   // The two bounds of a batch: on its way to a worker, and from one connection.
   ringBytes: ({ workers }) => (workers === 0 ? [] : [MIB, 16 * MIB]),
   requestsInflightMax: (_, { pipeline }) => (pipeline < 64 ? [] : [pipeline >> 2, Math.max(1_024, pipeline)]),
-  shards: ({ wish }) => [1, 2, Math.min(8, wish.cores)],
 } satisfies Record<string, (settings: NodeSettings, mix: Mix) => Value[]>;
 type Knob = keyof typeof CANDIDATES;
 const KNOBS = Object.keys(CANDIDATES) as Knob[];
@@ -103,6 +103,8 @@ async function search(
     const startMs = performance.now();
     for (let round = 0; round < ROUNDS; round++) {
       for (const { value, samples } of round % 2 === 0 ? tried : tried.toReversed()) {
+        const left = `${Math.max(0, Math.round((endMs - performance.now()) / 1000))} s left`;
+        console.log(`  round ${round + 1} of ${ROUNDS}: trying ${value}, ${left}`);
         samples.push(await runTrial(bench, withValue(best, knob, value), trialMs));
       }
     }
@@ -114,10 +116,13 @@ async function search(
       continue;
     }
     verdicts.set(knob, verdict);
-    // Its trials ran with the workers that follow from it.
-    if (knob === "shards" && verdict.better !== null) verdicts.delete("workers");
     if (verdict.better !== null) best = withValue(best, knob, verdict.better);
     console.log(`  ${knob} ${verdict.better === null ? "stays" : "becomes"} ${best[knob]}`);
+  }
+  // New shards were tried with the workers that follow from them, so a number in the file must not stay.
+  const { workers = best.workers } = start.wish;
+  if (workers !== best.workers && (verdicts.get("workers")?.better ?? null) === null) {
+    verdicts.set("workers", { better: best.workers, reason: `the trials of ${best.shards} shards ran with so many` });
   }
   return verdicts;
 }
@@ -130,7 +135,7 @@ function withValue(settings: NodeSettings, knob: Knob, value: Value): NodeSettin
 }
 
 function currentSettings(config: string): NodeSettings {
-  const settings = settingsOf({ flags: {}, configFile: existsSync(config) ? config : null, exitWithParent: false });
+  const settings = settingsOf({ flags: {}, configFile: existsSync(config) ? config : null });
   return withStoredShape(settings, new RealDisk());
 }
 
