@@ -76,6 +76,7 @@ const NEEDS: Readonly<Record<string, Need>> = {
   echo: LOGIN,
   time: LOGIN,
   command: LOGIN,
+  help: LOGIN,
   info: LOGIN,
   read: LOGIN,
   snapshot: LOGIN,
