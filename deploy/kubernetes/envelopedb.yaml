@@ -113,7 +113,15 @@ spec:
                 envelopedb-1=envelopedb-1.envelopedb-peers:9101,
                 envelopedb-2=envelopedb-2.envelopedb-peers:9101
             - name: ENVELOPEDB_HTTP_HOSTS
-              value: envelopedb,envelopedb.$(NAMESPACE),envelopedb.$(NAMESPACE).svc,envelopedb.$(NAMESPACE).svc.cluster.local
+              value: >-
+                envelopedb,
+                envelopedb.$(NAMESPACE),
+                envelopedb.$(NAMESPACE).svc,
+                envelopedb.$(NAMESPACE).svc.cluster.local,
+                $(ENVELOPEDB_ID).envelopedb-peers,
+                $(ENVELOPEDB_ID).envelopedb-peers.$(NAMESPACE),
+                $(ENVELOPEDB_ID).envelopedb-peers.$(NAMESPACE).svc,
+                $(ENVELOPEDB_ID).envelopedb-peers.$(NAMESPACE).svc.cluster.local
             - name: ENVELOPEDB_SHARDS
               value: "3"
             # Keep these two in step with the resources below.

@@ -5,6 +5,7 @@
  * Main thread only.
  */
 import type { Clock } from "./clock.ts";
+import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "./network.ts";
 import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
 
@@ -39,7 +40,11 @@ export class RealNetwork implements Network {
   }
 
   dial(address: string, opened: Accept, failed: (reason: string) => void): void {
-    const { hostname, port } = splitAddress(address);
+    dialHost(address, this.#clock, (...attempt) => this.#dialIp(address, ...attempt), opened, failed);
+  }
+
+  #dialIp(address: string, ip: string, opened: Accept, failed: (reason: string) => void): void {
+    const { port } = splitAddress(address);
     let isOver = false;
     const fail = (reason: string): void => {
       if (isOver) return;
@@ -49,7 +54,7 @@ export class RealNetwork implements Network {
     };
     const timer = this.#clock.after(DIAL_TIMEOUT_MS, () => fail(`no answer from ${address} in ${DIAL_TIMEOUT_MS} ms`));
     const connecting = Bun.connect<RealConnection | undefined>({
-      hostname,
+      hostname: ip,
       port,
       data: undefined,
       socket: {

@@ -16,6 +16,7 @@ import type { SocketListener, TLSOptions } from "bun";
 import { hostsOf } from "./certificate-check.ts";
 import type { Clock, Timer } from "./clock.ts";
 import type { CertificateNames, Credentials, TlsMaterial } from "./credentials.ts";
+import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "./network.ts";
 import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
 import { errnoOf } from "./system-error.ts";
@@ -90,6 +91,10 @@ export class TlsNetwork implements Network {
   }
 
   dial(address: string, opened: Accept, failed: (reason: string) => void): void {
+    dialHost(address, this.#clock, (...attempt) => this.#dialIp(address, ...attempt), opened, failed);
+  }
+
+  #dialIp(address: string, ip: string, opened: Accept, failed: (reason: string) => void): void {
     const { hostname, port } = splitAddress(address);
     let isOver = false;
     const fail = (reason: string): void => {
@@ -100,11 +105,15 @@ export class TlsNetwork implements Network {
     };
     const timer = this.#clock.after(HANDSHAKE_MS_MAX, () => fail(`no answer in ${HANDSHAKE_MS_MAX} ms`));
     const connecting = Bun.connect<RealConnection | undefined>({
-      hostname,
+      hostname: ip,
       port,
       data: undefined,
       // Bun reports a problem with the certificate in either case, and the code below judges it.
-      tls: { ...tlsOptions(this.#options.credentials.current), rejectUnauthorized: false },
+      tls: {
+        ...tlsOptions(this.#options.credentials.current),
+        rejectUnauthorized: false,
+        ...(ip === hostname ? {} : { serverName: hostname }),
+      },
       socket: {
         ...CALLBACKS,
         error: (socket, error) => this.#failed(socket, error),

@@ -1,5 +1,5 @@
 /** The guarantees of real sockets on which protocols rely, with and without TLS. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { createAuthority } from "../../src/cli/certificate-authority.ts";
 import type { Connection, ConnectionHandler, Network } from "../../src/env/network.ts";
@@ -16,7 +16,7 @@ const TICKS_PER_SECOND = 100;
 const authority = await createAuthority("a house", 1, Date.now());
 const own = await authority.issue({
   commonName: "both ends",
-  hosts: ["127.0.0.1"],
+  hosts: ["127.0.0.1", "localhost"],
   purposes: ["server", "client"],
   days: 1,
   fromMs: Date.now(),
@@ -184,4 +184,32 @@ describe.each([
     expect(await failed.promise).toContain(`127.0.0.1:${port}`);
     expect(() => network.listen("nowhere", () => new Ear())).toThrow("host:port");
   });
+});
+
+test.each([
+  ["without TLS", new RealNetwork(new RealClock())],
+  ["with TLS", underTls],
+])("every dial asks the resolver, and tries each of its addresses, %s", async (_, network) => {
+  const listener = network.listen("127.0.0.1:0", () => new Ear());
+  using lookUp = spyOn(Bun.dns, "lookup");
+  const dial = (...ips: string[]): Promise<string> => {
+    if (ips.length === 0) lookUp.mockRejectedValue(new Error("no such name"));
+    else lookUp.mockResolvedValue(ips.map((address) => ({ address, family: 4, ttl: 0 })));
+    return new Promise((resolve) => {
+      const opened = (connection: Connection): Ear => {
+        resolve("connected");
+        connection.shutdown();
+        return new Ear();
+      };
+      network.dial(`localhost:${listener.port}`, opened, (reason) => resolve(reason.slice(0, 12)));
+    });
+  };
+  const outcomes = [
+    await dial("127.0.0.2"),
+    await dial("127.0.0.1"),
+    await dial("127.0.0.2", "127.0.0.1"),
+    await dial(),
+  ];
+  listener.close();
+  expect(outcomes).toEqual(["cannot reach", "connected", "connected", "cannot reach"]);
 });

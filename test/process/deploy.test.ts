@@ -1,5 +1,6 @@
 /** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { itemsOf } from "../../src/node/config-http.ts";
 import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -138,8 +139,15 @@ test("the pods are each other's peers, and their probes succeed", async () => {
   const { metadata, spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
   const [container] = spec.template.spec.containers;
   const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-  const variables = container.env.map(({ name, value = pods[0] }) => [name, value.replaceAll("$(NAMESPACE)", "shop")]);
-  const { peers } = settingsWith(Object.fromEntries(variables));
+  const variables = container.env.map(({ name, value = pods[0] }) => [
+    name,
+    value.replaceAll("$(NAMESPACE)", "shop").replaceAll("$(ENVELOPEDB_ID)", pods[0]),
+  ]);
+  const { peers, httpHosts } = settingsWith(Object.fromEntries(variables));
+  for (const host of [metadata.name, `${pods[0]}.${spec.serviceName}`]) {
+    const names = ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"].map((domain) => host + domain);
+    expect(itemsOf(httpHosts)).toEqual(expect.arrayContaining(names));
+  }
   expect(peers).toEqual(pods.map((name) => ({ name, address: `${name}.${spec.serviceName}:9101` })));
   for (const probe of ["startupProbe", "livenessProbe", "readinessProbe"]) {
     expect((await node.request(container[probe].httpGet.path)).status).toBe(200);
