@@ -76,3 +76,24 @@ test("only valid contexts are accepted, also those of later versions", () => {
   }
   expect(parseTraceContext(`01${good.slice(2)}-more`, "a=\n")).toMatchObject({ parentId: PARENT, state: "" });
 });
+
+test("a missing key is a result, and a failed call has the error that its client got", async () => {
+  const spans = [];
+  using collector = startCollector(200, spans);
+  const statuses = [];
+  {
+    await using node = await serveNode({}, { otlpEndpoint: collector.url.href });
+    for (const [method, path, more] of [
+      ["GET", "0/keys/absent"],
+      ["HEAD", "0/keys/absent"],
+      ["PUT", "0/keys/absent", { "if-match": "*" }],
+      ["GET", "absent/keys/k"],
+    ]) {
+      const headers = { ...context("1"), ...more };
+      statuses.push((await node.request(`/v1/buckets/${path}`, { method, headers })).status);
+    }
+  }
+  expect(statuses).toEqual([404, 404, 412, 404]);
+  const servers = spans.filter(({ parentSpanId }) => parentSpanId === PARENT);
+  expect(servers.map(({ status }) => status.message)).toEqual([undefined, undefined, "CONFLICT", "NO_BUCKET"]);
+});

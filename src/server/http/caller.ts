@@ -56,13 +56,20 @@ export class Caller {
     exchange.onGone = (reason) => this.#cancel(reason);
   }
 
+  /** Whether the client has gone, the deadline has passed, or the node is stopping. */
+  get isEnding(): boolean {
+    return this.#refusal !== null;
+  }
+
   /** The reply to a request. Rejects with its error. */
   async ask(request: BinaryRequest): Promise<BinaryReply> {
     const call = this.open(request);
-    const reply = await call.next();
-    this.#calls.delete(call);
-    call.end();
-    return reply;
+    try {
+      return await call.next();
+    } finally {
+      this.#calls.delete(call);
+      call.end();
+    }
   }
 
   /** Begins a request that has several replies. It ends with the caller. */

@@ -45,9 +45,10 @@ export class CallTimer {
     if (isStream) this.end();
   }
 
-  /** The call is answered with this error. */
+  /** The call is answered with this error. REST also reports a missing key that way, which is a result. */
   failed(code: string): void {
-    this.#error = code;
+    const hasSucceeded = this.#request !== null && this.#error === null;
+    if (!hasSucceeded || code !== "NO_KEY") this.#error = code;
   }
 
   end(): void {
