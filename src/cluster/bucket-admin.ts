@@ -5,9 +5,10 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { type BucketKeeps, keepFields } from "../core/bucket-keeps.ts";
-import { EMPTY_BYTES, text, utf8 } from "../core/bytes.ts";
+import { text, utf8 } from "../core/bytes.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
+import { encodeRetirement, type Retirement } from "../record/retirement-format.ts";
 import { quotaFields } from "./bucket-quota.ts";
 import type { BucketChanges } from "./coordinator.ts";
 import { BUCKET_PREFIX, bucketKey, type Catalog, PENDING_PREFIX } from "./catalog.ts";
@@ -34,8 +35,6 @@ const UNFINISHED: Result = errorResult(
 );
 
 const UNREAD = errorResult("UNKNOWN_OUTCOME", "the bucket is created, but its settings could not be read in time");
-/** The value of a command that drops a bucket and leaves its quota to the next one of the name. */
-const KEEPS_QUOTA = Uint8Array.of(1);
 
 interface Fenced {
   readonly result: Result;
@@ -99,12 +98,13 @@ export class BucketAdmin {
     });
   }
 
-  drop(name: string, done: (result: Result) => void, keepsQuota = false): void {
-    this.#retire(CommandType.dropBucket, name, done, keepsQuota ? KEEPS_QUOTA : EMPTY_BYTES);
+  drop(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    this.#retire(CommandType.dropBucket, name, done, terms);
   }
 
-  /** Calls that arrive while the bucket is being emptied share the next run. */
-  renew(name: string, done: (result: Result) => void): void {
+  /** Calls that arrive while the bucket is being emptied share the next run, unless they have a condition. */
+  renew(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    if (terms.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, terms);
     const renewal =
       this.#renewals.get(name) ?? new SharedRun<Result>((ended) => this.#retire(CommandType.renewBucket, name, ended));
     this.#renewals.set(name, renewal);
@@ -166,8 +166,8 @@ export class BucketAdmin {
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 
-  #retire(type: CommandType, name: string, done: (result: Result) => void, value = EMPTY_BYTES): void {
-    this.#access.command(CATALOG_SHARD, type, utf8(name), value, (result) => {
+  #retire(type: CommandType, name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    this.#access.command(CATALOG_SHARD, type, utf8(name), encodeRetirement(terms), (result) => {
       if (result.kind !== "integer") return done(result);
       const id = Number(result.value);
       if (type === CommandType.dropBucket) this.#catalog.forget(name, id);

@@ -18,6 +18,7 @@ import type { Interactive } from "./interactive/interactive.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { BackupAdmin } from "./backup-admin.ts";
 import type { DiskCondition } from "./disk-latency.ts";
+import type { Retirement } from "../record/retirement-format.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { NodeReport } from "./node-report-format.ts";
@@ -169,10 +170,10 @@ export interface Coordinator {
   ): void;
   /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
   alterBucket(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
-  /** Drops a bucket; ok, or NO_BUCKET. `keepsQuota`: the next bucket of this name gets its quota. */
-  dropBucket(name: string, waiter: Waiter, tag: number, keepsQuota?: boolean): void;
+  /** Drops a bucket; ok, or NO_BUCKET. */
+  dropBucket(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
   /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */
-  renewBucket(name: string, waiter: Waiter, tag: number): void;
+  renewBucket(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
 
   /** Proposes a command on one key. The caller may reuse `write` and its bytes after the call. */
   write(ordering: Ordering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void;

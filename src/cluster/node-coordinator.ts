@@ -12,6 +12,7 @@ import { BackupAdmin } from "./backup-admin.ts";
 import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { Feature, type Features } from "./features.ts";
+import type { Retirement } from "../record/retirement-format.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { KeyUse } from "./key-use/key-use.ts";
@@ -108,13 +109,17 @@ export class NodeCoordinator extends Router implements Coordinator {
     return (historyMs ?? changesMs) !== undefined && !this.features.isAgreed(Feature.moments);
   }
 
-  dropBucket(name: string, waiter: Waiter, tag: number, keepsQuota = false): void {
-    const canKeep = this.features.isAgreed(Feature.tenantShares);
-    this.dispatcher.buckets.drop(name, (result) => waiter.resolve(tag, result), keepsQuota && canKeep);
+  dropBucket(name: string, waiter: Waiter, tag: number, terms: Retirement = {}): void {
+    this.dispatcher.buckets.drop(name, (result) => waiter.resolve(tag, result), this.#agreed(terms));
   }
 
-  renewBucket(name: string, waiter: Waiter, tag: number): void {
-    this.dispatcher.buckets.renew(name, (result) => waiter.resolve(tag, result));
+  renewBucket(name: string, waiter: Waiter, tag: number, terms: Retirement = {}): void {
+    this.dispatcher.buckets.renew(name, (result) => waiter.resolve(tag, result), this.#agreed(terms));
+  }
+
+  /** Replicas of older builds would ignore the terms. Until they are gone, only the caller's own look at the id protects a bucket. */
+  #agreed(terms: Retirement): Retirement {
+    return this.features.isAgreed(Feature.tenantShares) ? terms : {};
   }
 
   // ---- the node --------------------------------------------------------------------------------------------------

@@ -21,6 +21,7 @@ import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { stampOf } from "../core/stamp-order.ts";
 import { decodePack } from "../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../record/result.ts";
+import { decodeRetirement } from "../record/retirement-format.ts";
 import type { CommandContext } from "./command-context.ts";
 
 export const FENCE_PREFIX = "fence/";
@@ -37,6 +38,7 @@ const FIXED_BYTES = 256;
 const WRITES_MAX = 3;
 /** An entry of a bucket that is altered again and again stays small. */
 const PROFILE_BYTES_MAX = 4 * 1024;
+const OTHER_ID = errorResult("CONFLICT", "the bucket has been emptied or created anew; nothing was done");
 
 export function applyFence(context: CommandContext): Result | null {
   const id = commandId(context);
@@ -75,7 +77,6 @@ export function applyCreateBucket(context: CommandContext): Result | null {
   return integerResult(giveId(context, name, null, limited, 1));
 }
 
-/** With any value, the command leaves the bucket's quota to the next bucket of its name. */
 export function applyDropBucket(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
@@ -83,11 +84,13 @@ export function applyDropBucket(context: CommandContext): Result | null {
     return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
+  const { keepsQuota, ifId = known.id } = decodeRetirement(context.command.value());
+  if (ifId !== known.id) return OTHER_ID;
   if (!hasRoomFor(context)) return null;
   const limits = Object.entries(isMap(known.profile) ? known.profile : {}).filter(
     ([field, limit]) => QUOTA_FIELDS.includes(field) && limit !== 0,
   );
-  if (context.command.value().length > 0 && limits.length > 0)
+  if (keepsQuota && limits.length > 0)
     context.setSystem(utf8(`${QUOTA_PREFIX}${name}`), encode(Object.fromEntries(limits)));
   context.setSystem(utf8(`${BUCKET_PREFIX}${name}`), null);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
@@ -99,6 +102,7 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   const name = text(context.command.key());
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
+  if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id) return OTHER_ID;
   if (!context.hasRoom(FIXED_BYTES + known.entryBytes + 2 * name.length * 3, WRITES_MAX)) return null;
   giveId(context, name, known.seed, known.profile, known.revision);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));

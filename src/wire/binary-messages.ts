@@ -298,8 +298,9 @@ export type BinaryRequest =
       readonly historyMs: number | null;
       readonly changesMs: number | null;
     }
-  | { readonly type: "dropBucket"; readonly deadlineMs: number; readonly bucket: string }
-  | { readonly type: "emptyBucket"; readonly deadlineMs: number; readonly bucket: string }
+  /** `ifId`: CONFLICT unless the bucket has this id. It is not part of a frame; only REST sets it. */
+  | { readonly type: "dropBucket"; readonly deadlineMs: number; readonly bucket: string; readonly ifId?: number }
+  | { readonly type: "emptyBucket"; readonly deadlineMs: number; readonly bucket: string; readonly ifId?: number }
   /** `buckets`. */
   | { readonly type: "listBuckets"; readonly deadlineMs: number }
   /** `buckets` with this one; `countKeys` counts its keys by a scan. NO_BUCKET. */

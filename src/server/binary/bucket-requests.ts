@@ -51,8 +51,9 @@ type Change = Extract<
 
 function change(coordinator: Coordinator, request: Change, guard: Guard, answer: Answer): void {
   const waiter = { resolve: (_: number, result: Result) => answer(failed(result) ?? DONE) };
-  if (request.type === "dropBucket") coordinator.dropBucket(request.bucket, waiter, 0, !guard.isOperator);
-  else if (request.type === "emptyBucket") coordinator.renewBucket(request.bucket, waiter, 0);
+  if (request.type === "dropBucket")
+    coordinator.dropBucket(request.bucket, waiter, 0, { keepsQuota: !guard.isOperator, ifId: request.ifId });
+  else if (request.type === "emptyBucket") coordinator.renewBucket(request.bucket, waiter, 0, { ifId: request.ifId });
   else {
     const keeps = request.type === "createBucket" ? {} : keepFields(request.historyMs, request.changesMs);
     if (Object.values(keeps).some((ms) => ms > KEEP_MS_MAX)) return answer(TOO_LONG);

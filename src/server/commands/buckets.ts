@@ -160,7 +160,7 @@ function bucket(client: ConnectedClient, request: RequestArguments): void {
   else if (action === "create") createBucket(client, name, options);
   else if (action === "quota") client.coordinator.alterBucket(name, options.quota, whenDone(replyWhenDone(client)), 0);
   else if (action === "alter") client.coordinator.alterBucket(name, options.keeps, whenDone(replyWhenDone(client)), 0);
-  else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0, !isOperator(client));
+  else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0, { keepsQuota: !isOperator(client) });
 }
 
 function isOperator({ login }: ConnectedClient): boolean {

@@ -1,4 +1,4 @@
-/** If-Match and If-None-Match (RFC 9110, section 13). The entity tag of a key is its version in quotes. */
+/** If-Match and If-None-Match (RFC 9110, section 13). The entity tag of a key is its version in quotes, that of a bucket its id. */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Condition } from "../../wire/binary-messages.ts";
 import { badRequest, HttpError } from "./http-error.ts";
@@ -20,6 +20,11 @@ export class Preconditions {
   constructor(headers: IncomingHttpHeaders) {
     this.#wanted = tagsIn(headers["if-match"], false);
     this.#unwanted = tagsIn(headers["if-none-match"], true);
+  }
+
+  /** Whether they hold for everything that exists. */
+  get areTrivial(): boolean {
+    return (this.#wanted ?? "any") === "any" && this.#unwanted === null;
   }
 
   /** Whether the client has this version already. Throws 412 if it wants another. */

@@ -29,12 +29,15 @@ export function queryOf({ path, query: schema }: Route, query: string): unknown 
   return validated(schema, Object.fromEntries(pairs), "parameter");
 }
 
-export async function bodyOf({ body: schema, carriesValues, method }: Route, exchange: Exchange): Promise<unknown> {
+export async function bodyOf(
+  { body: schema, carriesValues, method, access }: Route,
+  exchange: Exchange,
+): Promise<unknown> {
   if (method === "GET") return undefined;
   const { settings } = exchange.connection.port;
   const { "content-encoding": encoding = "identity", "content-type": type = "" } = exchange.headers;
   if (encoding !== "identity") throw new HttpError(415, "INVALID_ARGUMENT", "send the body without Content-Encoding");
-  if (schema === RAW_BODY) return exchange.body(settings.valueBytesMax);
+  if (schema === RAW_BODY) return exchange.body(access === "public" ? PLAIN_BODY_BYTES_MAX : settings.valueBytesMax);
   const bytes = await exchange.body(carriesValues === true ? bodyBytesMax(settings) : PLAIN_BODY_BYTES_MAX);
   if (bytes.length > 0 && !/^application\/(?:[\w.-]+\+)?json\s*(?:;|$)/i.test(type)) {
     throw new HttpError(415, "INVALID_ARGUMENT", "send the body with Content-Type: application/json");

@@ -9,6 +9,7 @@ import { BATCH_ROUTES } from "./routes/batches.ts";
 import { BUCKET_ROUTES } from "./routes/buckets.ts";
 import { CHANGE_ROUTES } from "./routes/changes.ts";
 import { CONSOLE_ROUTES } from "./routes/console.ts";
+import { GRPC_HEALTH_ROUTES } from "./routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./routes/health.ts";
 import { MONITOR_ROUTES } from "./routes/monitor.ts";
 import { KEY_ROUTES } from "./routes/keys.ts";
@@ -29,6 +30,7 @@ export const ROUTES: readonly Route[] = [
   ...BACKUP_ROUTES,
   ...CONSOLE_ROUTES,
   ...HEALTH_ROUTES,
+  ...GRPC_HEALTH_ROUTES,
   ...MONITOR_ROUTES,
   route({
     id: "getOpenApi",

@@ -204,3 +204,20 @@ test("requests beyond a rate wait or get 429, and neither refused nor late ones 
   const unrefused = answers.filter(({ json }) => json.error?.retry !== "safe");
   expect((await ask("GET /v1/buckets/slow/keys/n")).text).toBe(String(unrefused.length));
 });
+
+test("a bucket is dropped, emptied or changed only if its conditions hold, and no other condition is ignored", async () => {
+  const path = "/v1/buckets/guarded";
+  await ask(`PUT ${path}`);
+  await ask(`PUT ${path}/keys/k`, "v");
+  const tag = (await ask(`GET ${path}`)).headers.get("etag");
+  for (const condition of [{ "if-match": '"1"' }, { "if-none-match": "*" }]) {
+    expect((await ask(`DELETE ${path}`, undefined, condition)).outcome).toBe("412 CONFLICT");
+    expect((await ask(`POST ${path}/empty`, undefined, condition)).outcome).toBe("412 CONFLICT");
+    expect((await ask(`PATCH ${path}`, { rate: 1 }, condition)).outcome).toBe("412 CONFLICT");
+  }
+  expect((await ask(`GET ${path}/keys/k`)).text).toBe("v");
+  const rivals = await Promise.all([1, 2, 3, 4].map(() => ask(`POST ${path}/empty`, undefined, { "if-match": tag })));
+  expect(rivals.map(({ status }) => status).sort()).toEqual([204, 412, 412, 412]);
+  expect((await ask(`DELETE ${path}`, undefined, { "if-match": tag })).status).toBe(412);
+  expect((await ask(`DELETE ${path}`, undefined, { "if-match": "*" })).status).toBe(204);
+});

@@ -1,5 +1,6 @@
 /** Routes for buckets as a whole. */
 import { z } from "zod";
+import { EnvelopeError } from "../../../core/errors.ts";
 import {
   BUCKET,
   BUCKET_CHANGES,
@@ -12,9 +13,16 @@ import {
 } from "../bucket-calls.ts";
 import type { Caller } from "../caller.ts";
 import { type HttpReply, jsonReply } from "../http-reply.ts";
-import { type Route, route } from "../route.ts";
+import { Preconditions, preconditionFailed } from "../preconditions.ts";
+import { type Route, type RouteRequest, route } from "../route.ts";
 
 const CREATED = z.object({ name: z.string() });
+const CONDITIONS = {
+  "If-Match": "Only if the bucket has this ETag, which changes when it is emptied or created anew.",
+  "If-None-Match": "Only if the bucket does not have this ETag.",
+};
+
+type BucketRequest = RouteRequest<{ readonly bucket: string }>;
 
 export const BUCKET_ROUTES: readonly Route[] = [
   route({
@@ -56,7 +64,11 @@ export const BUCKET_ROUTES: readonly Route[] = [
     access: "login",
     query: { count: z.boolean().default(false).describe("Counts keys and bytes, by a walk over all keys.") },
     reply: BUCKET,
-    handle: ({ params, query, caller }) => describeBucket(caller, params.bucket, query.count),
+    replyHeaders: { ETag: "The id of the bucket." },
+    handle: async ({ params, query, caller }) => {
+      const bucket = await describeBucket(caller, params.bucket, query.count);
+      return jsonReply(200, bucket, { etag: `"${bucket.id}"` });
+    },
   }),
   route({
     id: "changeBucket",
@@ -65,7 +77,11 @@ export const BUCKET_ROUTES: readonly Route[] = [
     summary: "Changes the given settings of a bucket",
     access: "login",
     body: BUCKET_CHANGES,
-    handle: ({ params, body, caller }) => changeBucket(caller, params.bucket, body),
+    requestHeaders: CONDITIONS,
+    handle: async (request) => {
+      await wantedId(request);
+      await changeBucket(request.caller, request.params.bucket, request.body);
+    },
   }),
   route({
     id: "dropBucket",
@@ -73,9 +89,8 @@ export const BUCKET_ROUTES: readonly Route[] = [
     path: "/v1/buckets/{bucket}",
     summary: "Removes a bucket with all its keys",
     access: "login",
-    handle: async ({ params: { bucket }, caller }) => {
-      await caller.ask({ type: "dropBucket", deadlineMs: 0, bucket });
-    },
+    requestHeaders: CONDITIONS,
+    handle: (request) => retire("dropBucket", request),
   }),
   route({
     id: "emptyBucket",
@@ -83,13 +98,29 @@ export const BUCKET_ROUTES: readonly Route[] = [
     path: "/v1/buckets/{bucket}/empty",
     summary: "Removes all keys of a bucket",
     access: "login",
-    handle: async ({ params: { bucket }, caller }) => {
-      await caller.ask({ type: "emptyBucket", deadlineMs: 0, bucket });
-    },
+    requestHeaders: CONDITIONS,
+    handle: (request) => retire("emptyBucket", request),
   }),
 ];
 
 async function create(caller: Caller, name: string, settings: BucketSettings): Promise<HttpReply> {
   await createBucket(caller, name, settings);
   return jsonReply(201, { name }, { location: `/v1/buckets/${encodeURIComponent(name)}` });
+}
+
+/** The id for which the request's conditions hold; undefined if it has none. Throws 412. */
+async function wantedId({ params, headers, caller }: BucketRequest): Promise<number | undefined> {
+  const conditions = new Preconditions(headers);
+  if (conditions.areTrivial) return undefined;
+  const { id } = await describeBucket(caller, params.bucket, false);
+  if (conditions.isUnwanted({ found: true, version: BigInt(id) })) throw preconditionFailed();
+  return id;
+}
+
+async function retire(type: "dropBucket" | "emptyBucket", request: BucketRequest): Promise<void> {
+  const ifId = await wantedId(request);
+  const change = { type, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
+  await request.caller.ask(change).catch((cause: unknown) => {
+    throw cause instanceof EnvelopeError && cause.code === "CONFLICT" ? preconditionFailed() : cause;
+  });
 }

@@ -60,6 +60,10 @@ export const HEALTH_ROUTES: readonly Route[] = [
   }),
 ];
 
+export function isReady(node: HttpNode): boolean {
+  return reasonOf(healthOf(node.status()), node) === null;
+}
+
 function healthOf({ node, shards, problem }: NodeStatus): z.infer<typeof HEALTH> {
   const shardsWithoutLeader = shards.filter(({ readable }) => !readable).map(({ shard }) => shard);
   const status = shardsWithoutLeader.length === 0 && problem === undefined ? "ok" : "unavailable";
