@@ -52,6 +52,13 @@ export class ScanCursors {
     return base + slot * CHECK_RANGE + check;
   }
 
+  /** Whether the cursor continues a scan, and does not begin one or begin it anew. */
+  isWithin(bucket: string, cursor: number, shardCount: number): boolean {
+    const found = this.position(bucket, cursor);
+    if (found.shard >= shardCount) return false;
+    return found.shard > 0 || (found.order === "keys" ? found.after !== null : found.from > 0);
+  }
+
   /** `cursor` may be any integer; an invalid one leads to the start of a shard. */
   position(bucket: string, cursor: number): ScanPosition {
     const shard = Math.floor(cursor / SHARD_UNIT) % SHARD_RANGE;

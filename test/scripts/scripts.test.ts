@@ -168,3 +168,63 @@ test("every command of a script needs its rights", async () => {
   ).toEqual([1, null]);
   expect(await other.eval_ro(ADD, 1, "ann:1", "x").catch(String)).toContain("read-only scripts");
 });
+
+test.each([
+  [
+    "change their values",
+    (i: number, next: number) => [
+      ["decr", i],
+      ["incr", next],
+    ],
+  ],
+  [
+    "rename them",
+    (i: number, next: number) => [
+      ["renamenx", i, i + 8],
+      ["renamenx", next + 8, next],
+    ],
+  ],
+])("a script that lists keys gets through beside MULTIs over shards that %s", async (name, commandsOf) => {
+  const prefix = `${name}:`;
+  await client.mset(Array.from({ length: 8 }, (_, i) => [prefix + i, 10]).flat());
+  const writers = Array.from({ length: 8 }, () => client.duplicate());
+  let isOver = false;
+  const load = writers.map(async (writer, i) => {
+    const commands = commandsOf(i, (i + 1) % 8).map(([word, ...keys]) => [word, ...keys.map((key) => prefix + key)]);
+    while (!isOver) {
+      if (i % 4 === 0) await writer.mget(writers.map((_, key) => prefix + key));
+      await writer.multi(commands).exec();
+    }
+    writer.disconnect();
+  });
+  const total = `local sum = 0
+    for _, key in ipairs(redis.call('keys', ARGV[1] .. '*')) do sum = sum + redis.call('incrby', key, 0) end
+    return {sum, redis.call('incr', 'runs of ' .. ARGV[1])}`;
+  const replies = [];
+  for (let run = 0; run < 4; run++) replies.push(await client.eval(total, 0, prefix).catch(String));
+  isOver = true;
+  await Promise.all(load);
+  expect(replies).toEqual(replies.map((_, run) => [80, run + 1]));
+});
+
+test("SCAN returns pages above 50,000 keys, and all matches at once below", async () => {
+  using scanner = Object.assign(client.duplicate({ db: 9 }), { [Symbol.dispose]: () => scanner.disconnect() });
+  await scanner.mset(Array.from({ length: 51_000 }, (_, i) => [`s:${i}`, ""]).flat());
+  const whole = `redis.call('del', 's:7') redis.call('set', 's:new', '')
+    local cursor, seen, count, pages = '0', {}, 0, 0
+    repeat
+      local page = redis.call('scan', cursor, 'match', 's:*')
+      for _, key in ipairs(page[2]) do if not seen[key] then seen[key], count = true, count + 1 end end
+      cursor, pages = page[1], pages + 1
+    until cursor == '0'
+    return {count, pages > 1, seen['s:new'], not seen['s:7']}`;
+  expect(await scanner.eval(whole, 0)).toEqual([51_000, 1, 1, 1]);
+  const onePage = "local page = redis.call('scan', ARGV[1], 'match', ARGV[2]) return {page[1], #page[2]}";
+  expect(await scanner.eval(onePage, 0, 0, "s:1*")).toEqual(["0", 11_111]);
+  let [cursor, count] = ["0", 0];
+  do {
+    const page = await scanner.eval(onePage, 0, cursor, "*:5*");
+    [cursor, count] = [page[0], count + page[1]];
+  } while (cursor !== "0");
+  expect(count).toBe(2111);
+});

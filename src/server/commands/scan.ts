@@ -1,4 +1,5 @@
 /** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
+import type { BucketRef, Coordinator } from "../../cluster/coordinator.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
@@ -6,8 +7,9 @@ import { bucketCommand, type CommandEntry } from "../command-table.ts";
 import { errorOf } from "../error-reply.ts";
 import { hashPage, LeastHashes } from "./kit/hash-page.ts";
 import { KeyWalk, pagedKeys } from "../key-walk.ts";
-import type { ScanPosition } from "../scan-cursors.ts";
+import type { ScanCursors, ScanPosition } from "../scan-cursors.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../texts.ts";
+import type { Pace } from "../turn-shares.ts";
 import { countBucket } from "./kit/bucket-steps.ts";
 import { randomKey } from "./kit/random-key.ts";
 import { reply, replyLater } from "./kit/replies.ts";
@@ -25,6 +27,12 @@ const SCAN_COUNT_MAX = 10_000;
 /** Size of a key in a reply besides its bytes. */
 const KEY_OVERHEAD_BYTES = 16;
 
+interface ScanPort {
+  readonly coordinator: Coordinator;
+  readonly cursors: ScanCursors;
+  readonly settings: { readonly outputBytesMax: number };
+}
+
 interface ScanOptions {
   pattern: Uint8Array | null;
   count: number;
@@ -37,11 +45,18 @@ function scan(client: ConnectedClient, request: RequestArguments): void {
   const options = scanOptions(request);
   if (typeof options === "string") return client.replyError(options);
   if (options.type !== "string") return reply(client, ["0", []]);
-  scanPage(client, cursor, options);
+  const { cursors, settings } = client.port;
+  const answer = replyLater(client);
+  scanPage(
+    { coordinator: client.coordinator, cursors, settings },
+    client.share,
+    { ...options, bucket: client.session.bucket, cursor },
+    (error, next, keys) => answer(error, [String(next), keys]),
+  );
 }
 
 /** The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53. */
-function scanCursor(request: RequestArguments): number | null {
+export function scanCursor(request: RequestArguments): number | null {
   const [text = ""] = request.text(1).split("\0");
   if (text === "") return 0;
   if (!/^[+-]?\d+$/.test(text)) return null;
@@ -67,18 +82,22 @@ export function scanOptions(request: RequestArguments): ScanOptions | string {
   return options;
 }
 
-function scanPage(client: ConnectedClient, cursor: number, { pattern, count }: ScanOptions): void {
-  const { coordinator, port, share } = client;
-  const { bucket } = client.session;
-  const answer = replyLater(client);
+/** `done` gets an error reply, or the next cursor and keys that are valid during the call. */
+export function scanPage(
+  port: ScanPort,
+  share: Pace | null,
+  { bucket, cursor, pattern, count }: ScanOptions & { readonly bucket: BucketRef; readonly cursor: number },
+  done: (error: string | null, next: number, keys: readonly Uint8Array[]) => void,
+): void {
+  const { coordinator } = port;
   const found = port.cursors.position(bucket.name, cursor);
   const isShard = found.shard < coordinator.shardCount;
   const shard = isShard ? found.shard : 0;
   // `further` null: the shard has no more keys.
   const finish = (error: string | null, page: readonly Uint8Array[], further: ScanPosition | null): void => {
-    if (error !== null) return answer(error, null);
+    if (error !== null) return done(error, 0, []);
     const next: ScanPosition = further ?? { order: "keys", shard: shard + 1, after: null };
-    answer(null, [String(next.shard < coordinator.shardCount ? port.cursors.remember(bucket.name, next) : 0), page]);
+    done(null, next.shard < coordinator.shardCount ? port.cursors.remember(bucket.name, next) : 0, page);
   };
   if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);

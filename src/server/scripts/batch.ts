@@ -11,7 +11,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./byte-strings.ts";
 import type { Waiting } from "./host.ts";
-import { KeyView, keysReadBy } from "./key-view.ts";
+import { KeyView, keysReadBy, NO_MEMORY } from "./key-view.ts";
 import type { Scheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import type { Job } from "./scripting.ts";
@@ -32,7 +32,6 @@ function stopped(reason: string): Result {
 }
 
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
-const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together; nothing was done");
 const DELAYS_OTHERS = stopped("it delays the scripts before it");
 
 export class Batch implements Stage {
@@ -49,7 +48,7 @@ export class Batch implements Stage {
   /** `onSlow`: the first job has become slow, and stays the only one. */
   constructor(scheduler: Scheduler, ordering: Ordering, onSlow: () => void) {
     this.scheduler = scheduler;
-    this.view = new KeyView(scheduler.host, ordering);
+    this.view = new KeyView(scheduler, ordering);
     this.#onSlow = onSlow;
   }
 

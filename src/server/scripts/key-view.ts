@@ -11,7 +11,7 @@ import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/slab-bytes.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { Workspace } from "../../keys/workspace.ts";
+import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
 import {
@@ -24,8 +24,14 @@ import {
 import { KeyWalk } from "../key-walk.ts";
 import { bytesOf } from "./byte-strings.ts";
 import type { ScriptHost, Waiting } from "./host.ts";
+import type { Scheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
+/** Where the longest values could take more than this, their lengths are read first. */
+const UNMEASURED_BYTES_MAX = 256 * 1024 * 1024;
+const FIRST_LENGTHS = 32;
+/** Longer values are reserved in the memory of all scripts. */
+const SHORT_VALUE_BYTES = 64 * 1024;
 const KEYS_MAX = 50_000;
 const LISTINGS_MAX = 64;
 const ON_SEVERAL_KEYS = new Set<CommandType>([
@@ -37,6 +43,11 @@ const ON_SEVERAL_KEYS = new Set<CommandType>([
 const TOO_MUCH = errorResult(
   "TOO_LARGE",
   `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
+);
+
+export const NO_MEMORY = errorResult(
+  "OVERLOADED",
+  "the running scripts need too much memory together; nothing was done",
 );
 
 interface Fetched {
@@ -51,20 +62,26 @@ export class KeyView {
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
+  readonly #scheduler: Scheduler;
   readonly #host: ScriptHost;
   readonly #ordering: Ordering;
   /** By bucket and key. */
   readonly #fetched = new Map<string, Map<string, Fetched>>();
   readonly #conditions: (Condition & BucketKey)[] = [];
   readonly #listings = new Map<string, readonly string[]>();
-  readonly #ranges: RangeCondition[] = [];
+  readonly #ranges: (RangeCondition & { readonly bucket: string })[] = [];
+  /** The listings that were given up, by bucket and prefix. */
+  readonly #tooLong = new Set<string>();
   #keyCount = 0;
+  #longBytes = 0;
+  #reservedBytes = 0;
   #workspace: Workspace | null = null;
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: ScriptHost, ordering: Ordering) {
-    this.#host = host;
+  constructor(scheduler: Scheduler, ordering: Ordering) {
+    this.#scheduler = scheduler;
+    this.#host = scheduler.host;
     this.#ordering = ordering;
   }
 
@@ -107,26 +124,65 @@ export class KeyView {
 
   /** The bytes of the keys must not change afterwards. */
   *fetch(keys: readonly BucketKey[]): Waiting {
+    if (keys.length * this.#host.settings.valueBytesMax > UNMEASURED_BYTES_MAX) yield* this.#measure(keys);
+    const take = ({ bucket, key }: BucketKey, result: Result): void => this.#take(bucket, key, result);
     for (let first = 0; first < keys.length && this.failure === null; first += READS_AT_ONCE) {
       if (first > 0) yield (resume) => this.#host.clock.soon(resume);
-      yield (resume) => this.#read(keys.slice(first, first + READS_AT_ONCE), resume);
+      yield (resume) => this.#read(keys.slice(first, first + READS_AT_ONCE), false, take, resume);
     }
   }
 
-  #read(keys: readonly BucketKey[], done: () => void): void {
+  /** Fails the view, before any value is copied, if the values of these keys do not fit. */
+  *#measure(keys: readonly BucketKey[]): Waiting {
+    let byteCount = 0;
+    const take = (_: BucketKey, result: Result): void => {
+      if (result.kind === "error") this.failure ??= result;
+      else if (result.kind === "stamped") byteCount += result.valueBytes;
+    };
+    for (let first = 0; first < keys.length && this.failure === null; ) {
+      if (first > 0) yield (resume) => this.#host.clock.soon(resume);
+      // A shard loads the block of a long value even to tell its length.
+      const areShort = first > 0 && byteCount <= first * SHORT_VALUE_BYTES;
+      const portion = keys.slice(first, first + (areShort ? READS_AT_ONCE : FIRST_LENGTHS));
+      yield (resume) => this.#read(portion, true, take, resume);
+      first += portion.length;
+      if (!this.#fits(0, byteCount)) this.failure ??= TOO_MUCH;
+    }
+    if (byteCount > keys.length * SHORT_VALUE_BYTES) this.#reserve(this.#longBytes + byteCount);
+  }
+
+  /** Makes sure that so many bytes of long values count as memory of the node's scripts, or fails the view. */
+  #reserve(byteCount: number): void {
+    if (byteCount <= this.#reservedBytes || this.failure !== null) return;
+    if (this.#scheduler.reserveFetched(byteCount - this.#reservedBytes)) this.#reservedBytes = byteCount;
+    else this.failure = NO_MEMORY;
+  }
+
+  /** Call it when the view is no longer used. */
+  release(): void {
+    this.#scheduler.reserveFetched(-this.#reservedBytes);
+    this.#reservedBytes = 0;
+  }
+
+  #read(
+    keys: readonly BucketKey[],
+    metadataOnly: boolean,
+    take: (key: BucketKey, result: Result) => void,
+    done: () => void,
+  ): void {
     const { coordinator } = this.#host;
     let openCount = keys.length;
     const waiter = {
       resolve: (place: number, result: Result): void => {
         const { bucket, key } = keys[place]!;
-        this.#take(bucket, key, result);
+        take(keys[place]!, result);
         this.#shardTimeMs = Math.max(this.#shardTimeMs, coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key)));
         if (--openCount === 0) done();
       },
     };
     for (let place = 0; place < keys.length; place++) {
       const { bucket, key } = keys[place]!;
-      coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, place);
+      coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), metadataOnly, waiter, place);
     }
     coordinator.executeReads();
   }
@@ -144,7 +200,11 @@ export class KeyView {
     }
   }
 
-  /** The keys with this prefix; null until `fetchListing` has run. */
+  get hasListed(): boolean {
+    return this.#ranges.length > 0;
+  }
+
+  /** The keys with this prefix; null until `fetchListing` has got them. */
   listing(bucket: string, prefix: string): ReadonlySet<string> | null {
     const stored = this.#listings.get(`${bucket}/${prefix}`);
     if (stored === undefined) return null;
@@ -152,23 +212,59 @@ export class KeyView {
     for (const write of this.workspace.writes()) {
       const key = byteString(write.key);
       if (write.bucket !== bucket || !key.startsWith(prefix)) continue;
-      if (write.value === null || (write.expiryMs !== 0 && write.expiryMs <= this.workspace.nowMs)) keys.delete(key);
-      else keys.add(key);
+      if (this.#remains(write)) keys.add(key);
+      else keys.delete(key);
     }
     return keys;
   }
 
-  /** The commit checks that each listed key exists and that the range has no more. */
-  *fetchListing(bucket: string, prefix: string): Waiting {
+  /** A page of stored keys without those that the batch has removed. The last one gets all that the batch has written. */
+  page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
+    const { workspace } = this;
+    const isRemoved = (key: Uint8Array): boolean =>
+      workspace.has(bucket, key) && workspace.execute(bucket, { kind: "read", key, metadataOnly: true }).kind === "nil";
+    const keys = new Set(stored.filter((key) => !isRemoved(key)).map((key) => byteString(key)));
+    for (const write of isLast ? workspace.writes() : [])
+      if (write.bucket === bucket && this.#remains(write)) keys.add(byteString(write.key));
+    return keys;
+  }
+
+  #remains({ value, expiryMs }: PlainWrite): boolean {
+    return value !== null && (expiryMs === 0 || expiryMs > this.workspace.nowMs);
+  }
+
+  /**
+   * The commit checks that each listed key exists and that the range has no more. A listing beyond the limits fails the
+   * batch, unless it `isOptional`: then it is left out.
+   */
+  *fetchListing(bucket: string, prefix: string, isOptional: boolean): Waiting {
+    const name = `${bucket}/${prefix}`;
+    const keys =
+      this.#tooLong.has(name) || this.#ranges.length === LISTINGS_MAX ? null : yield* this.#list(bucket, prefix);
+    if (keys === null) {
+      this.#tooLong.add(name);
+      if (!isOptional) this.failure ??= TOO_MUCH;
+      return;
+    }
+    for (const key of keys) {
+      this.#conditions.push({ kind: "present", bucket, key: bytesOf(key) });
+      this.#count(key.length);
+    }
+    this.#listings.set(name, keys);
+    this.#ranges.push({ bucket, ...keyBounds(bytesOf(prefix), null, null), count: keys.length });
+  }
+
+  /** Null if they do not fit. */
+  *#list(bucket: string, prefix: string): Waiting<readonly string[] | null> {
     const { coordinator } = this.#host;
     const keys: string[] = [];
+    let byteCount = 0;
     const onPage = (page: PageResult): boolean => {
       for (const key of page.keys) {
         keys.push(byteString(key));
-        this.#conditions.push({ kind: "present", bucket, key: slabCopy(key) });
-        this.#count(key.length);
+        byteCount += KEY_OVERHEAD_BYTES + key.length;
       }
-      return this.failure === null;
+      return this.failure === null && this.#fits(keys.length, byteCount);
     };
     const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
     yield (resume) => {
@@ -178,9 +274,7 @@ export class KeyView {
       };
       new KeyWalk(coordinator, coordinator.bucket(bucket), pattern, "keys", { onPage, onEnd }, null).start();
     };
-    this.#listings.set(`${bucket}/${prefix}`, keys);
-    if (this.#ranges.push({ bucket, ...keyBounds(bytesOf(prefix), null, null), count: keys.length }) > LISTINGS_MAX)
-      this.failure ??= TOO_MUCH;
+    return this.#fits(keys.length, byteCount) ? keys : null;
   }
 
   /** What must be committed. Null: one read or none, which was true at an instant without a check. */
@@ -204,22 +298,38 @@ export class KeyView {
     return [...used.values()];
   }
 
+  usedBuckets(): ReadonlySet<string> {
+    return new Set([...this.#ranges, ...this.usedKeys()].map(({ bucket }) => bucket));
+  }
+
   #take(bucket: string, key: Uint8Array, result: Result): void {
     if (result.kind === "error") this.failure ??= result;
     const name = byteString(key);
     const ofBucket = this.#fetched.get(bucket) ?? new Map<string, Fetched>();
     if (this.failure !== null || ofBucket.has(name)) return;
+    const valueBytes = result.kind === "stamped" ? result.valueBytes : 0;
+    this.#count(name.length + valueBytes);
+    if (valueBytes > SHORT_VALUE_BYTES) {
+      this.#longBytes += valueBytes;
+      this.#reserve(this.#longBytes);
+    }
+    if (this.failure !== null) return;
     const version = result.kind === "stamped" ? (ownedResult(result) as StampedResult) : null;
     if (version !== null && version.expiryMs !== 0)
       this.#firstExpiryMs = Math.min(this.#firstExpiryMs, version.expiryMs);
     this.#fetched.set(bucket, ofBucket.set(name, { key, version }));
-    this.#count(name.length + (version?.valueBytes ?? 0));
   }
 
   #count(byteCount: number): void {
     this.byteCount += KEY_OVERHEAD_BYTES + byteCount;
-    if (++this.#keyCount > KEYS_MAX || this.byteCount > RESULT_VALUES_MAX * this.#host.settings.valueBytesMax)
-      this.failure ??= TOO_MUCH;
+    this.#keyCount += 1;
+    if (!this.#fits(0, 0)) this.failure ??= TOO_MUCH;
+  }
+
+  /** Whether so many more keys and bytes are within the limits. */
+  #fits(keyCount: number, byteCount: number): boolean {
+    const bytesMax = RESULT_VALUES_MAX * this.#host.settings.valueBytesMax;
+    return this.#keyCount + keyCount <= KEYS_MAX && this.byteCount + byteCount <= bytesMax;
   }
 }
 

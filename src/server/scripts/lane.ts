@@ -17,8 +17,8 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import type { Wait, Waiting } from "./host.ts";
-import { distinctKeys } from "./key-view.ts";
-import { LockedBatch } from "./locked-batch.ts";
+import { distinctKeys, type KeyView } from "./key-view.ts";
+import { LockedBatch, LockedBuckets } from "./locked-batch.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Job } from "./scripting.ts";
 
@@ -57,6 +57,8 @@ export class Lane {
   #waryCount = 0;
   #usedKeys: readonly WantedLock[] = [];
   #hold: KeyHold | null = null;
+  /** Those of the present attempt. */
+  readonly #views: KeyView[] = [];
 
   constructor(name: string, scheduler: Scheduler, owner: LaneOwner) {
     this.name = name;
@@ -76,6 +78,7 @@ export class Lane {
       while (this.#jobs[0]?.caller.isGone === true) this.#finish([ABANDONED]);
       if (this.#jobs.length > 0) yield* this.#attempt();
       this.#unlock();
+      for (const view of this.#views.splice(0)) view.release();
     } while (this.#jobs.length > 0);
     this.#owner.closed(this, []);
   }
@@ -84,7 +87,7 @@ export class Lane {
     if (this.#waryCount > 0 && this.#usedKeys.length > 0) yield this.#lock(false);
     // Chosen before the first read, because a job must not see a version from before its arrival.
     const jobs = this.#nextJobs();
-    const batch = new Batch(this.#scheduler, this.#ordering, () => this.#isolate(jobs));
+    const batch = this.#newBatch(() => this.#isolate(jobs));
     const declared = declaredKeys(jobs);
     yield* batch.view.fetch(this.#conflictCount > 0 ? distinctKeys([...this.#usedKeys, ...declared]) : declared);
     const failure = yield* batch.run(jobs);
@@ -102,17 +105,23 @@ export class Lane {
     else this.#fail(refusal, results.length);
   }
 
-  *#attemptLocked(jobs: readonly Job[]): Waiting {
-    const work = new LockedBatch(
-      this.#usedKeys,
-      jobs,
-      () => new Batch(this.#scheduler, this.#ordering, () => undefined),
-    );
+  /** `last`: the view of the run that had a conflict. */
+  *#attemptLocked(jobs: readonly Job[], last: KeyView): Waiting {
+    const newBatch = (): Batch => this.#newBatch(() => undefined);
+    const work = last.hasListed
+      ? new LockedBuckets(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
+      : new LockedBatch(this.#usedKeys, jobs, newBatch);
     const refusal = yield* refusalOf((waiter) =>
       this.#scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
     );
     if (refusal === null) this.#committed(work.batch!);
     else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB)) this.#fail(refusal, jobs.length);
+  }
+
+  #newBatch(onSlow: () => void): Batch {
+    const batch = new Batch(this.#scheduler, this.#ordering, onSlow);
+    this.#views.push(batch.view);
+    return batch;
   }
 
   #committed({ effects, results }: Batch): void {
@@ -150,8 +159,10 @@ export class Lane {
     if (++this.#conflictCount > 1)
       this.#batchSize = this.#conflictCount > 3 ? Math.ceil(results.length / 2) : results.length;
     if (this.#conflictCount === CONFLICTS_MAX) this.#finish([CONTENDED]);
-    else if (this.#conflictCount > 1 && conditions.length === 0 && this.#usedKeys.length > 0) {
-      yield* this.#attemptLocked(this.#jobs.slice(0, results.length));
+    else if (this.#conflictCount > 1 && (view.hasListed || (conditions.length === 0 && this.#usedKeys.length > 0))) {
+      // The locks of the lane would only delay others further.
+      if (view.hasListed) this.#unlock();
+      yield* this.#attemptLocked(this.#jobs.slice(0, results.length), view);
     }
   }
 
@@ -180,9 +191,13 @@ export class Lane {
   }
 
   /** It waits longer, and delays others longer, with each conflict. */
+  get #patienceMs(): number {
+    return this.#scheduler.host.settings.scriptStallMs * Math.max(1, this.#conflictCount);
+  }
+
   #lock(isCommitting: boolean): Wait {
-    const { coordinator, clock, settings } = this.#scheduler.host;
-    const patienceMs = settings.scriptStallMs * Math.max(1, this.#conflictCount);
+    const { coordinator, clock } = this.#scheduler.host;
+    const patienceMs = this.#patienceMs;
     const hold = this.#hold ?? coordinator.interactive.hold(this.#usedKeys.slice(0, LOCKS_MAX), patienceMs);
     this.#hold = hold;
     return (resume) => {

@@ -1,13 +1,15 @@
 /**
  * Runs jobs under the locks of a two-phase commit, which no other transaction passes. This succeeds only if they are quick and keep
- * to the keys of their last run; otherwise it ends like a conflict. Main thread only.
+ * to the keys of their last run, or to its buckets if they list keys; otherwise it ends like a conflict. Main thread only.
  */
-import type { LockedWork } from "../../cluster/commit/job.ts";
+import type { BucketWork, LockedWork } from "../../cluster/commit/job.ts";
 import { nameOf } from "../../cluster/interactive/host.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { OK, type Result } from "../../record/result.ts";
-import type { Batch } from "./batch.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { type Batch, declaredKeys } from "./batch.ts";
+import { drive, type Waiting } from "./host.ts";
 import type { Job } from "./scripting.ts";
 
 export class LockedBatch implements LockedWork {
@@ -34,5 +36,42 @@ export class LockedBatch implements LockedWork {
     if (view.failure !== null || view.workspace.writes().some((write) => !writable.has(nameOf(write)))) return CONFLICT;
     for (const operation of view.transaction([])?.operations ?? []) workspace.execute("", operation);
     return OK;
+  }
+}
+
+/** For jobs that list keys, where locks on single keys do not keep new ones out. */
+export class LockedBuckets implements BucketWork {
+  readonly buckets: ReadonlySet<string>;
+  /** Of the last run. */
+  batch: Batch | null = null;
+  readonly #jobs: readonly Job[];
+  readonly #newBatch: () => Batch;
+  readonly #patienceMs: number;
+
+  /** `patienceMs`: how long the writers of the buckets wait for a run. */
+  constructor(buckets: ReadonlySet<string>, jobs: readonly Job[], newBatch: () => Batch, patienceMs: number) {
+    this.buckets = buckets;
+    this.#jobs = jobs;
+    this.#newBatch = newBatch;
+    this.#patienceMs = patienceMs;
+  }
+
+  prepare(done: (transaction: Transaction | null) => void): void {
+    this.batch = this.#newBatch();
+    drive(this.#run(this.batch, done));
+  }
+
+  *#run(batch: Batch, done: (transaction: Transaction | null) => void): Waiting {
+    const { view, scheduler } = batch;
+    let isLate = false;
+    const timer = scheduler.host.clock.after(this.#patienceMs, () => {
+      isLate = true;
+      view.failure ??= CONFLICT;
+      done(null);
+    });
+    yield* view.fetch(declaredKeys(this.#jobs));
+    const failure = yield* batch.run(this.#jobs);
+    timer.cancel();
+    if (!isLate) done(failure === null ? view.transaction(this.#jobs[0]!.conditions) : null);
   }
 }

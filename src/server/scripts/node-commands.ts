@@ -3,16 +3,17 @@ import { byteString } from "../../core/bytes.ts";
 import { globMatches, globPrefix } from "../../core/glob.ts";
 import { Random } from "../../core/random.ts";
 import type { Program, Task } from "../../lua/functions.ts";
-import { spend } from "../../lua/meter.ts";
+import { allocate, spend } from "../../lua/meter.ts";
 import { Table } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { NUMBERED_BUCKETS, numberedBucket } from "../commands/kit/bucket-steps.ts";
 import { lengthProblem } from "../commands/pubsub.ts";
-import { scanOptions } from "../commands/scan.ts";
+import { scanCursor, scanOptions, scanPage } from "../commands/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity } from "../texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorTable, luaString, statusTable } from "./conversions.ts";
+import type { Waiting } from "./host.ts";
 import type { ScriptProgram } from "./script-program.ts";
 
 /** The request is valid until the first yield. */
@@ -20,6 +21,8 @@ type Command<Reply> = (program: ScriptProgram, request: RequestArguments) => Rep
 
 const EVERY_KEY = Uint8Array.of(0x2a);
 const LISTING_STEPS = 10_000;
+/** A script waits for each page of SCAN, so a page examines at least this many keys. */
+const PAGE_KEYS_MIN = 1000;
 
 export const NODE_COMMANDS = new Map<string, Command<Value>>([
   ["ping", ping],
@@ -65,27 +68,58 @@ function publish(program: ScriptProgram, request: RequestArguments, isSharded: b
   return host.channels.receiverCount(message);
 }
 
-function* matching(program: ScriptProgram, pattern: Uint8Array): Task<Table> {
+/** The keys with the pattern's prefix. Null only if it `isOptional` and they are too many. */
+function* listed(program: ScriptProgram, pattern: Uint8Array, isOptional: boolean): Task<ReadonlySet<string> | null> {
   const { view, bucketName } = program.client;
   const prefix = byteString(globPrefix(pattern));
   const known = view.listing(bucketName, prefix);
-  if (known === null) yield program.waitFor(view.fetchListing(bucketName, prefix));
+  if (known === null) yield program.waitFor(view.fetchListing(bucketName, prefix, isOptional));
+  return known ?? view.listing(bucketName, prefix);
+}
+
+function* matching(program: ScriptProgram, pattern: Uint8Array): Task<Table> {
+  return yield* matchesAmong((yield* listed(program, pattern, false))!, pattern);
+}
+
+function* matchesAmong(candidates: ReadonlySet<string>, pattern: Uint8Array): Task<Table> {
   spend(LISTING_STEPS);
   const keys: string[] = [];
-  for (const key of known ?? view.listing(bucketName, prefix)!) {
+  for (const key of candidates) {
     if (globMatches(pattern, bytesOf(key))) keys.push(key);
     if (spend(key.length + pattern.length)) yield;
   }
   return new Table(keys);
 }
 
-/** COUNT is only a hint, so the first page has all keys. */
+/** COUNT is only a hint, so the first page has all keys, unless they are more than a script may list. */
 function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
-  const options = request.integer(1) === null ? "ERR invalid cursor" : scanOptions(request);
+  const cursor = scanCursor(request);
+  if (cursor === null) return errorTable("ERR invalid cursor");
+  const options = scanOptions(request);
   if (typeof options === "string") return errorTable(options);
+  if (options.type !== "string") return new Table(["0", new Table()]);
+  const { host, view, bucketName } = program.client;
+  const pattern = options.pattern ?? EVERY_KEY;
+  const all = host.cursors.isWithin(bucketName, cursor, host.coordinator.shardCount)
+    ? null
+    : yield* listed(program, pattern, true);
+  if (all !== null) return new Table(["0", yield* matchesAmong(all, pattern)]);
+  const bucket = host.coordinator.bucket(bucketName);
+  const wish = { ...options, count: Math.max(options.count, PAGE_KEYS_MIN), bucket, cursor };
+  let page = { error: null as string | null, next: 0, keys: [] as Uint8Array[] };
+  function* fetchPage(): Waiting {
+    yield (resume) =>
+      scanPage(host, null, wish, (error, next, keys) => {
+        page = { error, next, keys: keys.map((key) => key.slice()) };
+        resume();
+      });
+  }
+  yield program.waitFor(fetchPage());
+  if (page.error !== null) return errorTable(page.error);
+  allocate(page.keys.reduce((sum, { length }) => sum + length, 0));
   return new Table([
-    "0",
-    options.type === "string" ? yield* matching(program, options.pattern ?? EVERY_KEY) : new Table(),
+    String(page.next),
+    yield* matchesAmong(view.page(bucketName, page.keys, page.next === 0), pattern),
   ]);
 }
 

@@ -5,6 +5,7 @@
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/repeated-line.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
+import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import type { Principal } from "../access/principal.ts";
 import type { ScriptHost, Wait } from "./host.ts";
 
@@ -34,6 +35,8 @@ export class Scheduler {
   /** Of the scripts that are paused or waiting: together, and by user. */
   #heldBytes = 0;
   readonly #heldBy = new Map<string, number>();
+  /** Of the long values that batches have fetched. */
+  #fetchedBytes = 0;
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
@@ -63,6 +66,16 @@ export class Scheduler {
     const { scriptMemoryBytes } = this.host.settings;
     if (this.#heldBytes <= MEMORY_SHARES * scriptMemoryBytes) return true;
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
+  }
+
+  /** False if there is no room. A negative number gives it back. One batch always has room for all that it may read. */
+  reserveFetched(byteCount: number): boolean {
+    const { scriptMemoryBytes, valueBytesMax } = this.host.settings;
+    const bytesMax = Math.max(MEMORY_SHARES * scriptMemoryBytes, RESULT_VALUES_MAX * valueBytesMax);
+    if (byteCount > 0 && this.#fetchedBytes + byteCount > bytesMax) return false;
+    this.#fetchedBytes += byteCount;
+    if (byteCount < 0) this.garbage?.note(-byteCount);
+    return true;
   }
 
   /** Work begins. Returns the time. */

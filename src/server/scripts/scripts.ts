@@ -7,7 +7,7 @@ import type { NodeQuestions } from "../../cluster/node-questions.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache } from "./cache.ts";
-import type { ScriptHost, Waiting } from "./host.ts";
+import { drive, type ScriptHost, type Waiting } from "./host.ts";
 import { Lane, type LaneOwner } from "./lane.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
@@ -127,18 +127,4 @@ export class Scripts implements Scripting, LaneOwner {
 
 function lacksScript(step: Step): step is Invocation {
   return step.kind === "script" && step.script === null;
-}
-
-/** Waits that end during their call continue in a loop, not by recursion. */
-function drive(work: Waiting): void {
-  for (let step = work.next(); step.done !== true; step = work.next()) {
-    let isWaiting = true;
-    let hasReturned = false;
-    step.value(() => {
-      isWaiting = false;
-      if (hasReturned) drive(work);
-    });
-    hasReturned = true;
-    if (isWaiting) return;
-  }
 }

@@ -8,6 +8,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
+import { ScanCursors } from "../../server/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
 import type { Scheduler, SimProcess } from "../scheduler.ts";
 
@@ -69,6 +70,7 @@ export function startScripts(coordinator: Coordinator, scheduler: Scheduler, pro
       clock,
       log,
       maxMemoryBytes: 0,
+      cursors: new ScanCursors(),
       commands: COMMANDS,
       channels: NO_CHANNELS,
       settings: SETTINGS,

@@ -90,7 +90,7 @@ export function hashPage(
   shard: number,
   pattern: Uint8Array | null,
   hashes: LeastHashes,
-  pace: Pace,
+  pace: Pace | null,
   done: (error: string | null) => void,
 ): void {
   const visitor = {
