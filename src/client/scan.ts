@@ -91,15 +91,26 @@ class Walk {
   }
 
   async #open(avoided: Channel | null, patience: Patience): Promise<PageStream> {
-    const { nodes } = this.#caller;
-    const channel =
-      nodes.channelThat((other) => other !== avoided && hasRoom(other)) ??
-      // The node may still be busy with a scan that has just been closed here.
-      nodes.channelThat(hasRoom) ??
-      (await this.#caller.channel(null, avoided, patience));
-    if (!hasRoom(channel)) throw tooManyScans();
-    this.#stream = new PageStream(channel, this.#request, patience.traceparent);
-    return this.#stream;
+    const { nodes, settings } = this.#caller;
+    const queue = ScanQueue.of(nodes);
+    for (;;) {
+      const channel =
+        nodes.channelThat((other) => other !== avoided && hasRoom(other)) ??
+        // The node may still be busy with a scan that has just been closed here.
+        nodes.channelThat(hasRoom) ??
+        (await this.#caller.channel(null, avoided, patience).catch((cause: unknown) => {
+          // This scan may have been woken for a place that it does not take.
+          queue.wakeOne();
+          throw cause;
+        }));
+      // A place may have become free during the wait for a channel.
+      const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
+      if (free !== null) {
+        this.#stream = new PageStream(free, this.#request, patience.traceparent, queue);
+        return this.#stream;
+      }
+      await queue.wait(patience, settings.waitingMax);
+    }
   }
 
   /** Remembers where another node would have to continue. */
@@ -120,8 +131,39 @@ export function restOfScan<Scan extends AnyScan>(scan: Scan, lastKey: Uint8Array
   return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
 }
 
-/** Waiting does not help: only the program can close its scans. */
-export function tooManyScans(): EnvelopeError {
+/** The scans that wait because as many are open as may be. */
+export class ScanQueue {
+  static readonly #ofOwner = new WeakMap<object, ScanQueue>();
+  readonly #waiters = new Set<(isWoken: true) => void>();
+
+  /** `owner`: the object whose scans share a limit. */
+  static of(owner: object): ScanQueue {
+    const queue = ScanQueue.#ofOwner.get(owner) ?? new ScanQueue();
+    ScanQueue.#ofOwner.set(owner, queue);
+    return queue;
+  }
+
+  /** Resolves when a scan has ended. Rejects at the deadline, because then the program has probably left its scans open. */
+  async wait(patience: Patience, waitingMax: number): Promise<void> {
+    if (this.#waiters.size >= waitingMax) throw tooManyScans();
+    let waiter: ((isWoken: true) => void) | null = null;
+    const isWoken = await patience.until<true>((finish) => {
+      waiter = finish;
+      this.#waiters.add(finish);
+    });
+    if (isWoken !== null) return;
+    // A wake-up that came together with the deadline belongs to the next waiter.
+    if (waiter === null || !this.#waiters.delete(waiter)) this.wakeOne();
+    throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
+  }
+
+  wakeOne(): void {
+    const [first] = this.#waiters;
+    if (first !== undefined && this.#waiters.delete(first)) first(true);
+  }
+}
+
+function tooManyScans(): EnvelopeError {
   const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
   return new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
 }
@@ -136,6 +178,7 @@ function hasRoom(channel: Channel): boolean {
 class PageStream {
   readonly channel: Channel;
   readonly #id: number;
+  readonly #queue: ScanQueue;
   readonly #outcomes: Outcome[] = [];
   #deliver: ((outcome: Outcome) => void) | null = null;
   /** True if the last returned page has not been replaced by a credit yet. */
@@ -143,7 +186,8 @@ class PageStream {
 
   #isOver = false;
 
-  constructor(channel: Channel, request: AnyScan, traceparent: string | undefined) {
+  constructor(channel: Channel, request: AnyScan, traceparent: string | undefined, queue: ScanQueue) {
+    this.#queue = queue;
     this.channel = channel;
     openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
     this.#id = channel.send(request, {
@@ -176,6 +220,7 @@ class PageStream {
     if (this.#isOver) return;
     this.#isOver = true;
     openScans.set(this.channel, (openScans.get(this.channel) ?? 1) - 1);
+    this.#queue.wakeOne();
   }
 
   #take(outcome: Outcome): void {

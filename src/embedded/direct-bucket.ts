@@ -7,7 +7,7 @@ import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, Key, KeyEntry, ReadOptions, ScanOptions } from "../client/database.ts";
 import { keyBytes, wireMode } from "../client/keys.ts";
 import { checkOptions } from "../client/known-options.ts";
-import { restOfScan, scanPages, tooManyScans, wireScan } from "../client/scan.ts";
+import { restOfScan, ScanQueue, scanPages, wireScan } from "../client/scan.ts";
 import type { Values } from "../client/values.ts";
 import { type BucketRef, DirectMoment, type DirectPage, NOT_NOW } from "../node/local-reads.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
@@ -71,9 +71,18 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   protected override async *pages(options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
     const reader = this.#reader;
     let scan: ScanRequest | null = wireScan(this.name, options);
-    const isInOrder = this.#writes.count === 0 && !this.calls.caller.admission.isQueueing;
+    const { caller } = this.calls;
+    const queue = ScanQueue.of(reader);
+    if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) {
+      const patience = caller.patience(options);
+      try {
+        while (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) await queue.wait(patience, caller.settings.waitingMax);
+      } finally {
+        patience.release();
+      }
+    }
+    const isInOrder = this.#writes.count === 0 && !caller.admission.isQueueing;
     const isDirect = isInOrder && options.signal === undefined && options.timeoutMs === undefined;
-    if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) throw tooManyScans();
     const moment = new DirectMoment();
     try {
       while (isDirect && scan !== null) {
@@ -90,8 +99,9 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
       }
     } finally {
       moment.release();
+      queue.wakeOne();
     }
-    if (scan !== null) yield* scanPages(this.calls.caller, scan, options);
+    if (scan !== null) yield* scanPages(caller, scan, options);
   }
 
   /** NOT_NOW also if the read would overtake an earlier call. */

@@ -16,6 +16,8 @@ export interface SubcommandInfo {
   readonly usage: string;
   readonly summary: string;
   readonly keys: CommandKeys;
+  /** It takes a list of any length: of channels, of patterns, or the keys of a command that it contains. */
+  readonly takesList?: boolean;
 }
 
 export interface CommandInfo {
@@ -37,6 +39,8 @@ export interface CommandInfo {
   readonly immediate: boolean;
   /** EVAL or a relative; see `scriptKeys`. */
   readonly isScript?: boolean;
+  /** As that of a subcommand. */
+  readonly takesList?: boolean;
   readonly subcommands: readonly SubcommandInfo[];
 }
 
@@ -46,7 +50,7 @@ export interface CommandList {
   find(bytes: Uint8Array, start: number, end: number): CommandInfo | null;
 }
 
-/** Whether the command takes any number of keys. All others examine their arguments at once, so they have fewer. */
+/** Whether the command takes any number of keys. All others have fewer arguments, unless `takesList`. */
 export function takesManyKeys({ keys }: CommandInfo): boolean {
   return keys[1] < 0;
 }

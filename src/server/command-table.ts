@@ -89,6 +89,11 @@ export function controlCommand(name: string, arity: number, summary: string, han
   return { ...sessionCommand(name, arity, summary, handler), immediate: true };
 }
 
+/** The same command or subcommand with up to `argumentsMax` arguments. */
+export function withList<Entry extends CommandEntry | Subcommand>(entry: Entry): Entry {
+  return { ...entry, takesList: true };
+}
+
 const FNV_OFFSET = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;
 /** Each byte in lower case. */

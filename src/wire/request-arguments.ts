@@ -32,6 +32,21 @@ export class RequestArguments {
     return this;
   }
 
+  /** The same arguments with their own bytes, which stay valid when the parser continues. */
+  detached(): RequestArguments {
+    const own = new RequestArguments();
+    let byteCount = 0;
+    for (let i = 0; i < this.count; i++) byteCount += this.byteCount(i);
+    own.bytes = new Uint8Array(byteCount);
+    let end = 0;
+    for (let i = 0; i < this.count; i++) {
+      own.bytes.set(this.view(i), end);
+      own.push(end, end + this.byteCount(i));
+      end += this.byteCount(i);
+    }
+    return own;
+  }
+
   /** Moves all offsets after their bytes have been moved by this distance. */
   shift(distance: number): void {
     for (let i = 0; i < this.count; i++) {

@@ -388,7 +388,9 @@ function crowds(newBucket: NewBucket, db: Current): void {
     const open: AsyncIterator<unknown>[] = [];
     let refusal: unknown = null;
     while (refusal === null && open.length < 100) {
-      const scan = bucket.scan()[Symbol.asyncIterator]();
+      // Only the scan that may have to wait gets a short deadline, because a scan with one takes another way in a process.
+      const mayWait = open.length > 0 && open.length % 16 === 0;
+      const scan = bucket.scan(mayWait ? { timeoutMs: 500 } : {})[Symbol.asyncIterator]();
       await scan.next().then(
         () => open.push(scan),
         (cause: unknown) => {
@@ -402,6 +404,16 @@ function crowds(newBucket: NewBucket, db: Current): void {
     await open.pop()?.return?.();
     for await (const { key } of bucket.scan({ limit: 1 })) expect(key).toBe("k0");
     for (const scan of open) await scan.return?.();
+  });
+
+  test("200 short scans at once all succeed", async () => {
+    const bucket = db().bucket<number>(await newBucket());
+    await bucket.putMany(Array.from({ length: 600 }, (_, i) => [`k${i}`, i] as const));
+    const scans = Array.from({ length: 200 }, (_, i) =>
+      bucket.scan({ keysOnly: true, ...(i % 4 === 0 ? {} : { limit: 3 }) }),
+    );
+    const counts = await Promise.all(scans.map(async (scan) => (await Array.fromAsync(scan)).length));
+    expect(counts).toEqual(scans.map((_, i) => (i % 4 === 0 ? 600 : 3)));
   });
 
   test("many calls under one signal are no leak, and end with it", async () => {

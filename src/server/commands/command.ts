@@ -5,7 +5,7 @@ import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { detailsOf } from "./kit/command-details.ts";
 import { type CommandInfo, type CommandKeys, type SubcommandInfo, scriptKeys } from "../command-info.ts";
-import { type CommandEntry, NO_KEYS } from "../command-table.ts";
+import { type CommandEntry, NO_KEYS, withList } from "../command-table.ts";
 import { HELP_COMMAND } from "./help.ts";
 import { containerCommand, hasArity, subcommand } from "./kit/subcommands.ts";
 import { SYNTAX } from "../texts.ts";
@@ -19,8 +19,10 @@ const CONTAINER = containerCommand("command", "The commands and their forms", [
   subcommand("list", -2, "[FILTERBY (MODULE|ACLCAT|PATTERN) <value>]", "The names of the commands.", list),
   INFO,
   subcommand("docs", -2, "[<command-name> ...]", "What commands do.", docs),
-  subcommand("getkeys", -4, "<full-command>", "The keys in a command.", getKeys),
-  subcommand("getkeysandflags", -4, "<full-command>", "The keys in a command, and what happens to them.", getKeys),
+  withList(subcommand("getkeys", -4, "<full-command>", "The keys in a command.", getKeys)),
+  withList(
+    subcommand("getkeysandflags", -4, "<full-command>", "The keys in a command, and what happens to them.", getKeys),
+  ),
 ]);
 
 /** COMMAND alone is COMMAND INFO. */

@@ -6,38 +6,44 @@ import { rangeOf } from "../../record/command-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { mayKnowOf } from "../access/channel-rights.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import { type CommandEntry, type CommandHandler, sessionCommand } from "../command-table.ts";
-import { Subscriptions, type Topic, type TopicKind, wildBytes } from "../messages/channels.ts";
+import { type CommandEntry, type CommandHandler, sessionCommand, withList } from "../command-table.ts";
+import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../messages/channels.ts";
 import { Push } from "../messages/push.ts";
 import { unknownForm } from "../texts.ts";
 import { reply, replyLater } from "./kit/replies.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 
-const SUBSCRIPTIONS_MAX = 65_536;
+/** A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`. */
+const ASSURED_SUBSCRIPTIONS = 65_536;
+const MEMORY_SHARE = 1 / 2;
+/** Microseconds for a name of a list. */
+const NAME_COST = 2;
 /** Matching costs the product of the lengths of pattern and channel. */
 const PATTERN_BYTES_MAX = 512;
 const CHANNEL_BYTES_MAX = 4096;
 const WILD_BYTES_MAX = 8192;
 const TOO_WILD = `ERR the patterns of a connection have at most ${WILD_BYTES_MAX} bytes after their first wildcards`;
-const TOO_MANY = `ERR too many subscriptions, the limit is ${SUBSCRIPTIONS_MAX} for each connection`;
+const TOO_MANY = `ERR too many subscriptions, the limit for a connection is ${ASSURED_SUBSCRIPTIONS} or half of clientMemoryBytes`;
 
 export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
-  sessionCommand("subscribe", -2, "Listens to channels", subscribe("channel")),
-  sessionCommand("psubscribe", -2, "Listens to all channels that match", subscribe("pattern")),
-  sessionCommand("ssubscribe", -2, "Listens to sharded channels", subscribe("sharded")),
-  sessionCommand("unsubscribe", -1, "Stops listening to channels", unsubscribe("channel")),
-  sessionCommand("punsubscribe", -1, "Stops listening to patterns", unsubscribe("pattern")),
-  sessionCommand("sunsubscribe", -1, "Stops listening to sharded channels", unsubscribe("sharded")),
+  withList(sessionCommand("subscribe", -2, "Listens to channels", subscribe("channel"))),
+  withList(sessionCommand("psubscribe", -2, "Listens to all channels that match", subscribe("pattern"))),
+  withList(sessionCommand("ssubscribe", -2, "Listens to sharded channels", subscribe("sharded"))),
+  withList(sessionCommand("unsubscribe", -1, "Stops listening to channels", unsubscribe("channel"))),
+  withList(sessionCommand("punsubscribe", -1, "Stops listening to patterns", unsubscribe("pattern"))),
+  withList(sessionCommand("sunsubscribe", -1, "Stops listening to sharded channels", unsubscribe("sharded"))),
   { ...sessionCommand("publish", 3, "Sends a message to subscribers on all nodes", publish(false)), ordered: true },
   { ...sessionCommand("spublish", 3, "The same for a sharded channel", publish(true)), ordered: true },
   containerCommand("pubsub", "The subscriptions on this node", [
     subcommand("channels", -2, "[<pattern>]", "Channels with subscribers.", listChannels("channel")),
-    subcommand("numsub", -2, "[<channel> ...]", "The subscribers of each channel.", countSubscribers("channel")),
+    withList(
+      subcommand("numsub", -2, "[<channel> ...]", "The subscribers of each channel.", countSubscribers("channel")),
+    ),
     subcommand("numpat", 2, "", "The number of patterns.", (client) =>
       reply(client, seenTopics(client, "pattern").length),
     ),
     subcommand("shardchannels", -2, "[<pattern>]", "Sharded channels with subscribers.", listChannels("sharded")),
-    subcommand("shardnumsub", -2, "[<channel> ...]", "The subscribers of each.", countSubscribers("sharded")),
+    withList(subcommand("shardnumsub", -2, "[<channel> ...]", "The subscribers of each.", countSubscribers("sharded"))),
   ]),
 ];
 
@@ -49,8 +55,12 @@ function subscribe(kind: TopicKind): CommandHandler {
     const problem = lengthProblem(kind, names);
     if (problem !== null) return client.replyError(problem);
     const subscriptions = subscriptionsOf(client);
-    if (subscriptions.count + names.length > SUBSCRIPTIONS_MAX) return client.replyError(TOO_MANY);
-    const addedWildBytes = kind === "pattern" ? names.reduce((sum, name) => sum + wildBytes(name), 0) : 0;
+    client.share.worked(NAME_COST * names.length);
+    const added = names.filter((name) => !subscriptions.has(kind, name));
+    const heldBytes = added.reduce((sum, name) => sum + subscriptionBytes(name), subscriptions.heldBytes);
+    const isTooLarge = heldBytes > MEMORY_SHARE * client.port.settings.clientMemoryBytes;
+    if (isTooLarge && subscriptions.count + added.length > ASSURED_SUBSCRIPTIONS) return client.replyError(TOO_MANY);
+    const addedWildBytes = kind === "pattern" ? added.reduce((sum, name) => sum + wildBytes(name), 0) : 0;
     if (subscriptions.wildBytes + addedWildBytes > WILD_BYTES_MAX) return client.replyError(TOO_WILD);
     for (const name of names) {
       if (client.isGone) return;
@@ -104,9 +114,14 @@ function listChannels(kind: TopicKind): CommandHandler {
 
 function countSubscribers(kind: TopicKind): CommandHandler {
   return (client, request) => {
+    client.share.worked(NAME_COST * request.count);
+    // A name may be repeated, and each count looks at all subscribers.
+    const known = new Map<Topic, number>();
     const counts = argumentsFrom(request, 2).flatMap((name) => {
       const topic = client.port.channels.topics[kind].get(byteString(name));
-      return [name, topic === undefined ? 0 : seenCount(client, topic)];
+      if (topic === undefined) return [name, 0];
+      if (!known.has(topic)) known.set(topic, seenCount(client, topic));
+      return [name, known.get(topic)!];
     });
     reply(client, counts);
   };

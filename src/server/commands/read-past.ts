@@ -34,6 +34,12 @@ export function pastKeyCount(request: RequestArguments): number {
   return pastKindOf(request) === null ? 0 : Math.max(1, request.count - FIRST_INNER - 1);
 }
 
+/** The command that another one contains. The keys of a long one are taken over several turns, so it gets its own bytes. */
+export function innerRequest(request: RequestArguments, first: number): RequestArguments {
+  if (request.count <= ARGUMENTS_AT_ONCE) return INNER.take(request, first);
+  return new RequestArguments().take(request, first).detached();
+}
+
 export function readPast(
   client: ConnectedClient,
   request: RequestArguments,
@@ -41,20 +47,18 @@ export function readPast(
   onKeys: readonly KeyCommand[],
 ): void {
   if (request.count <= FIRST_INNER) return client.replyError(wrongArity("read|at"));
-  if (request.count > ARGUMENTS_AT_ONCE)
-    return client.replyError(`ERR READ AT takes at most ${ARGUMENTS_AT_ONCE} arguments`);
   const { coordinator } = client;
   const point = parsePoint(kind, request.text(3), coordinator.wallMs());
   if (typeof point === "string") return client.replyError(point);
-  INNER.take(request, FIRST_INNER);
-  const name = INNER.word(0);
+  const inner = innerRequest(request, FIRST_INNER);
+  const name = inner.word(0);
   const command = onKeys.find((one) => one.name === name && one.flags.includes("readonly"));
   if (command === undefined && name !== "scan" && name !== "dbsize") return client.replyError(NO_READ);
-  if (!client.acceptsInner(INNER)) return;
+  if (!client.acceptsInner(inner)) return;
   const view = viewAt(coordinator.moments, point, client.login.sessionOwner);
   const timeMs = kind === "time" ? Number(point.value) : stampMs(stampOfNumber(point.value));
-  if (command !== undefined) return command.handler(pastClient(client, view, timeMs), INNER);
-  if (name === "scan") scan(client, INNER, view);
+  if (command !== undefined) return command.handler(pastClient(client, view, timeMs), inner);
+  if (name === "scan") scan(client, inner, view);
   else count(client, view);
 }
 

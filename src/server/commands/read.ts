@@ -7,13 +7,13 @@
  *
  *   mode:  linearizable | lease | follower | stale <milliseconds>
  */
-import { RequestArguments } from "../../wire/request-arguments.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
-import type { CommandEntry, CommandHandler, KeyCommand } from "../command-table.ts";
+import { type CommandEntry, type CommandHandler, type KeyCommand, withList } from "../command-table.ts";
 import type { ReadChoice } from "../session.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../texts.ts";
-import { pastKindOf, readPast } from "./read-past.ts";
+import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
 
 const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";
 
@@ -27,12 +27,14 @@ export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEnt
   return [
     containerCommand("read", "Whether reads are linearizable, or how old they may be", [
       subcommand("mode", -2, MODE_USAGE, "All reads of single keys of this connection from now on.", read),
-      subcommand(
-        "at",
-        -2,
-        `${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`,
-        "The reads of one command.",
-        at,
+      withList(
+        subcommand(
+          "at",
+          -2,
+          `${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`,
+          "The reads of one command.",
+          at,
+        ),
       ),
     ]),
   ];
@@ -40,8 +42,6 @@ export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEnt
 
 const STALE_MS_MAX = 86_400_000n;
 const MODES = new Set(["linearizable", "lease", "follower", "stale"]);
-/** The arguments of the command after READ AT, one object for each thread. */
-const INNER = new RequestArguments();
 
 function read(client: ConnectedClient, request: RequestArguments): void {
   const action = request.word(1);
@@ -69,16 +69,16 @@ function choiceIn(request: RequestArguments): ReadChoice | string | null {
   return { mode, staleMs: Number(staleMs) };
 }
 
-/** The reads take the mode with them when they are submitted, which is at once. */
+/** The reads take the mode with them when they are submitted, which is at once for up to 1,024 keys. */
 function readAt(client: ConnectedClient, request: RequestArguments, first: number, choice: ReadChoice): void {
   if (first >= request.count) return client.replyError(wrongArity("read|at"));
-  INNER.take(request, first);
-  const entry = client.port.commands.find(INNER.bytes, INNER.starts[0]!, INNER.ends[0]!);
+  const inner = innerRequest(request, first);
+  const entry = client.port.commands.find(inner.bytes, inner.starts[0]!, inner.ends[0]!);
   if (entry === null || entry.exclusive || !entry.flags.includes("readonly")) {
     return client.replyError("ERR READ AT takes a command that reads keys, such as GET");
   }
   const usual = client.session.read;
   client.setReadMode(choice);
-  client.runInner(INNER);
+  client.runInner(inner);
   client.setReadMode(usual);
 }

@@ -128,6 +128,11 @@ export class Subscriptions {
     return kind === "sharded" ? sharded.size : channel.size + pattern.size;
   }
 
+  has(kind: TopicKind, name: Uint8Array): boolean {
+    const topic = this.#channels.topics[kind].get(byteString(name));
+    return topic !== undefined && this.topics[kind].has(topic);
+  }
+
   /** Keeps `name`. */
   add(kind: TopicKind, name: Uint8Array): void {
     const topic = this.#channels.join(this.#receiver, kind, name);
@@ -147,9 +152,13 @@ export class Subscriptions {
   }
 
   #count({ kind, name }: Topic, sign: 1 | -1): void {
-    this.heldBytes += sign * (SUBSCRIPTION_BYTES + 3 * name.length);
+    this.heldBytes += sign * subscriptionBytes(name);
     if (kind === "pattern") this.wildBytes += sign * wildBytes(name);
   }
+}
+
+export function subscriptionBytes(name: Uint8Array): number {
+  return SUBSCRIPTION_BYTES + 3 * name.length;
 }
 
 /** The bytes after a pattern's first wildcard. Each may have to be compared with every byte of a channel. */

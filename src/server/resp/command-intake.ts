@@ -23,7 +23,7 @@ import type { CommandEntry } from "../command-table.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
 import { addsData, OUT_OF_MEMORY } from "../commands/kit/max-memory.ts";
 import type { ReplyStream } from "./reply-stream.ts";
-import { subcommandProblem } from "../commands/kit/subcommands.ts";
+import { chosenSubcommand, subcommandProblem } from "../commands/kit/subcommands.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
@@ -216,7 +216,7 @@ export class CommandIntake {
       return false;
     }
     const problem =
-      request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : subcommandProblem(entry, request);
+      (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);
     if (problem !== null) {
       this.#client.replyError(problem);
       return false;
@@ -296,7 +296,7 @@ export class CommandIntake {
 }
 
 function countProblem(entry: CommandInfo, request: RequestArguments): string | null {
-  if (takesManyKeys(entry)) return null;
+  if (takesManyKeys(entry) || (chosenSubcommand(entry.subcommands, request) ?? entry).takesList === true) return null;
   const countMax = entry.isScript === true ? SCRIPT_ARGUMENTS_MAX : ARGUMENTS_AT_ONCE;
   return request.count > countMax ? manyArguments(entry.name, request.count, countMax) : null;
 }

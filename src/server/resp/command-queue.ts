@@ -3,7 +3,7 @@
  * number and bytes; after one refused command the whole transaction fails. Main thread only.
  */
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
-import { RequestArguments } from "../../wire/request-arguments.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { QueuedCommands } from "../command-client.ts";
 import type { CommandInfo } from "../command-info.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
@@ -47,7 +47,7 @@ export class CommandQueue implements QueuedCommands {
   add(entry: CommandInfo, request: RequestArguments): string | null {
     const problem = this.#problemWith(entry, request);
     if (problem === null) {
-      const own = ownRequest(request);
+      const own = request.detached();
       this.requests.push(own);
       this.isOnKeys &&= ON_KEYS.has(entry);
       this.heldBytes += COMMAND_BYTES + own.bytes.length + own.starts.byteLength + own.ends.byteLength;
@@ -73,18 +73,4 @@ export class CommandQueue implements QueuedCommands {
 
 export function selectsBucket({ name }: CommandInfo): boolean {
   return name === "select" || name === "use";
-}
-
-function ownRequest(request: RequestArguments): RequestArguments {
-  const own = new RequestArguments();
-  let byteCount = 0;
-  for (let i = 0; i < request.count; i++) byteCount += request.byteCount(i);
-  own.bytes = new Uint8Array(byteCount);
-  let end = 0;
-  for (let i = 0; i < request.count; i++) {
-    own.bytes.set(request.view(i), end);
-    own.push(end, end + request.byteCount(i));
-    end += request.byteCount(i);
-  }
-  return own;
 }

@@ -44,7 +44,7 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
     },
     readWith: (request, keyIndex, write) =>
       readFor(request, keyIndex, false, new ValueReply(client, write), client.defer(true)),
-    portions: () => atOnce(client.portions()),
+    portions: () => withoutTransaction(client.portions()),
     write: neverWrites,
     writeValue: neverWrites,
     writeFor: neverWrites,
@@ -53,9 +53,9 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
 }
 
 /** The view is one moment already, so the keys need no transaction. */
-function atOnce(portions: Portions): Portions {
+function withoutTransaction(portions: Portions): Portions {
   return {
-    areWhole: true,
+    areWhole: portions.areWhole,
     areShared: portions.areShared,
     charge: (micros) => portions.charge(micros),
     noteValue: (byteCount) => portions.noteValue(byteCount),

@@ -34,7 +34,7 @@ export function subcommandProblem(entry: CommandInfo, request: RequestArguments)
   return hasArity(request, chosen.arity) ? null : wrongArity(`${entry.name}|${chosen.name}`);
 }
 
-function chosenSubcommand<Known extends SubcommandInfo>(
+export function chosenSubcommand<Known extends SubcommandInfo>(
   subcommands: readonly Known[],
   request: RequestArguments,
 ): Known | null {
