@@ -87,6 +87,7 @@ export async function openPorts(
   );
   node.onTurnEnd(() => clients.turnEnded());
   clients.scripts.attach(node.questions, environment.garbage);
+  clients.memory.garbage = environment.garbage;
   let http: HttpPort | null = null;
   const close = async (): Promise<void> => {
     clients.close();

@@ -231,6 +231,19 @@ export abstract class PortConnection
     this.port.flushSoon(this);
   }
 
+  /**
+   * Call it before a long reply is copied to the output. The largest connections are closed only after the turn, in which
+   * hundreds may get such a reply. False: there is no room, and this one has been closed.
+   */
+  protected reserves(byteCount: number): boolean {
+    const { memory } = this.port;
+    if (memory.isOver) {
+      memory.cutOffCount += 1;
+      this.abort(`clients hold ${memory.bytes} bytes, the limit is ${memory.bytesMax}, and a long reply is due`);
+    } else memory.reserve(this, byteCount);
+    return !this.isGone;
+  }
+
   /** Closes at once. */
   protected cut(): void {
     this.#close();

@@ -23,13 +23,14 @@ import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-client.ts";
 import { RequestTimer } from "../monitor/request-timer.ts";
 import type { ConnectionPort } from "../connection-port.ts";
+import { LONG_REPLY_BYTES } from "../client-memory.ts";
 import { errorReply } from "../error-reply.ts";
 import { type OwedReplies, PortConnection, type SendOutcome } from "../port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
-import { failure } from "./replies.ts";
+import { bytesIn, failure } from "./replies.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
 /** In microseconds (connection-share.ts). */
@@ -165,8 +166,13 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   reply(id: number, reply: BinaryReply): void {
     if (this.isGone) return;
     if (reply.type === "error") this.port.traffic.noteError(errorReply(reply.code, ""));
+    const { memory } = this.port;
+    // Measuring every reply in advance would cost too much, so the first long one may pass the limit.
+    if (memory.isOver && bytesIn(reply) > LONG_REPLY_BYTES && !this.reserves(bytesIn(reply))) return;
     this.#timer.replied(id, reply);
+    const before = this.#output.unsentBytes;
     this.#output.add(id, reply);
+    if (this.#output.unsentBytes - before > LONG_REPLY_BYTES) memory.count(this);
     this.touch();
   }
 

@@ -167,3 +167,10 @@ function fieldReply(document: Uint8Array, path: readonly PathStep[]): OperationR
 function valueReply(value: Uint8Array, expiryMs: number, version: bigint): OperationReply {
   return { type: "value", value, expiryMs, version };
 }
+
+/** The length of all keys and values in a message. */
+export function bytesIn(part: unknown): number {
+  if (typeof part !== "object" || part === null) return 0;
+  if (part instanceof Uint8Array) return part.length;
+  return Object.values(part).reduce((total: number, inner) => total + bytesIn(inner), 0);
+}

@@ -7,7 +7,7 @@
  * created or removed meanwhile may be returned or not. Main thread only.
  */
 import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
-import { compareBytes } from "../../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../../core/bytes.ts";
 import { stampNumber } from "../../core/stamp-order.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
 import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
@@ -37,7 +37,7 @@ interface ScanEvents {
 interface Source {
   entries: readonly ScanReplyEntry[];
   place: number;
-  /** Of keys and values, those taken included. */
+  /** Of their keys and values. */
   byteCount: number;
   /** Whether the shard has more. */
   isCut: boolean;
@@ -125,7 +125,7 @@ export class ScanStream implements Waiter {
     if (this.#scan.type === "scanAt") source.entries = entries.map(replyEntry);
     else source.entries = entries.map(isOwned ? withoutVersion : detached);
     source.place = 0;
-    source.byteCount = source.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    source.byteCount = bytesOf(source.entries);
     source.isCut = isCut;
     this.#pump();
   }
@@ -209,9 +209,23 @@ export class ScanStream implements Waiter {
     this.#page = [];
     this.#pageBytes = 0;
     this.#credits -= 1;
+    for (const source of this.#sources) dropTaken(source);
     this.#events.page(page, isLast);
     if (isLast) this.stop();
   }
+}
+
+/** A long value that has been sent must not stay in memory while the client reads. The last key is needed to continue. */
+function dropTaken(source: Source): void {
+  const last = source.entries[source.place - 1];
+  if (last === undefined) return;
+  source.entries = [{ ...last, value: EMPTY_BYTES }, ...source.entries.slice(source.place)];
+  source.place = 1;
+  source.byteCount = bytesOf(source.entries);
+}
+
+function bytesOf(entries: readonly ScanReplyEntry[]): number {
+  return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
 const NOTHING: EntriesResult = { kind: "entries", entries: [], isCut: false };

@@ -22,6 +22,7 @@ import { HttpError } from "../http/http-error.ts";
 import { HttpReply } from "../http/http-reply.ts";
 import { CALLER, DATABASE_SERVICE } from "./database-service.ts";
 import { grpcError } from "./grpc-error.ts";
+import { replyPieces } from "./reply-pieces.ts";
 import { readMessage } from "./request-message.ts";
 
 const EXCHANGE = createContextKey<Exchange | null>(null);
@@ -67,7 +68,10 @@ export class GrpcCalls {
     request.header.delete("content-length");
     const { status, header, body, trailer } = await handler({ ...request, body: this.#body(exchange, handler) });
     const trailers = trailer === undefined ? undefined : () => Object.fromEntries(trailer);
-    return new HttpReply(status, Object.fromEntries(header ?? []), body, trailers);
+    // Connect has measured the message with its stand-ins.
+    if (exchange.longValues.byteCount > 0) header?.delete("content-length");
+    const chunks = body && withLongValues(body, header?.get("content-type") ?? "", exchange);
+    return new HttpReply(status, Object.fromEntries(header ?? []), chunks, trailers);
   }
 
   async #admit({ values, method, timeoutMs }: HandlerContext): Promise<void> {
@@ -101,4 +105,12 @@ export class GrpcCalls {
   readonly #fail = (cause: unknown): never => {
     throw cause instanceof ConnectError ? cause : grpcError(this.#expected(cause));
   };
+}
+
+async function* withLongValues(
+  body: AsyncIterable<Uint8Array>,
+  contentType: string,
+  { longValues }: Exchange,
+): AsyncGenerator<Uint8Array[]> {
+  for await (const chunk of body) yield replyPieces(chunk, contentType, longValues);
 }

@@ -24,7 +24,7 @@ export async function batchResults(caller: Caller, request: BatchRequest): Promi
   const results: OperationReply[] = [];
   const fill = (operations: readonly KeyOperation[], error: ErrorReply) => results.push(...operations.map(() => error));
   for (const operations of portions) {
-    if (caller.exchange.resultBytes > RESULT_BYTES_MAX) {
+    if (caller.exchange.resultBytes + caller.exchange.longValues.byteCount > RESULT_BYTES_MAX) {
       fill(operations, TOO_MUCH);
       continue;
     }

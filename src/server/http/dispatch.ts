@@ -35,6 +35,7 @@ export class Dispatch {
       exchange.cut();
     } finally {
       this.#gate.release(exchange);
+      exchange.longValues.end();
     }
   }
 

@@ -10,7 +10,9 @@ import type { ConnectionPort } from "../connection-port.ts";
 import { CallTimer } from "../monitor/call-timer.ts";
 import { FrameWatch } from "../frame-watch.ts";
 import { HttpError } from "./http-error.ts";
-import type { HttpReply, ReplyHeaders } from "./http-reply.ts";
+import type { HttpReply, ReplyChunk, ReplyHeaders } from "./http-reply.ts";
+import { type LongValue, LongValues, lengthOf, spliced } from "./long-values.ts";
+import type { ReadRoom } from "./read-room.ts";
 
 export type NodeRequest = IncomingMessage | Http2ServerRequest;
 export type NodeResponse = ServerResponse | Http2ServerResponse;
@@ -30,9 +32,16 @@ const USUAL_HEADERS: ReplyHeaders = {
   "x-content-type-options": "nosniff",
 };
 
+/** What the exchanges of a port share. */
+export interface ExchangeCommons {
+  readonly readRoom: ReadRoom;
+  readonly longValues: Map<string, LongValue>;
+}
+
 /** The connection of an exchange. */
 export interface ExchangeOwner {
   readonly port: ConnectionPort;
+  readonly commons: ExchangeCommons;
   readonly remoteAddress: string;
   /** The connection takes no further request. */
   readonly isFinishing: boolean;
@@ -49,8 +58,9 @@ export class Exchange {
   readonly timer: CallTimer;
   /** Sent with any reply, also with an error. */
   addedHeaders: ReplyHeaders = {};
-  /** Bytes of results that wait to be sent. */
+  /** Bytes of results that wait to be sent, besides the long values. */
   resultBytes = 0;
+  readonly longValues: LongValues;
   /** Memory of the body, expanded if it was compressed. */
   bodyBytes = 0;
   /** Whether the request has counted towards its rate, which it does once. */
@@ -70,6 +80,7 @@ export class Exchange {
     this.request = request;
     this.response = response;
     this.timer = new CallTimer(connection.port.operations, request.headers);
+    this.longValues = new LongValues(connection.commons.longValues, connection.port.memory);
     this.#bodyWatch = new FrameWatch(connection.port.clock);
     const gone = (): void => this.abandon();
     request.on("error", gone);
@@ -139,17 +150,20 @@ export class Exchange {
   /** Resolves when the reply has left, or the client has gone. */
   async send({ status, headers, body, trailers }: HttpReply): Promise<void> {
     if (this.isGone) return;
-    const content = typeof body === "string" ? Buffer.from(body) : body;
-    const hasLength = content instanceof Uint8Array && status !== 204 && status !== 304;
-    this.#writeHead(status, hasLength ? { "content-length": String(content.length), ...headers } : headers);
-    if (this.method === "HEAD") return this.#end();
-    if (content instanceof Uint8Array) {
-      if (content.length <= PIECE_BYTES) return this.#end(content);
-      await this.#sendPieces(content);
+    if (typeof body === "string" || body instanceof Uint8Array) {
+      const pieces = this.#piecesOf(body);
+      const length = lengthOf(pieces);
+      const hasLength = status !== 204 && status !== 304;
+      this.#writeHead(status, hasLength ? { "content-length": String(length), ...headers } : headers);
+      if (this.method === "HEAD") return this.#end();
+      if (length <= PIECE_BYTES && pieces.length === 1) return this.#end(pieces[0]);
+      await this.#sendPieces(pieces);
       return this.#end();
     }
-    for await (const piece of content) {
-      await this.#sendPieces(typeof piece === "string" ? Buffer.from(piece) : piece);
+    this.#writeHead(status, headers);
+    if (this.method === "HEAD") return this.#end();
+    for await (const chunk of body) {
+      await this.#sendPieces(this.#piecesOf(chunk));
       if (this.isGone) return;
     }
     if (trailers !== null) this.response.addTrailers(trailers());
@@ -181,6 +195,7 @@ export class Exchange {
     this.#failBody?.(GONE);
     this.#write?.done();
     this.onGone(GONE);
+    this.longValues.end();
   }
 
   /** In HTTP/1.1 only the end of the connection stops a body that is not wanted. */
@@ -190,13 +205,27 @@ export class Exchange {
     (this.response as ServerResponse).writeHead(status, all);
   }
 
-  async #sendPieces(bytes: Uint8Array): Promise<void> {
-    this.#unsentBytes = bytes.length;
+  #piecesOf(chunk: ReplyChunk): Uint8Array[] {
+    if (Array.isArray(chunk)) return chunk;
+    const isText = typeof chunk === "string";
+    const bytes = isText ? Buffer.from(chunk) : chunk;
+    const splices = this.longValues.find(bytes, isText ? ["text", "base64"] : ["raw"]);
+    return splices.length === 0 ? [bytes] : spliced(bytes, splices);
+  }
+
+  /** It empties the list, because a stream's last pieces would stay in memory until its next ones come. */
+  async #sendPieces(pieces: Uint8Array[]): Promise<void> {
+    this.#unsentBytes = lengthOf(pieces) - this.longValues.sendingBytes;
     this.connection.changed();
-    for (let at = 0; at < bytes.length && !this.isGone; at += PIECE_BYTES) {
-      await this.#written((output, done) => output.write(bytes.subarray(at, at + PIECE_BYTES), done));
+    for (const bytes of pieces) {
+      for (let at = 0; at < bytes.length && !this.isGone; at += PIECE_BYTES) {
+        this.connection.port.memory.noteCopied(Math.min(PIECE_BYTES, bytes.length - at));
+        await this.#written((output, done) => output.write(bytes.subarray(at, at + PIECE_BYTES), done));
+      }
     }
+    pieces.length = 0;
     this.#unsentBytes = 0;
+    this.longValues.sent();
   }
 
   /** A stream of HTTP/2 lives until both sides have ended and its input has been taken. */

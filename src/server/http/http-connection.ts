@@ -8,7 +8,14 @@ import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { MemoryHolder } from "../client-memory.ts";
 import type { ConnectionPort } from "../connection-port.ts";
 import { ConnectionStream } from "./connection-stream.ts";
-import { Exchange, type ExchangeOwner, type NodeRequest, type NodeResponse, tooSlow } from "./exchange.ts";
+import {
+  Exchange,
+  type ExchangeCommons,
+  type ExchangeOwner,
+  type NodeRequest,
+  type NodeResponse,
+  tooSlow,
+} from "./exchange.ts";
 import { errorJson, type HttpError } from "./http-error.ts";
 import { type HttpParsers, IDLE_MS_MAX, type ParserEvents } from "./http-parsers.ts";
 import { jsonText } from "./http-reply.ts";
@@ -16,7 +23,7 @@ import { jsonText } from "./http-reply.ts";
 const HTTP2_START = Buffer.from("PRI ");
 
 /** The port of a connection. */
-export interface ConnectionHome {
+export interface ConnectionHome extends ExchangeCommons {
   readonly port: ConnectionPort;
   readonly parsers: HttpParsers;
   /** Never rejects. */
@@ -56,6 +63,14 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     let total = this.#stream.readableLength + this.#stream.writableLength;
     for (const exchange of this.#exchanges) total += exchange.heldBytes;
     return total;
+  }
+
+  get sharedBytes(): number {
+    return this.#exchanges.values().reduce((sum, { longValues }) => sum + longValues.sharedBytes, 0);
+  }
+
+  get commons(): ExchangeCommons {
+    return this.#home;
   }
 
   /** A session of HTTP/2 may hold frames of replies that have ended. */

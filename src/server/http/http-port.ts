@@ -15,6 +15,8 @@ import { type ConnectionHome, HttpConnection, lastReply } from "./http-connectio
 import { HttpError } from "./http-error.ts";
 import type { HttpNode } from "./http-node.ts";
 import { HttpParsers } from "./http-parsers.ts";
+import type { LongValue } from "./long-values.ts";
+import { ReadRoom } from "./read-room.ts";
 
 /** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
 const SPARE_CONNECTIONS = 8;
@@ -29,6 +31,8 @@ export class HttpPort implements ConnectionHome {
   readonly address: string;
   readonly port: ClientPort;
   readonly parsers = new HttpParsers();
+  readonly readRoom: ReadRoom;
+  readonly longValues = new Map<string, LongValue>();
   readonly #gate: Gate;
   readonly #dispatch: Dispatch;
   readonly #listener: Listener;
@@ -40,6 +44,7 @@ export class HttpPort implements ConnectionHome {
   /** Throws CONFIG if the address is not available. */
   constructor(address: string, network: Network, node: HttpNode) {
     this.port = node.port;
+    this.readRoom = new ReadRoom(node.port.clock);
     this.#gate = new Gate(node);
     this.#dispatch = new Dispatch(node, this.#gate);
     this.#listener = network.listen(address, (connection) => this.#accept(connection));

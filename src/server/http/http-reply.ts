@@ -3,7 +3,9 @@ import { visibleJson } from "../../core/visible-text.ts";
 
 /** Names are in lower case. */
 export type ReplyHeaders = Readonly<Record<string, string>>;
-export type ReplyBody = string | Uint8Array | AsyncIterable<string | Uint8Array>;
+/** Text and bytes may have stand-ins of long values (long-values.ts). In a list of pieces they are replaced already. */
+export type ReplyChunk = string | Uint8Array | Uint8Array[];
+export type ReplyBody = string | Uint8Array | AsyncIterable<ReplyChunk>;
 
 /** Escaping is slow, and longer documents are read by programs. */
 const ESCAPED_LENGTH_MAX = 256 * 1024;

@@ -3,6 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import { utf8 } from "../../core/bytes.ts";
 import { badRequest } from "./http-error.ts";
+import { LongValue } from "./long-values.ts";
 
 type BytesJson<Name extends string> = { [Field in Name | `${Name}Base64`]?: string | undefined };
 
@@ -18,9 +19,15 @@ export function bytesFields<Name extends string>(name: Name) {
 }
 
 export function bytesJson<Name extends string>(name: Name, bytes: Uint8Array): BytesJson<Name> {
+  const long = LongValue.of(bytes);
+  if (long !== undefined) long.isText ??= textOf(long.bytes) !== null;
+  const text = long === undefined ? textOf(bytes) : long.isText ? bytes.toHex() : null;
+  return (text !== null ? { [name]: text } : { [`${name}Base64`]: bytes.toBase64() }) as BytesJson<Name>;
+}
+
+function textOf(bytes: Uint8Array): string | null {
   const text = isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString() : null;
-  const isText = text !== null && !CONTROL.test(text);
-  return (isText ? { [name]: text } : { [`${name}Base64`]: bytes.toBase64() }) as BytesJson<Name>;
+  return text === null || CONTROL.test(text) ? null : text;
 }
 
 /** Null if neither field is there. */

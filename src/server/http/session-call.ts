@@ -10,9 +10,10 @@ import type { ConnectionLogin } from "../access/connection-login.ts";
 import type { BinaryPort } from "../binary/binary-connection.ts";
 import { BinarySession } from "../binary/binary-session.ts";
 import { LoginGuard } from "../binary/guard.ts";
-import { failure } from "../binary/replies.ts";
+import { bytesIn, failure, formOf } from "../binary/replies.ts";
 import type { ReplySink } from "../binary/reply-sink.ts";
 import { actOf, isWrite } from "../binary/rights.ts";
+import { LONG_REPLY_BYTES } from "../client-memory.ts";
 import type { PortClient } from "../connection-port.ts";
 import { ConnectionShare } from "../connection-share.ts";
 import { errorReply } from "../error-reply.ts";
@@ -20,13 +21,14 @@ import { FIRST_BUCKET } from "../session.ts";
 import type { TurnTaker } from "../turn-shares.ts";
 import type { Exchange } from "./exchange.ts";
 import { thrown } from "./http-error.ts";
+import type { LongValues } from "./long-values.ts";
 
 const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
 const HTTP_COST = 40;
 const ARGUMENTS_PER_OPERATION = 4;
-/** A larger result is dropped while the memory of all clients is over its limit. */
-const SMALL_RESULT_BYTES = 64 * 1024;
+/** Reserved for a page of a scan or a history: two copies of a long value, or this much if that is less. */
+const WALK_BYTES = 32 * 1024 * 1024;
 const OVER_RATE = failure("RATE_LIMITED", "too many requests a second; it was not executed");
 const NO_MEMORY = failure("OVERLOADED", "clients hold too much memory (clientMemoryBytes) for this reply");
 
@@ -44,6 +46,8 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   readonly #share: ConnectionShare;
   readonly #replies: BinaryReply[] = [];
   #wake: (() => void) | null = null;
+  /** Ends the reservation for the next reply; null: there is none. */
+  #unreserve: (() => void) | null = null;
   #state: "waiting" | "running" | "ended" = "waiting";
 
   constructor(port: BinaryPort, login: ConnectionLogin, exchange: Exchange, request: BinaryRequest) {
@@ -83,12 +87,14 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   /** Allows one more reply of a stream. */
   grant(): void {
+    this.#countResult(0);
     this.#port.clock.soon(() => this.takeTurn());
   }
 
   end(): void {
     if (this.#state === "ended") return;
     this.#state = "ended";
+    this.#unreserve?.();
     this.#session.end();
     this.#share.end();
     this.#port.forget(this);
@@ -118,12 +124,14 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const { coordinator, shares, clock } = this.#port;
     if (this.#state === "running") {
       if (!shares.hasShare(this.#share.tenant)) return this.#share.wait();
+      if (!this.#hasRoom()) return;
       return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
     }
     if (coordinator.congested) return this.#port.waitForRelief(this);
     const { isCounted } = this.#exchange;
     const { tenant } = this.#share;
     if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();
+    if (!this.#hasRoom()) return;
     const request = this.#request;
     const operationCount = "operations" in request ? request.operations.length : 1;
     this.#share.worked(HTTP_COST + operationCount);
@@ -149,15 +157,24 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     const { memory, traffic } = this.#port;
     if (reply.type === "error") traffic.noteError(errorReply(reply.code, ""));
     const byteCount = bytesIn(reply);
-    if (byteCount > SMALL_RESULT_BYTES && memory.bytes > memory.bytesMax) {
+    const { connection, longValues } = this.#exchange;
+    if (byteCount > LONG_REPLY_BYTES) {
+      connection.commons.readRoom.noteLongReply(byteCount);
+      // Watches share what the node has read.
+      if (reply.type !== "changes") memory.noteCopied(byteCount);
+    }
+    this.#unreserve?.();
+    this.#unreserve = null;
+    if (byteCount > LONG_REPLY_BYTES && memory.isOver) {
       const dropped = failure("TOO_LARGE", `it was done, but ${NO_MEMORY.message}`);
       return this.#deliver(mayWrite(this.#request) ? dropped : NO_MEMORY);
     }
     this.#share.sent(byteCount);
-    this.#exchange.resultBytes =
-      byteCount + (this.#isStream ? this.#session.scans.heldBytes : this.#exchange.resultBytes);
-    if (this.#exchange.resultBytes > SMALL_RESULT_BYTES) this.#exchange.connection.changed();
-    this.#deliver(byteCount === 0 || reply.type === "page" ? reply : copied(reply));
+    const heldBefore = longValues.byteCount;
+    const isOwned = byteCount === 0 || (reply.type === "page" && !reply.entries.some(isLong));
+    const own = isOwned ? reply : copied(reply, longValues);
+    this.#countResult(byteCount - (longValues.byteCount - heldBefore));
+    this.#deliver(own);
   }
 
   agreed(): void {}
@@ -171,6 +188,27 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   get #isStream(): boolean {
     return "credits" in this.#request;
+  }
+
+  /** False if the next step has to wait for its reservation; then `takeTurn` is called again. */
+  #hasRoom(): boolean {
+    if (this.#unreserve !== null) return true;
+    const { readRoom } = this.#exchange.connection.commons;
+    const { type } = this.#request;
+    // Reads of keys are frequent, so they reserve nothing until a long reply has been seen.
+    const isWalk = type === "scan" ? !this.#request.keysOnly : type === "versions";
+    if (!isWalk && (readRoom.expectedBytes === 0 || !bringsValues(this.#request))) return true;
+    const leastBytes = isWalk ? Math.min(WALK_BYTES, 2 * this.#port.settings.valueBytesMax) : 0;
+    this.#unreserve = readRoom.reserve(leastBytes, () => this.takeTurn());
+    return false;
+  }
+
+  /** A reply of a stream takes the place of the one before. */
+  #countResult(byteCount: number): void {
+    const exchange = this.#exchange;
+    const before = exchange.resultBytes;
+    exchange.resultBytes = byteCount + (this.#isStream ? this.#session.scans.heldBytes : before);
+    if (Math.max(before, exchange.resultBytes) > LONG_REPLY_BYTES) exchange.connection.changed();
   }
 
   #fail(error: ErrorReply): void {
@@ -191,17 +229,20 @@ function mayWrite(request: BinaryRequest): boolean {
   return request.type === "batch" ? request.operations.some(isWrite) : actOf(request) !== null;
 }
 
-/** The length of all keys and values in a message. */
-function bytesIn(part: unknown): number {
-  if (typeof part !== "object" || part === null) return 0;
-  if (part instanceof Uint8Array) return part.length;
-  return Object.values(part).reduce((total: number, inner) => total + bytesIn(inner), 0);
+function bringsValues(request: BinaryRequest): boolean {
+  if (request.type === "operation") return formOf(request.operation).bringsValue;
+  return request.type === "batch" && request.operations.some((operation) => formOf(operation).bringsValue);
 }
 
-/** The bytes of a reply belong to the session, except those of a scan. */
-function copied<Part>(part: Part): Part {
+function isLong({ value }: { readonly value: Uint8Array }): boolean {
+  return value.length > LONG_REPLY_BYTES;
+}
+
+/** The bytes of a reply belong to the session, except those of a scan. Long values become stand-ins. */
+function copied<Part>(part: Part, values: LongValues, field = ""): Part {
   if (typeof part !== "object" || part === null) return part;
-  if (part instanceof Uint8Array) return new Uint8Array(part) as Part;
-  if (Array.isArray(part)) return part.map(copied) as Part;
-  return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner)])) as Part;
+  if (part instanceof Uint8Array)
+    return (field === "value" || field === "previous" ? values.hold(part) : new Uint8Array(part)) as Part;
+  if (Array.isArray(part)) return part.map((inner) => copied(inner, values)) as Part;
+  return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner, values, name)])) as Part;
 }

@@ -19,6 +19,7 @@ import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
 import { ArgumentRange } from "../argument-range.ts";
+import { LONG_REPLY_BYTES } from "../client-memory.ts";
 import type { ConnectedClient, ShownClient, WriteReply } from "../command-client.ts";
 import type { Feature } from "../../cluster/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
@@ -183,7 +184,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   resolve(tag: number, result: Result): void {
     if (this.isGone) return;
-    if (result.kind === "version") this.share.hasRead(result.valueBytes);
+    if (result.kind === "version") {
+      this.share.hasRead(result.valueBytes);
+      const isLong = result.valueBytes > LONG_REPLY_BYTES && result.value.length > 0;
+      if (isLong && !this.reserves(result.valueBytes)) return;
+    }
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
@@ -267,7 +272,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
-    if (this.isGone) return this.replies.answerUnsent(tag, write);
+    if (this.isGone || (readBytes > LONG_REPLY_BYTES && !this.reserves(readBytes)))
+      return this.replies.answerUnsent(tag, write);
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.answer(tag, write, readBytes);
     else this.transactions.answer(tag, write, readBytes);

@@ -173,7 +173,7 @@ async function getValue(request: KeyRequest<typeof GET_QUERY>): Promise<HttpRepl
   if (preconditions.isUnwanted(outcome)) return new HttpReply(304, headersOf(outcome));
   const content = {
     "content-type": path === undefined ? BYTES_TYPE : "application/json;charset=utf-8",
-    "content-length": String(outcome.value?.length ?? outcome.valueBytes),
+    ...(outcome.value === undefined ? { "content-length": String(outcome.valueBytes) } : {}),
   };
   return new HttpReply(200, { ...content, ...headersOf(outcome) }, outcome.value);
 }
