@@ -1,7 +1,8 @@
 /** The endpoint, region and credentials of S3, from flags and from the variables that Bun and Amazon's tools read. */
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
 import { EnvelopeError } from "../../core/errors.ts";
+import { nullOn } from "../../env/system-error.ts";
 
 export interface S3Settings {
   readonly endpoint: URL;
@@ -49,9 +50,9 @@ export function s3Settings(
 /** The environment without the variables that Bun has loaded from the `.env` files of the current directory. */
 export function exportedVariables(): Variables {
   const mode = process.env["NODE_ENV"] || "development";
-  const written = [".env", `.env.${mode}`, ".env.local", `.env.${mode}.local`]
-    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile())
-    .flatMap((file) => Object.entries(parseEnv(readFileSync(file, "utf8"))));
+  const written = [".env", `.env.${mode}`, ".env.local", `.env.${mode}.local`].flatMap((file) =>
+    Object.entries(parseEnv(nullOn("any", () => readFileSync(file, "utf8")) ?? "")),
+  );
   // Bun expands references to other variables, so such a value differs from its text.
   const loaded = written.filter(([name, value]) => process.env[name] === value || value?.includes("$"));
   return { ...process.env, ...Object.fromEntries(loaded.map(([name]) => [name, undefined])) };

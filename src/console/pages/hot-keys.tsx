@@ -1,6 +1,6 @@
 /** The hottest keys of a bucket, and how many different keys are in use. The nodes count while this page asks. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { HotKey, KeyUseReport } from "../../core/key-use-report.ts";
 import { showCount, showMs, showPercent, showRate } from "../../core/quantities.ts";
 import { go, link, type PageProps } from "../address.ts";
@@ -12,12 +12,18 @@ import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
 export function HotKeysPage({ live, query }: PageProps): VNode {
-  const [busiest] = useState(
-    () => live.overview.buckets.toSorted((a, b) => (b.opsPerSecond ?? 0) - (a.opsPerSecond ?? 0))[0]?.name,
-  );
+  // Chosen once, as soon as rates are known, which takes two reports.
+  const busiest = useRef<string | undefined>(undefined);
+  const rated = live.overview.buckets.filter(({ opsPerSecond }) => opsPerSecond !== null);
+  busiest.current ??= rated.toSorted((a, b) => b.opsPerSecond! - a.opsPerSecond!)[0]?.name;
   return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => {
     const names = buckets.map(({ name }) => name);
-    return <KeyUse names={names} bucket={query.bucket ?? names.find((name) => name === busiest) ?? names[0] ?? "0"} />;
+    return (
+      <KeyUse
+        names={names}
+        bucket={query.bucket ?? names.find((name) => name === busiest.current) ?? names[0] ?? "0"}
+      />
+    );
   });
 }
 
