@@ -8,8 +8,8 @@ import type { Clock } from "../../env/clock.ts";
 const RESERVED_BYTES_MAX = 128 * 1024 * 1024;
 /** A read that takes longer waits for a leader or a lock, and must not hold up the reads of other shards. */
 const LAPSE_MS = 1000;
-/** Copies of a value on its way from a shard to a route. */
-const COPY_COUNT = 4;
+/** Copies of a value on its way from a shard in another thread to a route, as measured for a scan. */
+const COPY_COUNT = 8;
 /** So long after a long reply, further ones are expected. */
 const WARY_MS = 10_000;
 
