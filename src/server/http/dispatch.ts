@@ -6,11 +6,13 @@ import type { Gate } from "./gate.ts";
 import { errorResponse, HttpError } from "./http-error.ts";
 import type { HttpNode } from "./http-node.ts";
 import { HttpReply, jsonReply } from "./http-reply.ts";
+import { refuseUnknownTags } from "./preconditions.ts";
 import { bodyBytesMax, bodyOf, queryOf } from "./request-input.ts";
 import { parseTarget, type RequestTarget } from "./request-target.ts";
 import { isApiPath } from "./route.ts";
 import { RouteTable } from "./route-table.ts";
 import { ROUTES } from "./routes.ts";
+import { reconnectionReply } from "./routes/changes.ts";
 import { PREFLIGHT } from "./site-rules.ts";
 
 const GRPC_PATH_START = "/envelopedb.v1.";
@@ -67,6 +69,7 @@ export class Dispatch {
     const body = await bodyOf(route, exchange);
     // The rights may have changed while the body arrived.
     this.#gate.checkAccess(exchange, caller, purpose);
+    refuseUnknownTags(route, headers);
     const { sessions } = this.#gate;
     const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
     if (result instanceof HttpReply) return result;
@@ -76,7 +79,7 @@ export class Dispatch {
   #errorReply(exchange: Exchange, cause: unknown): HttpReply {
     const error = this.#expected(cause);
     exchange.timer.failed(error.code);
-    return errorResponse(error);
+    return reconnectionReply(exchange, error) ?? errorResponse(error);
   }
 
   /** A defect of a route fails its request only. */

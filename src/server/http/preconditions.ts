@@ -4,6 +4,7 @@ import type { Condition } from "../../wire/binary-messages.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { VERSION } from "./json-operations.ts";
 import type { Outcome } from "./key-calls.ts";
+import type { Route } from "./route.ts";
 
 export const PRECONDITION_HEADERS = {
   "If-Match": "Only if the key has this ETag; `*`: if it exists.",
@@ -46,6 +47,12 @@ export class Preconditions {
     if (this.isUnwanted(present)) throw preconditionFailed();
     return present.version === undefined ? { kind: "absent" } : { kind: "version", version: present.version };
   }
+}
+
+/** Throws 412 if a change names entity tags although its target has none, so that no condition is ignored. */
+export function refuseUnknownTags({ method, requestHeaders = {} }: Route, headers: IncomingHttpHeaders): void {
+  if (method === "GET" || "If-Match" in requestHeaders || (headers["if-match"] ?? "*") === "*") return;
+  throw new HttpError(412, "CONFLICT", "this target has no ETag, so If-Match does not hold; nothing was done");
 }
 
 export function preconditionFailed(): HttpError {

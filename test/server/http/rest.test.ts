@@ -215,6 +215,8 @@ test("a bucket is dropped, emptied or changed only if its conditions hold, and n
     expect((await ask(`POST ${path}/empty`, undefined, condition)).outcome).toBe("412 CONFLICT");
     expect((await ask(`PATCH ${path}`, { rate: 1 }, condition)).outcome).toBe("412 CONFLICT");
   }
+  const operations = [{ type: "delete", bucket: "guarded", key: "k" }];
+  expect((await ask("POST /v1/transactions", { operations }, { "if-match": tag })).outcome).toBe("412 CONFLICT");
   expect((await ask(`GET ${path}/keys/k`)).text).toBe("v");
   const rivals = await Promise.all([1, 2, 3, 4].map(() => ask(`POST ${path}/empty`, undefined, { "if-match": tag })));
   expect(rivals.map(({ status }) => status).sort()).toEqual([204, 412, 412, 412]);

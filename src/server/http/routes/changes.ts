@@ -1,16 +1,19 @@
 /** Routes for what happens to keys: their changes as server-sent events, and the history of one. */
 import { z } from "zod";
+import type { EnvelopeError } from "../../../core/errors.ts";
 import type { WatchReplyChange } from "../../../wire/binary-messages.ts";
 import type { Caller } from "../caller.ts";
 import { changePages, versionsOf, type WatchWish } from "../change-calls.ts";
-import { badRequest } from "../http-error.ts";
-import { jsonText } from "../http-reply.ts";
+import type { Exchange } from "../exchange.ts";
+import { badRequest, errorJson, HttpError, thrown } from "../http-error.ts";
+import { HttpReply, jsonText } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
 import { TIMEOUT, VERSION } from "../json-operations.ts";
 import { type Route, route } from "../route.ts";
 import { streamedReply } from "../streamed-reply.ts";
 
 const EVENTS_TYPE = "text/event-stream";
+const RECONNECT_MS = 1_000;
 const CONTENT = { version: VERSION, ...bytesFields("value"), expiresAtMs: z.int().nullable() };
 const CHANGE = z
   .object({ type: z.enum(["put", "delete", "expire"]), ...bytesFields("key"), ...CONTENT, ...bytesFields("previous") })
@@ -41,7 +44,7 @@ export const CHANGE_ROUTES: readonly Route[] = [
       const since = headers["last-event-id"]?.toString() || query.since || null;
       const wish = { bucket, key, isPrefix: query.key === undefined, since, withPrevious: query.previous };
       caller.setDeadline(query.timeoutMs);
-      return streamedReply(EVENTS_TYPE, events(caller, wish), (error) => `event: error\ndata: ${error}\n\n`);
+      return streamedReply(EVENTS_TYPE, events(caller, wish), errorEvent);
     },
   }),
   route({
@@ -69,6 +72,21 @@ export const CHANGE_ROUTES: readonly Route[] = [
     },
   }),
 ];
+
+/**
+ * An EventSource gives up for good at any status but 200. So it gets a passing refusal as a stream that ends after one event, and
+ * then reconnects by itself. Null for other clients and other errors.
+ */
+export function reconnectionReply({ method, headers }: Exchange, error: EnvelopeError): HttpReply | null {
+  const { status } = error instanceof HttpError ? error : thrown(error);
+  if (method !== "GET" || headers.accept !== EVENTS_TYPE || (status !== 503 && status !== 429)) return null;
+  const body = `retry: ${RECONNECT_MS}\n${errorEvent(jsonText(errorJson(error)))}`;
+  return new HttpReply(200, { "content-type": EVENTS_TYPE }, body);
+}
+
+function errorEvent(json: string): string {
+  return `event: error\ndata: ${json}\n\n`;
+}
 
 /** Changes are events without a name. An event `progress` only brings an id, so that a quiet watch can be resumed too. */
 async function* events(caller: Caller, wish: WatchWish): AsyncGenerator<string> {
