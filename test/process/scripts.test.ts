@@ -36,6 +36,28 @@ afterAll(async () => {
 const times = <T>(count: number, make: (client: Redis) => Promise<T>) =>
   Promise.all(Array.from({ length: count }, (_, i) => make(clients[i % 3])));
 
+test("scripts that list keys see one moment beside pipelined MULTIs that rename them through other nodes", async () => {
+  await clients[0].mset(Array.from({ length: 9 }, (_, i) => [`listed:${i}`, 10]).flat());
+  let isOver = false;
+  const load = Array.from({ length: 9 }, async (_, i) => {
+    const writer = clients[i % 3].duplicate();
+    const [key, other, next] = [`listed:${i}`, `listed:${i + 9}`, `listed:${(i + 1) % 9}`];
+    while (!isOver) {
+      const there = writer.multi().decr(key).incr(next).exec();
+      await Promise.all([there, writer.multi().rename(other, `${other}'`).renamenx(`${other}''`, other).exec()]);
+      await writer.multi().set(`${other}''`, 0).del(`${other}'`).exec();
+    }
+    writer.disconnect();
+  });
+  const total = `local sum = 0
+    for _, key in ipairs(redis.call('keys', 'listed:*')) do sum = sum + redis.call('incrby', key, 0) end return sum`;
+  const sums = [];
+  for (let round = 0; round < 4; round++) sums.push(...(await times(3, (one) => one.eval(total, 0).catch(String))));
+  isOver = true;
+  await Promise.all(load);
+  expect(sums).toEqual(sums.map(() => 90));
+});
+
 test("every node knows what one has loaded or run, until one flushes", async () => {
   const loaded = await clients[0].script("LOAD", "return 'é'");
   await clients[0].eval("return 2", 0);
