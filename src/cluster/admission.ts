@@ -10,7 +10,7 @@
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
-import { SYSTEM_BUCKET } from "../core/ids.ts";
+import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../record/command-format.ts";
 import { endsCommit, isCommitStep } from "../record/commit-format.ts";
@@ -159,6 +159,19 @@ export class Admission implements UsageGroup {
   /** Whether a transaction could be applied between two reads that are made now. */
   get isTransactionPending(): boolean {
     return this.#transactionIndex > this.#group.appliedIndex;
+  }
+
+  /** The time by which a read that is made now judges expiry. */
+  readingMs(): number {
+    return this.#core.proposer.readingMs(this.#clock.wallMs());
+  }
+
+  /** Keys that have expired by this time stay expired, whatever is proposed or locked at present. */
+  settledMs(): number {
+    const { extensions } = this.#core.proposer;
+    extensions.forgetApplied();
+    const locks = this.#group.locks.writersOf(EMPTY_BUCKET);
+    return locks.reduce((ms, { sinceMs }) => Math.min(ms, sinceMs), Math.min(this.readingMs(), extensions.limitMs(0)));
   }
 
   beginTurn(): void {

@@ -42,6 +42,8 @@ export const Feature = {
   backups: 19,
   /** A dropped bucket can leave its quota to the next one of its name, and a user's first snapshots are never refused. */
   tenantShares: 20,
+  /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
+  commitAtLocks: 21,
 } as const;
 export type Feature = (typeof Feature)[keyof typeof Feature];
 

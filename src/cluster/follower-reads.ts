@@ -48,6 +48,8 @@ interface Batch {
   readonly reads: Operation[];
   /** When the question was made, on the monotonic clock: everything acknowledged before is visible at `index`. */
   readonly madeMs: number;
+  /** The cluster's time when the question was sent. The leader may have extended a key's life since, so expiry is judged by it. */
+  askedWallMs: number;
   /** The index, 0 until it is known, and when it became known. */
   index: number;
   knownMs: number;
@@ -143,6 +145,7 @@ export class FollowerReads {
     const batch = this.#gathering;
     if (batch === null) return;
     this.#gathering = null;
+    batch.askedWallMs = this.#clock.wallMs();
     this.#asked.push(batch);
     this.#events.forward(this.#question(batch));
   }
@@ -173,7 +176,7 @@ export class FollowerReads {
   #gather(): Batch {
     if (this.#gathering !== null) return this.#gathering;
     const madeMs = this.#clock.monotonicMs();
-    this.#gathering = { reads: [], madeMs, index: 0, knownMs: 0, isOver: false };
+    this.#gathering = { reads: [], madeMs, askedWallMs: 0, index: 0, knownMs: 0, isOver: false };
     this.#events.wake();
     return this.#gathering;
   }
@@ -206,14 +209,14 @@ export class FollowerReads {
     for (const operation of batch.reads) this.#answer(operation, result);
   }
 
-  #readBatch({ reads, index, madeMs }: Batch): void {
+  #readBatch({ reads, index, madeMs, askedWallMs }: Batch): void {
     this.#freshMs = madeMs;
     this.#freshIndex = index;
     this.followerCount += reads.length;
-    for (const operation of reads) this.#read(operation, index);
+    for (const operation of reads) this.#read(operation, index, askedWallMs);
   }
 
-  #read(operation: Operation, index: number): void {
+  #read(operation: Operation, index: number, limitMs: number): void {
     const { work } = operation;
     assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
     const { bucket, key, metadataOnly } = work.read;
@@ -222,7 +225,7 @@ export class FollowerReads {
     const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
     // Not before everything sent to the shard: the next read of the connection, from memory, might otherwise see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
-    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly }, minIndex, waiter, 0);
+    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly }, minIndex, waiter, 0, limitMs);
   }
 
   #answer(operation: Operation, result: Result): void {

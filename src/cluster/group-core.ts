@@ -10,6 +10,7 @@ import { DiskRequests } from "./disk-requests.ts";
 import { Gathering } from "./gathering.ts";
 import type { GroupContext } from "./group-events.ts";
 import { LocalReader } from "./local-reader.ts";
+import { PendingExtensions } from "./pending-extensions.ts";
 import { Proposer } from "./proposer.ts";
 import { configurationIn } from "./raft-message-format.ts";
 import type { ShardPort } from "./shard-port.ts";
@@ -44,7 +45,7 @@ export function openGroupCore(context: GroupContext, boot: ShardBoot, port: Shar
   );
   const gathering = new Gathering(clock, events.wake);
   const pace = new WritePace(port.state, clock, events.wake);
-  const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs);
+  const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);
   const reader = new LocalReader(raft, port, clock, proposer, disk);

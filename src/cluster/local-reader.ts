@@ -7,18 +7,18 @@
  * clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like any other. There
  * are no leases if the clock stands still while the machine is suspended, because another leader may have been elected meanwhile.
  */
-import type { ReadRequest } from "../bridge/shard-protocol.ts";
-import type { MemtableReader } from "../bridge/memtable-reader.ts";
+
 import { GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
+import type { MemtableReader } from "../bridge/memtable-reader.ts";
+import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
 import { logIndex, type NodeId } from "../core/ids.ts";
 import { slabCopy } from "../core/slab-bytes.ts";
-import { stampMilliseconds } from "../core/stamp.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Raft } from "../raft/raft.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../record/result.ts";
-import { isVisible, VersionKind } from "../record/version.ts";
+import { VersionKind } from "../record/version.ts";
 import type { Waiter } from "./coordinator.ts";
 import type { DiskRequests } from "./disk-requests.ts";
 import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
@@ -29,13 +29,16 @@ import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
 import type { ShardPort } from "./shard-port.ts";
 
-type Asked = Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag">;
+type Asked = Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
+type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions">;
 
 /** Reads that memory could not answer, and their common terms. */
 interface Misses {
   readonly gets: ShardGets;
   readonly requestId: number;
   readonly minIndex: number;
+  readonly limitMs: number;
+  readonly nowMs: number;
   readonly gate: ReadGate | null;
   readonly onLease: boolean;
 }
@@ -48,7 +51,7 @@ export class LocalReader {
   readonly #raft: Raft;
   readonly #port: ShardPort;
   readonly #clock: Clock;
-  readonly #proposer: Pick<Proposer, "awaitedIndex" | "clock">;
+  readonly #proposer: ReadersProposer;
   readonly #disk: Pick<DiskRequests, "sentCommit">;
   readonly #reads = new PendingReads();
   readonly #order = new ReadOrder(this.#reads);
@@ -70,7 +73,7 @@ export class LocalReader {
     raft: Raft,
     port: ShardPort,
     clock: Clock,
-    proposer: Pick<Proposer, "awaitedIndex" | "clock">,
+    proposer: ReadersProposer,
     disk: Pick<DiskRequests, "sentCommit">,
   ) {
     this.#raft = raft;
@@ -111,6 +114,7 @@ export class LocalReader {
       // A client that gets its answer may read again at once.
       this.#gathered = this.#emptyBatches.pop() ?? new ReadBatch();
       const { count, reads, hashes } = batch;
+      this.#proposer.extensions.forgetApplied();
       if (count > 1) this.#port.memtables.warm(hashes, count, this.#rows);
       for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!, count >= GETS_MIN)) resolved = false;
       this.#sendMisses();
@@ -124,12 +128,21 @@ export class LocalReader {
   read(request: ReadRequest, { minIndex, asker, proof, source = 0 }: ReadTerms, waiter: Waiter, tag: number): void {
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
-    this.#ask(request, { minIndex: this.#minIndex(minIndex), source, waiter, tag }, gate, onLease);
+    const { extensions } = this.#proposer;
+    extensions.forgetApplied();
+    const limitMs = extensions.limitMs(minIndex);
+    this.#ask(request, { minIndex: this.#minIndex(minIndex), limitMs, source, waiter, tag }, gate, onLease);
   }
 
-  /** For a leader: the index from which on a replica shows everything acknowledged until now, at least `minIndex`. */
+  /**
+   * For a leader: the index from which on a replica shows everything acknowledged until now, and the extensions that are
+   * under way. It is at least `minIndex`.
+   */
   readIndex({ minIndex, asker }: ReadTerms, waiter: Waiter, tag: number): void {
-    const result: Result = { kind: "integer", value: BigInt(this.#minIndex(minIndex)) };
+    const proposer = this.#proposer;
+    proposer.readingMs(this.#clock.wallMs());
+    const index = Math.max(this.#minIndex(minIndex), proposer.awaitedIndex(proposer.extensions.lastIndex));
+    const result: Result = { kind: "integer", value: BigInt(index) };
     const gate = this.#gateFor("round", asker);
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);
@@ -175,15 +188,20 @@ export class LocalReader {
     if (state.readable(this.#order.indexFor(read.source, read.minIndex))) {
       const found = memtables.find(bucket, key.bytes, key.start, key.end, hash);
       const row = found !== null || read.isStamped ? null : this.#rows.find(read, hash);
-      if (found !== null || row !== null || state.missIsFinal) {
+      const expiryMs = found?.expiryMs ?? row?.expiryMs ?? 0;
+      const hasExpired = expiryMs !== 0 && expiryMs <= this.#proposer.readingMs(this.#clock.wallMs());
+      // A key that has expired only after its limit is left to the shard, which knows the last applied stamp.
+      const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
+      if (isClear && (found !== null || row !== null || state.missIsFinal)) {
         this.memoryCount += 1;
         if (onLease) gate = this.#gateAfterLease();
-        if (row === null) this.#answer(read, found, gate);
+        if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
         else this.#answerRow(read, row, gate);
         return gate === null;
       }
     }
     this.shardCount += 1;
+    read.limitMs = this.#limitMs(read, hash);
     read.waiter = this.#rows.missed(read, hash, read.waiter);
     if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
     else
@@ -191,15 +209,25 @@ export class LocalReader {
     return false;
   }
 
+  #limitMs({ limitMs, minIndex }: GatheredRead, hash: number): number {
+    return Math.min(limitMs, this.#proposer.extensions.keyLimitMs(hash, minIndex));
+  }
+
+  /** The time by which the shard judges expiry, unless it has applied a later stamp. */
+  #shardTimeMs(limitMs: number): number {
+    return Math.min(limitMs, this.#proposer.readingMs(this.#clock.wallMs()));
+  }
+
   #addMiss(read: GatheredRead, hash: number, gate: ReadGate | null, onLease: boolean): void {
-    const { minIndex } = read;
+    const { minIndex, limitMs } = read;
     const open = this.#misses;
-    const fits = open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease;
+    const fits =
+      open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease && open.limitMs === limitMs;
     if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
     if (this.#misses === null) {
       const gets = new ShardGets();
       const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
-      this.#misses = { gets, requestId, minIndex, gate, onLease };
+      this.#misses = { gets, requestId, minIndex, limitMs, nowMs: this.#shardTimeMs(limitMs), gate, onLease };
     }
     this.#noteSent(read, this.#misses.requestId);
     this.#misses.gets.add(read.waiter, read.tag);
@@ -208,11 +236,11 @@ export class LocalReader {
 
   #sendMisses(): void {
     if (this.#misses === null) return;
-    const { requestId, minIndex } = this.#misses;
+    const { requestId, minIndex, nowMs } = this.#misses;
     const keys = slabCopy(this.#missedKeys.written());
     this.#misses = null;
     this.#missedKeys.reset(KEPT_KEY_BYTES);
-    this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs: this.#clock.wallMs(), keys });
+    this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs, keys });
     // A worker searches these keys while this thread gathers the next ones.
     if (this.#port.steps === null) this.#port.link.flush();
   }
@@ -253,7 +281,7 @@ export class LocalReader {
     gate: ReadGate | null,
   ): void {
     let result: Result = NIL;
-    if (found !== null && isVisible(found.kind, found.expiryMs, found.expiryMs === 0 ? 0 : this.#readingMs)) {
+    if (found !== null && found.kind !== VersionKind.tombstone) {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
       if (gate === null && !metadataOnly && !isStamped)
         return waiter.resolve(tag, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs));
@@ -269,21 +297,11 @@ export class LocalReader {
   #answerRow({ metadataOnly, waiter, tag }: GatheredRead, row: ValueInPlace, gate: ReadGate | null): void {
     const { source, start, end, valueBytes, expiryMs } = row;
     let result: Result = row;
-    if (expiryMs !== 0 && !isVisible(VersionKind.value, expiryMs, this.#readingMs)) result = NIL;
-    else if (metadataOnly || gate !== null) {
+    if (metadataOnly || gate !== null) {
       result = { kind: "version", valueBytes, expiryMs, value: metadataOnly ? EMPTY_BYTES : source.slice(start, end) };
     }
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);
-  }
-
-  /**
-   * The same time as in the shard: never before the stamps of the log. Otherwise a key that a command found expired would
-   * reappear.
-   */
-  get #readingMs(): number {
-    const { high, low } = this.#proposer.clock;
-    return Math.max(this.#clock.wallMs(), stampMilliseconds(high, low));
   }
 
   #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
@@ -292,6 +310,6 @@ export class LocalReader {
     const minIndex = logIndex(asked.minIndex);
     const requestId = this.#reads.ask(waiter, tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#noteSent(asked, requestId);
-    this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#clock.wallMs(), read });
+    this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#shardTimeMs(asked.limitMs), read });
   }
 }

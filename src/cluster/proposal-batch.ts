@@ -47,6 +47,11 @@ export class ProposalBatch {
     return this.commandCount++;
   }
 
+  /** The last bytes of the command that was added last. They stay unchanged unless the entry is discarded. */
+  tail(byteCount: number): Uint8Array {
+    return this.#slab.subarray(this.#end - byteCount, this.#end);
+  }
+
   /** Closes the entry with the index and term that Raft has assigned, and begins the next one. */
   seal(index: LogIndex, term: Term): Uint8Array {
     assert(this.commandCount > 0, "only an entry with commands is proposed");

@@ -2,21 +2,21 @@
  * The writing half of a group: the entry being filled, its way into Raft, and the answers to the writers. Used only
  * while the group accepts; the group says when that ends. Main thread only.
  */
-import type { NodeId } from "../core/ids.ts";
-import { HybridClock } from "../core/stamp.ts";
+import type { LogIndex, NodeId } from "../core/ids.ts";
+import type { Latencies } from "../core/node-figures.ts";
+import { HybridClock, stampMilliseconds } from "../core/stamp.ts";
 import type { Raft } from "../raft/raft.ts";
 import { CommandType } from "../record/command-format.ts";
 import { SYNC } from "../record/durability.ts";
 import { errorResult, okAt, type Result } from "../record/result.ts";
-import type { LogIndex } from "../core/ids.ts";
 import type { Waiter } from "./coordinator.ts";
-import type { Latencies } from "../core/node-figures.ts";
 import type { Gathering } from "./gathering.ts";
+import { mayExtend, type PendingExtensions } from "./pending-extensions.ts";
 import { answerAll, newPendingEntry, type PendingEntry, PendingWrites, UNKNOWN } from "./pending-writes.ts";
 import { ProposalBatch } from "./proposal-batch.ts";
 import { VersionWaiter } from "./version-waiter.ts";
-import type { WritePace } from "./write-pace.ts";
 import type { Write } from "./write.ts";
+import type { WritePace } from "./write-pace.ts";
 
 /** An entry is cut here, so that one frame of the peer link never holds a heartbeat back for long. */
 const ENTRY_BYTES_MAX = 256 * 1024;
@@ -30,6 +30,7 @@ export class Proposer {
   changeCount = 0;
   /** Above every stamp of the log before the first write is taken. */
   readonly clock = new HybridClock();
+  readonly extensions: PendingExtensions;
   readonly #raft: Raft;
   readonly #batch: ProposalBatch;
   readonly #writes = new PendingWrites();
@@ -39,12 +40,23 @@ export class Proposer {
   #openSinceMs: number | null = null;
   readonly #turnWallMs: () => number;
   readonly #pace: WritePace;
+  /** The latest time by which a read has judged expiry, and the time of that read's turn. */
+  #readMs = 0;
+  #readTurnMs = 0;
   #full = false;
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
 
   /** `turnWallMs`: when this turn's first event came; everything the turn brings is stamped with it. */
-  constructor(raft: Raft, origin: NodeId, gathering: Gathering, pace: WritePace, turnWallMs: () => number) {
+  constructor(
+    raft: Raft,
+    origin: NodeId,
+    gathering: Gathering,
+    pace: WritePace,
+    turnWallMs: () => number,
+    extensions: PendingExtensions,
+  ) {
+    this.extensions = extensions;
     this.#raft = raft;
     this.#gathering = gathering;
     this.#pace = pace;
@@ -80,11 +92,26 @@ export class Proposer {
     return this.#batch.byteCount;
   }
 
+  /**
+   * The time for a read that is made now. No earlier command has a later stamp, and no later command gets an earlier
+   * one, although its turn may have begun before. Otherwise a key that was found expired would reappear.
+   */
+  readingMs(wallMs: number): number {
+    this.#readTurnMs = this.#turnWallMs();
+    this.#readMs = Math.max(wallMs, this.#readTurnMs);
+    return Math.max(wallMs, stampMilliseconds(this.clock.high, this.clock.low));
+  }
+
   /** Adds a write to the open entry; returns the index at which it will stand. */
   write(write: Write, waiter: Waiter, tag: number): number {
     // Several voters acknowledge to each other only what is on disk.
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
-    const ordinal = this.#batch.add(write, durability, this.#turnWallMs());
+    const turnMs = this.#turnWallMs();
+    const ordinal = this.#batch.add(write, durability, turnMs === this.#readTurnMs ? this.#readMs : turnMs);
+    if (write.type !== CommandType.put && mayExtend(write.type)) {
+      const value = this.#batch.tail(write.value.end - write.value.start);
+      this.extensions.add(write, value, this.#raft.lastIndex + 1, stampMilliseconds(this.clock.high, this.clock.low));
+    }
     this.entryIsFull = this.#batch.byteCount >= ENTRY_BYTES_MAX;
     if (write.type !== CommandType.pinMoment && write.type !== CommandType.renewPins) this.changeCount += 1;
     const told = write.isVersioned ? new VersionWaiter(waiter, this.clock) : waiter;
@@ -131,6 +158,7 @@ export class Proposer {
   /** Leadership is lost: what was not proposed was not executed. */
   abandon(): void {
     this.#full = false;
+    this.extensions.clear();
     if (this.#batch.commandCount === 0) return;
     this.#batch.discard();
     this.entryIsFull = false;

@@ -32,6 +32,8 @@ export interface ReadTerms {
   proof: Proof;
   /** The connection, whose reads keep their order (read-order.ts). 0 stands for none. */
   source?: number;
+  /** A follower knows the state of this time only, and must not judge expiry by a later one. */
+  limitMs?: number;
 }
 
 export class GatheredRead implements KeyRead, ReadTerms {
@@ -43,6 +45,7 @@ export class GatheredRead implements KeyRead, ReadTerms {
   asker = NO_NODE;
   proof: Proof = "round";
   source = 0;
+  limitMs = Number.POSITIVE_INFINITY;
   waiter = NO_WAITER;
   tag = 0;
 }
@@ -77,6 +80,7 @@ export class ReadBatch {
     read.asker = terms.asker;
     read.proof = terms.proof;
     read.source = terms.source ?? 0;
+    read.limitMs = terms.limitMs ?? Number.POSITIVE_INFINITY;
     read.waiter = waiter;
     read.tag = tag;
     this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);

@@ -13,14 +13,14 @@ import type { RaftMessage } from "../raft/messages.ts";
 import { settingsIn } from "../record/bucket-settings-format.ts";
 import type { Result } from "../record/result.ts";
 import { Admission } from "./admission.ts";
+import { beginAnswers, endAnswers } from "./answer-times.ts";
 import type { Waiter } from "./coordinator.ts";
 import { openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
-import { beginAnswers, endAnswers } from "./answer-times.ts";
+import { GroupRepair } from "./group-repair.ts";
 import { GroupSnapshots } from "./group-snapshots.ts";
 import { GroupState } from "./group-state.ts";
-import { GroupRepair } from "./group-repair.ts";
 import { raftEntry } from "./raft-message-format.ts";
 import type { KeyRead } from "./read-batch.ts";
 import type { Aim } from "./reconciler.ts";
@@ -74,10 +74,11 @@ export class ShardGroup extends GroupState {
     if (this.core?.reader.executeGathered() === false) this.#events.wake();
   }
 
-  /** In any role: reads one key as of what is applied here, and at least of `minIndex`. */
-  getApplied(read: KeyRead, minIndex: number, waiter: Waiter, tag: number): void {
+  /** In any role: reads one key as of what is applied here, and at least of `minIndex`. `limitMs`: see ReadTerms. */
+  getApplied(read: KeyRead, minIndex: number, waiter: Waiter, tag: number, limitMs = Number.POSITIVE_INFINITY): void {
     assert(this.core !== null, "only a whole replica is read");
-    if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index" }, waiter, tag)) this.#events.touched();
+    if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", limitMs }, waiter, tag))
+      this.#events.touched();
     else this.#events.wake();
   }
 

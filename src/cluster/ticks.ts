@@ -1,11 +1,11 @@
 /** The periodic work of a node: Raft's timers, deadlines, gossip, the balance of leaders, unfinished catalog work. Main thread only. */
 import type { NodeId } from "../core/ids.ts";
+import { beginAnswers, endAnswers } from "./answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import { GroupAims } from "./group-aims.ts";
 import type { Neighbours } from "./group-members.ts";
-import { beginAnswers, endAnswers } from "./answer-times.ts";
 import { BALANCE_MS } from "./leader-balance.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { ShardGroup } from "./shard-group.ts";
@@ -44,7 +44,7 @@ export class Ticks {
     beginAnswers("round", nowMs);
     for (const lane of lanes) {
       if (founding.isOver) this.#tickGroup(lane.group, isBeat);
-      if (lane.group.accepting) recoverCommits(lane.group, this.#dispatcher, nowMs);
+      if (lane.group.accepting) recoverCommits(lane.group, this.#dispatcher, this.#node.features, nowMs);
       if (lane.isWaiting) lane.expire(nowMs, settings.electionMs);
     }
     endAnswers();

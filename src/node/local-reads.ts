@@ -45,9 +45,9 @@ export class LocalReads {
 
   /** Runs one turn and one background step of every shard, for a caller that cannot wait for the event loop. */
   workNow(): void {
-    const { lanes, turns, time, coordinator } = this.#node;
+    const { lanes, turns, time, coordinator, features } = this.#node;
     for (const { group } of lanes) {
-      if (group.accepting) recoverCommits(group, coordinator.dispatcher, time.monotonicMs());
+      if (group.accepting) recoverCommits(group, coordinator.dispatcher, features, time.monotonicMs());
       group.steps?.stir();
       turns.touched.touch(group.shard);
     }

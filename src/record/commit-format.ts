@@ -24,6 +24,9 @@
  *   resolveCommit   u8 4, u32 sequence                                           written: committed; 0: aborted now; nil: no record
  *   forgetCommit    u8 4, u32 sequence                                           ok
  *
+ * With MODIFIER_AT_LOCKS, the stamp in `decideCommit` is that of the transaction, and change feeds judge expiry by it.
+ * Without it, as builds before the feature `commitAtLocks` wrote, the transaction gets the stamp of that command.
+ *
  * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
  */
 import { ByteReader } from "../core/byte-reader.ts";
@@ -33,13 +36,16 @@ import { slabCopy } from "../core/slab-bytes.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { CommandType } from "./command-format.ts";
 import { isInPlace } from "./command-place.ts";
-import { decodeResult, encodeResult } from "./result-format.ts";
 import { integerResult, type Result } from "./result.ts";
+import { decodeResult, encodeResult } from "./result-format.ts";
 
 const PREFIX = utf8("commit/");
 const KEY_BYTES = PREFIX.length + 12;
 /** In the system bucket: a u32 that counts the aborts of transactions without a record. */
 export const EPOCH_KEY = utf8("commit-epoch");
+
+/** A modifier of `decideCommit` and `finishPart`. */
+export const MODIFIER_AT_LOCKS = 1;
 
 const KIND = { lock: 1, decision: 2, finish: 3, reference: 4 } as const;
 const EXCLUSIVE = 1;
@@ -140,6 +146,11 @@ export function isCommitStep(type: CommandType): boolean {
 /** Whether a command only ends a transaction that has been admitted. */
 export function endsCommit(type: CommandType): boolean {
   return type >= CommandType.decideCommit && type <= CommandType.forgetCommit;
+}
+
+/** Whether a command ends a transaction that has judged expiry by the stamp of its versions. */
+export function isAtLocks({ type, modifiers }: { readonly type: CommandType; readonly modifiers: number }): boolean {
+  return endsCommit(type) && (modifiers & MODIFIER_AT_LOCKS) !== 0;
 }
 
 export function commitKey(stream: number, part: number): Uint8Array {

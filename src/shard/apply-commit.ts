@@ -13,13 +13,15 @@ import { EnvelopeError } from "../core/errors.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { slabCopy } from "../core/slab-bytes.ts";
 import type { Stamp } from "../core/stamp.ts";
+import { stampOf } from "../core/stamp-order.ts";
 import { CommandType, FLAG_SESSION } from "../record/command-format.ts";
 import {
   decodeDecision,
   decodeFinish,
   decodeLock,
-  encodeDecision,
   EPOCH_KEY,
+  encodeDecision,
+  isAtLocks,
   isCommitKey,
   isLock,
   type Lock,
@@ -64,7 +66,7 @@ function applyLockPart(context: CommandContext): Result | null {
   if (!context.wantsResults) return OK;
   const known = (command.flags & FLAG_SESSION) === 0 ? null : knownOutcome(context);
   if (known !== null) return known;
-  const stamp = { high: command.stampHigh, low: command.stampLow };
+  const stamp = stampOf(command);
   return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found: readLocked(context, lock) });
 }
 
@@ -74,13 +76,13 @@ function applyStagePart(context: CommandContext): Result | null {
   return setRecord(context, context.command.value()) ? OK : null;
 }
 
-/** The commit point. The stamp of this command becomes that of all versions of the transaction. */
+/** The commit point. It fixes the stamp of all versions of the transaction. */
 function applyDecideCommit(context: CommandContext): Result | null {
   const { command } = context;
   const lock = lockOf(context);
   if (lock === null) return NIL;
-  const { sequence, stream, parts, outcome } = decodeDecision(command.value());
-  const stamp = { high: command.stampHigh, low: command.stampLow };
+  const { sequence, stream, parts, outcome, stamp: lastLock } = decodeDecision(command.value());
+  const stamp = isAtLocks(command) ? lastLock : stampOf(command);
   const others = parts.map((part, number) => (number === 0 ? { shard: part.shard, writes: [] } : part));
   const record = parts.length > 1 ? encodeDecision({ sequence, stream, stamp, parts: others }, null) : null;
   if (!writePart(context, lock, parts[0]?.writes ?? [], stamp, record)) return null;

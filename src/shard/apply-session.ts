@@ -7,9 +7,12 @@
  *
  * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */
-import { SESSION_BUCKET } from "../core/ids.ts";
+
 import { compareBytes } from "../core/bytes.ts";
 import { FLOAT_TEXT_BYTES_MAX } from "../core/extended-float.ts";
+import { SESSION_BUCKET } from "../core/ids.ts";
+import { CommandType } from "../record/command-format.ts";
+import { errorResult, OK, type Result } from "../record/result.ts";
 import {
   decodeKeptResult,
   decodeSessionTtl,
@@ -22,8 +25,6 @@ import {
   SESSION_ROOM_BYTES,
   sessionKey,
 } from "../record/session-format.ts";
-import { CommandType } from "../record/command-format.ts";
-import { errorResult, OK, type Result } from "../record/result.ts";
 import { isVisible } from "../record/version.ts";
 import type { CommandContext } from "./command-context.ts";
 
@@ -68,7 +69,7 @@ export function applyCloseSession(context: CommandContext): Result | null {
 
 /**
  * The result of a session's command that was carried out before; null: it was not. The result was kept under the stamp of
- * that first command, so it comes as `written`.
+ * that first command, so it comes as `written`. A two-phase commit keeps its own stamp with the result.
  */
 export function knownOutcome(context: CommandContext): Result | null {
   const { sessionId, sequence } = context.command;
@@ -78,7 +79,7 @@ export function knownOutcome(context: CommandContext): Result | null {
   const kept = decodeKeptResult(value);
   if (kept.sequence < sequence) return null;
   if (kept.sequence > sequence) return TOO_OLD;
-  if (kept.result.kind === "error") return kept.result;
+  if (kept.result.kind === "error" || kept.result.kind === "written") return kept.result;
   const { stampHigh, stampLow } = context.store;
   return { kind: "written", stampHigh, stampLow, result: kept.result };
 }

@@ -16,40 +16,44 @@
  *
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
  */
-import { Audience } from "./changes/audience.ts";
-import { FullDisks } from "./full-disks.ts";
+
 import { Bank } from "./bank/bank.ts";
+import { Audience } from "./changes/audience.ts";
+import { ExpiringKeys } from "./expiring-keys.ts";
+import { FullDisks } from "./full-disks.ts";
 import { History } from "./history.ts";
 import { Hunt } from "./hunt.ts";
 import { judgeLifetimes } from "./lifetimes.ts";
+import { Loader } from "./loader.ts";
 import { Misfortunes } from "./misfortunes.ts";
 import { Nemesis } from "./nemesis.ts";
-import { Chroniclers } from "./past/chroniclers.ts";
+import { Chronicle } from "./past/chronicle.ts";
 import { RaftRules } from "./raft-rules.ts";
+import { isAtRest } from "./rest.ts";
 import { Scheduler } from "./scheduler.ts";
+import { Schism } from "./schism.ts";
 import {
   clientOf,
   isHunted,
+  SEASONS,
   type Season,
   seasonOf,
-  SEASONS,
   shapeOf,
   syncDelayOf,
   tellerCountOf,
   wireOf,
   workloadOf,
 } from "./season.ts";
-import { SimClient } from "./sim-client.ts";
-import { Schism } from "./schism.ts";
-import { type SimClusterShape, SimNode } from "./sim-node.ts";
 import { type Shortening, WHOLE } from "./shortening.ts";
+import { SimClient } from "./sim-client.ts";
 import { Wire } from "./sim-network.ts";
+import { SimNode } from "./sim-node.ts";
 import { StateWatch } from "./state-watch.ts";
+import { Tasks } from "./tasks.ts";
 import { Trace } from "./trace.ts";
-import { isAtRest } from "./rest.ts";
 import { judge } from "./verdict.ts";
 import { Watch } from "./watch.ts";
-import type { Weather } from "./weathers.ts";
+import type { SimClusterShape, Weather } from "./weathers.ts";
 import { finalRead, KeySpace, Workload } from "./workload.ts";
 
 /** Limit of election timeouts until the cluster is at rest after the last fault. */
@@ -110,7 +114,7 @@ class ClusterSim {
   readonly #nemesis: Nemesis;
   readonly #watch: Watch;
   readonly #audience: Audience;
-  readonly #chroniclers: Chroniclers;
+  readonly #tasks: Tasks;
   readonly #season: Season;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
@@ -129,7 +133,7 @@ class ClusterSim {
     this.#troubledMs = Math.min(SEASONS[season].troubledMs, shortening.troubledMsMax);
     this.#shape = shapeOf(random, season);
     const wire = new Wire(this.#scheduler, wireOf(random, season));
-    const syncDelayMs = syncDelayOf(random);
+    const syncDelayMs = syncDelayOf(random, season);
     this.#season = season;
     const newNode = (name: string): SimNode =>
       new SimNode(name, this.#scheduler, wire, this.#trace, this.#rules, this.#shape, syncDelayMs);
@@ -143,8 +147,8 @@ class ClusterSim {
     this.#bank = new Bank(this.#scheduler, this.#nodes, tellerCountOf(seed, season), SEASONS[season].thinkMsMax);
     this.#watched.push(this.#bank.violations);
     this.#misfortunes = new Misfortunes(seed, shortening);
-    this.#chroniclers = new Chroniclers(seed, this.#scheduler, this.#nodes);
-    this.#watched.push(this.#chroniclers.chronicle.violations);
+    this.#tasks = this.#newTasks(season);
+    this.#watched.push(this.#tasks.violations);
     this.#audience = new Audience(seed, season, this.#scheduler, this.#nodes, this.#rules.writes.watched);
     this.#watched.push(this.#audience.violations);
     this.#nemesis = this.#newNemesis(season, wire, (name) => {
@@ -153,6 +157,15 @@ class ClusterSim {
       return node;
     });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
+  }
+
+  /** A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early. */
+  #newTasks(season: Season): Tasks {
+    const tasks = new Tasks(this.#scheduler, this.#nodes);
+    if (season === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
+    else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
+    if (this.#seed % 5 === 1) tasks.start([new Loader(tasks).load()]);
+    return tasks;
   }
 
   #newNemesis(season: Season, wire: Wire, recruit: (name: string) => SimNode): Nemesis {
@@ -185,7 +198,7 @@ class ClusterSim {
 
   run(): ClusterRun {
     this.#scheduler.schedule(this.#troubledMs, null, () => {
-      this.#chroniclers.chronicle.isClosing = true;
+      this.#tasks.isClosing = true;
       this.#nemesis.end();
       this.#audience.isClosing = true;
       this.#bank.stop();
@@ -295,7 +308,7 @@ class ClusterSim {
   }
 
   #isAtRest(): boolean {
-    if (!this.#chroniclers.isIdle) return false;
+    if (!this.#tasks.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle)) return false;
     return isAtRest(this.#nodes, this.#shape, this.#season === "members") && this.#bank.isIdle;
   }

@@ -16,11 +16,11 @@
 import { assert } from "../core/assert.ts";
 import { text, viewOf } from "../core/bytes.ts";
 import { feedBucket } from "../core/ids.ts";
+import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../record/command-format.ts";
 import { decodeLock } from "../record/commit-format.ts";
-import { decodeTransaction } from "../record/transaction-format.ts";
-import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, entryKind, entryTerm } from "../record/entry-format.ts";
+import { decodeTransaction } from "../record/transaction-format.ts";
 import { isWatched, type LoggedCommand, loggedCommand, WATCHED_BUCKET, WatchedLog } from "./changes/logged-changes.ts";
 import type { Call, KeyHistory } from "./history.ts";
 
@@ -257,7 +257,9 @@ function contentsOf(entry: Uint8Array): Contents {
     if (command.type === CommandType.lockPart)
       contents.buckets.push(...decodeLock(command.value()).keys.map((key) => key.bucket));
     const name = nameOf(command);
-    if (name !== null) contents.writes.push({ name, place: { bucket, index, ordinal }, once: onceOf(command) });
+    // Empty values are not unique.
+    if (name !== null && !name.endsWith(" = "))
+      contents.writes.push({ name, place: { bucket, index, ordinal }, once: onceOf(command) });
   }
   return contents;
 }

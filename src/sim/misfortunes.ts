@@ -108,6 +108,7 @@ const RATES = {
   leases: LEASES_RATES,
   rot: ROT_RATES,
   members: MEMBERS_RATES,
+  expiries: ORDINARY_RATES.filter(([misfortune]) => misfortune !== "clockJump" && misfortune !== "clockLeap"),
   // There every fault follows from an election (hunt.ts), or from full disks (full-disks.ts).
   hunt: [],
   ballots: [],

@@ -3,10 +3,12 @@
  * all committed entries. If members change, every shard's replicas must also be on the right members, leaving members must have
  * left, and removed replicas must be empty.
  */
-import { placement } from "../cluster/placement.ts";
+
 import type { ShardStatus } from "../cluster/coordinator.ts";
+import { placement } from "../cluster/placement.ts";
 import type { MemberRecord } from "../record/member-format.ts";
-import type { SimClusterShape, SimNode } from "./sim-node.ts";
+import type { SimNode } from "./sim-node.ts";
+import type { SimClusterShape } from "./weathers.ts";
 
 /** The newest list of members that a node knows. */
 export function censusOf(nodes: readonly SimNode[]): readonly MemberRecord[] {

@@ -7,8 +7,7 @@ import { FrameReader, FrameType } from "../wire/peer-frame-format.ts";
 import type { Range } from "./scheduler.ts";
 import type { ClientOptions } from "./sim-client.ts";
 import type { WireOptions } from "./sim-network.ts";
-import type { SimClusterShape } from "./sim-node.ts";
-import type { Weather } from "./weathers.ts";
+import type { SimClusterShape, Weather } from "./weathers.ts";
 import type { WorkloadOptions } from "./workload.ts";
 
 export type Season = "ordinary" | Exclude<Weather, "mixed">;
@@ -23,6 +22,7 @@ const SHARES: readonly (readonly [Season, number])[] = [
   ["rot", 0.1],
   ["members", 0.1],
   ["full", 0.05],
+  ["expiries", 0.05],
 ];
 
 const PADDING_BYTES = 6000;
@@ -77,6 +77,14 @@ export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
     betweenMs: { min: 50, max: 500 },
   },
   transfers: { ...ORDINARY, thinkMsMax: 15, betweenMs: { min: 50, max: 400 } },
+  // Calm enough for keys to be extended many times.
+  expiries: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 5],
+    thinkMsMax: 200,
+    betweenMs: { min: 600, max: 2000 },
+    timings: { heartbeatMs: 50, electionMs: 250, requestTimeoutMs: 600 },
+  },
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
 };
 
@@ -106,8 +114,9 @@ export function shapeOf(random: Random, season: Season): SimClusterShape {
   const nodeCount = counts[counts.length === 1 ? 0 : random.below(counts.length)] ?? 3;
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
-    shardCount: isHunted(season) ? 1 : season === "transfers" ? 3 : random.between(1, 2),
+    shardCount: isHunted(season) ? 1 : season === "transfers" || season === "expiries" ? 3 : random.between(1, 2),
     replicationFactor: season === "members" ? PLACED_REPLICAS : nodeCount,
+    hasExactClocks: season === "expiries",
     ...SEASONS[season].timings,
   };
 }
@@ -122,7 +131,16 @@ const BALLOTS_WIRE: WireOptions = {
   windowBytes: 1 << 20,
 };
 
+/** Now and then a message takes longer than a key lives. */
+const EXPIRIES_WIRE: WireOptions = {
+  ...BALLOTS_WIRE,
+  delayMs: { min: 0.1, max: 1 },
+  slowChance: 0.004,
+  slowMs: { min: 10, max: 120 },
+};
+
 export function wireOf(random: Random, season: Season): WireOptions {
+  if (season === "expiries") return EXPIRIES_WIRE;
   if (season === "ballots") return BALLOTS_WIRE;
   const isHard = random.chance(0.3);
   return {
@@ -152,8 +170,8 @@ export function tellerCountOf(seed: number, season: Season): number {
   return seed % 3 === 0 ? 4 : 0;
 }
 
-export function syncDelayOf(random: Random): Range {
-  return random.chance(0.2) ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
+export function syncDelayOf(random: Random, season: Season): Range {
+  return random.chance(0.2) && season !== "expiries" ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
 }
 
 export function workloadOf(random: Random, season: Season, shardCount: number): WorkloadOptions {

@@ -2,7 +2,7 @@
  * One member of a simulated cluster over all its lives. A life is the production node (the cluster layer, and shards with direct
  * links) in a process of the scheduler. The disk survives from life to life.
  */
-import { SYNC } from "../record/durability.ts";
+
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import type { Coordinator } from "../cluster/coordinator.ts";
@@ -13,9 +13,10 @@ import type { ShardPort } from "../cluster/shard-port.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
-import type { MemberRecord } from "../record/member-format.ts";
 import type { Environment } from "../env/environment.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
+import { SYNC } from "../record/durability.ts";
+import type { MemberRecord } from "../record/member-format.ts";
 import type { Shard } from "../shard/shard.ts";
 import { NodeLog } from "./node-log.ts";
 import type { RaftRules } from "./raft-rules.ts";
@@ -24,10 +25,11 @@ import type { Range, Scheduler } from "./scheduler.ts";
 import { SimProcess } from "./scheduler.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimDisk, SimulatedCrash } from "./sim-disk.ts";
-import { openSimShard, SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Survival } from "./sim-inode.ts";
 import type { Wire } from "./sim-network.ts";
+import { openSimShard, SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { Trace } from "./trace.ts";
+import type { SimClusterShape } from "./weathers.ts";
 
 const CLUSTER = "simulated";
 const DIRECTORY = "/data";
@@ -52,15 +54,6 @@ const LEAVE_POLL_MS = 5;
 const SETTINGS_COUNT = 3;
 /** A node that was not accepted restarts after this time. */
 const JOIN_MS = 2500;
-
-export interface SimClusterShape {
-  readonly memberNames: readonly string[];
-  readonly shardCount: number;
-  readonly replicationFactor: number;
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-  readonly requestTimeoutMs: number;
-}
 
 interface Life {
   readonly process: SimProcess;
@@ -113,8 +106,9 @@ export class SimNode {
     this.#trace = trace;
     this.#rules = rules;
     this.#shape = shape;
-    this.#clockRate = 1 - CLOCK_DRIFT_MAX + 2 * CLOCK_DRIFT_MAX * random.fraction();
-    this.#wallOffsetMs = random.between(-500, 500);
+    const isExact = shape.hasExactClocks === true;
+    this.#clockRate = isExact ? 1 : 1 - CLOCK_DRIFT_MAX + 2 * CLOCK_DRIFT_MAX * random.fraction();
+    this.#wallOffsetMs = isExact ? 0 : random.between(-500, 500);
     const sync = { scheduler, delayMs: syncDelayMs };
     const seed = random.u32();
     this.disk = new SimDisk(seed, { capacityBytes: CAPACITY_BYTES, sync, copiesOnWrite: seed % 3 === 0 });

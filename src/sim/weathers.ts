@@ -14,6 +14,8 @@
  *              nodes restart; groups are partitioned while their members change
  *   full       all disks are full, as writes alone fill them, while leaders change: reads must still be answered
  *   transfers  three shards and many transactions over them (bank/), with the ordinary faults
+ *   expiries   three shards and exact clocks; keys are kept alive at the last moment while messages are late
+ *              (expiring-keys.ts)
  */
 export const WEATHERS = [
   "mixed",
@@ -26,5 +28,18 @@ export const WEATHERS = [
   "members",
   "full",
   "transfers",
+  "expiries",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
+
+/** The cluster of a run, which its weather chooses. */
+export interface SimClusterShape {
+  readonly memberNames: readonly string[];
+  readonly shardCount: number;
+  readonly replicationFactor: number;
+  /** Otherwise each node's clock has an error of its own, in time and in rate. */
+  readonly hasExactClocks?: boolean;
+  readonly heartbeatMs: number;
+  readonly electionMs: number;
+  readonly requestTimeoutMs: number;
+}

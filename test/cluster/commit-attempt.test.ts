@@ -2,9 +2,10 @@
 import { expect, test } from "bun:test";
 import { Catalog } from "../../src/cluster/catalog.ts";
 import { Attempt } from "../../src/cluster/commit/attempt.ts";
-import { runJob } from "../../src/cluster/commit/job-steps.ts";
 import { transactionJob } from "../../src/cluster/commit/job.ts";
+import { runJob } from "../../src/cluster/commit/job-steps.ts";
 import { LockGate } from "../../src/cluster/commit/lock-gate.ts";
+import { ALL_FEATURES } from "../../src/cluster/features.ts";
 import { NO_BYTES, Write } from "../../src/cluster/write.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
@@ -24,6 +25,7 @@ function attemptWith(...rounds) {
     commonValueBytesMax: 4096,
     settings: { requestTimeoutMs: 1 },
     time: { aheadMs: 0 },
+    features: ALL_FEATURES,
   };
   const operations = [0, 1].map((shard) => ({
     kind: "write",

@@ -3,15 +3,16 @@ import { expect, test } from "bun:test";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { Gathering } from "../../src/cluster/gathering.ts";
+import { PendingExtensions } from "../../src/cluster/pending-extensions.ts";
 import { Proposer } from "../../src/cluster/proposer.ts";
+import { WritePace } from "../../src/cluster/write-pace.ts";
 import { utf8 } from "../../src/core/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { OS_DECIDES, SYNC } from "../../src/record/durability.ts";
 import { entryDurability } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
-import { WritePace } from "../../src/cluster/write-pace.ts";
-import { StillClock, put } from "./leading-group.ts";
+import { put, StillClock } from "./leading-group.ts";
 
 function range(text: string) {
   const bytes = utf8(text);
@@ -37,7 +38,14 @@ test.each([
   const gathering = new Gathering(new StillClock(), () => undefined);
   const state = new SharedState(createShardMemory(64 * 1024, 3).state);
   const pace = new WritePace(state, new StillClock(), () => undefined);
-  const proposer = new Proposer(raft as unknown as Raft, nodeId(1), gathering, pace, () => 1000);
+  const proposer = new Proposer(
+    raft as unknown as Raft,
+    nodeId(1),
+    gathering,
+    pace,
+    () => 1000,
+    new PendingExtensions({ readable: () => true }),
+  );
   const said: Result[] = [];
   const waiter = { resolve: (_tag: number, result: Result) => void said.push(result) };
   for (const durability of asked) {

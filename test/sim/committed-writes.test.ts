@@ -1,12 +1,12 @@
 /** The places of committed writes: each once, in the order of its connection, and under a valid id. */
 import { expect, test } from "bun:test";
 import { ProposalBatch } from "../../src/cluster/proposal-batch.ts";
+import { utf8 } from "../../src/core/bytes.ts";
 import { logIndex, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
-import { utf8 } from "../../src/core/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../src/record/command-format.ts";
-import { emptyEntry } from "../../src/record/entry-format.ts";
 import { SYNC } from "../../src/record/durability.ts";
+import { emptyEntry } from "../../src/record/entry-format.ts";
 import { CommittedWrites } from "../../src/sim/committed-writes.ts";
 import { type Call, History } from "../../src/sim/history.ts";
 import type { KeyInput } from "../../src/sim/key-model.ts";

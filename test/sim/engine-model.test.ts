@@ -2,8 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { type LogIndex, logIndex, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
-import { SYNC } from "../../src/record/durability.ts";
 import { CommandType } from "../../src/record/command-format.ts";
+import { SYNC } from "../../src/record/durability.ts";
 import { type CommandDraft, type EngineEntry, makeEntry } from "../../src/sim/engine-command.ts";
 import { EngineLog } from "../../src/sim/engine-log.ts";
 import { EngineModel, placeBehind, placeIn } from "../../src/sim/engine-model.ts";

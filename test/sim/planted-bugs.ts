@@ -4,6 +4,7 @@
  */
 import type { Weather } from "../../src/sim/weathers.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
+import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 
 export interface Change {
@@ -22,6 +23,23 @@ export interface PlantedBug {
 
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_COMMIT_BUGS,
+  "a tool repeats a write without a session": {
+    changes: [{ file: "src/sim/loader.ts", text: "{ session, sequence: 1 }", replacement: "undefined" }],
+    seedCount: 20,
+    weather: "mixed",
+  },
+  "a late batch of a tool is executed after its session was closed": {
+    changes: [
+      {
+        file: "src/shard/apply-session.ts",
+        text: "if (timeOf(context) === null) return NO_SUCH_SESSION;",
+        replacement:
+          "if (timeOf(context) === null) return context.command.type === CommandType.put ? NO_SUCH_SESSION : null;",
+      },
+    ],
+    seedCount: 20,
+    weather: "mixed",
+  },
   "acknowledge before the sync": {
     changes: [
       {
@@ -34,6 +52,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     weather: "mixed",
   },
   ...PLANTED_PAST_BUGS,
+  ...PLANTED_EXPIRY_BUGS,
   "count a commit for an entry of an earlier term": {
     changes: [
       {
@@ -307,9 +326,9 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         replacement: "return nowMs + 0 * (stampHigh + stampLow);",
       },
       {
-        file: "src/cluster/local-reader.ts",
-        text: "return Math.max(this.#clock.wallMs(), stampMilliseconds(high, low));",
-        replacement: "return this.#clock.wallMs();",
+        file: "src/cluster/proposer.ts",
+        text: "return Math.max(wallMs, stampMilliseconds(this.clock.high, this.clock.low));",
+        replacement: "return wallMs;",
       },
     ],
     seedCount: 100,

@@ -7,9 +7,9 @@ function bug(file: string, text: string, replacement: string) {
 export const PLANTED_COMMIT_BUGS = {
   "answer before the decision is durable": bug(
     "cluster/commit/attempt",
-    "null : keptForm(result));",
-    `null : keptForm(result));
-    this.#finishes = [{ shard: this.#home, work: stepCommand(CommandType.decideCommit, decision.stream, 0, value, this.#once) }];
+    "work.modifiers = modifiers;",
+    `work.modifiers = modifiers;
+    this.#finishes = [{ shard: this.#home, work }];
     this.#locked = [];
     this.isClean = false;
     return done(result);`,
@@ -53,7 +53,7 @@ export const PLANTED_COMMIT_BUGS = {
   ),
   "a decision is forgotten too early": bug(
     "cluster/commit/recovery",
-    "yield* deliver(finishesOf(decision, decision.stamp))",
+    "yield* deliver(finishesOf(decision, decision.stamp, features))",
     "true",
   ),
   "a follower reads a locked key": bug(

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import type { ShardBoot } from "../../src/bridge/shard-protocol.ts";
 import { logIndex, NO_NODE, nodeId, term } from "../../src/core/ids.ts";
-import { emptyEntry, EntryKind, sealEntry, ENTRY_HEADER_BYTES } from "../../src/record/entry-format.ts";
 import { SYNC } from "../../src/record/durability.ts";
+import { ENTRY_HEADER_BYTES, EntryKind, emptyEntry, sealEntry } from "../../src/record/entry-format.ts";
 import { NodeLog } from "../../src/sim/node-log.ts";
 import { RaftRules } from "../../src/sim/raft-rules.ts";
 

@@ -39,7 +39,7 @@ export function runWipedMajority(seed: number): WipedRun {
   const memberNames = random.chance(0.3) ? ["n1", "n2", "n3", "n4", "n5"] : ["n1", "n2", "n3"];
   const shape = { ...shapeOf(random, SEASON), memberNames, replicationFactor: memberNames.length };
   const wire = new Wire(scheduler, wireOf(random, SEASON));
-  const syncDelayMs = syncDelayOf(random);
+  const syncDelayMs = syncDelayOf(random, SEASON);
   const nodes = memberNames.map((name) => new SimNode(name, scheduler, wire, trace, rules, shape, syncDelayMs));
   const watch = new Watch(nodes, rules, states);
   for (const node of nodes) node.start();

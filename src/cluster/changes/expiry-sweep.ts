@@ -31,7 +31,7 @@ export class ExpirySweep {
   run(): void {
     if (this.#isRunning || !this.#group.accepting) return;
     this.#isRunning = true;
-    const nowMs = Math.floor(Math.max(this.#clock.wallMs(), this.#group.newestStampMs));
+    const nowMs = Math.floor(this.#group.admission!.settledMs());
     this.#group.ask({ type: "sweep", nowMs }, (answer) => this.#propose(answer));
   }
 

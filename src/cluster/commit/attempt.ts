@@ -6,16 +6,18 @@
  *   stage      only for large transactions: each part logs its writes
  *   decide     the home shard logs the decision with the writes of all parts, if its lock still stands. This is the commit, and
  *              the client is answered
- *   finish     the other parts log their writes, with the stamp of the decision, and drop their locks
+ *   finish     the other parts log their writes and drop their locks
  *
  * Invariant: a part drops its lock without writing only after a decision has become impossible (recovery.ts). So at the decision
- * all locks stand, and the transaction takes effect at that instant.
+ * all locks stand. The transaction takes effect when the last of them is taken: that lock's stamp decides which keys have
+ * expired, and is the stamp of all its versions.
  *
- * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood together.
- * Main thread only.
+ * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood together,
+ * and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
 import { retryOf } from "../../core/errors.ts";
 import { HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
+import { firstStampAt } from "../../core/stamp-order.ts";
 import { TOO_LARGE } from "../../keys/evaluation.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
@@ -34,7 +36,16 @@ import type { RoutingParts } from "../dispatcher.ts";
 import type { ConnectionOrdering } from "../operation.ts";
 import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
-import { abortOf, finishesOf, resolve, ROUND_PARTS_MAX, type ShardWork, stepCommand, type Steps } from "./steps.ts";
+import {
+  abortOf,
+  commitModifiers,
+  finishesOf,
+  ROUND_PARTS_MAX,
+  resolve,
+  type ShardWork,
+  type Steps,
+  stepCommand,
+} from "./steps.ts";
 
 /** Of `requestTimeoutMs`: operations that meet the locks of a lost coordinator still succeed. */
 const LEASE_SHARE = 0.4;
@@ -109,7 +120,7 @@ export class Attempt {
 
   /** The cluster's time by which the locked keys expire. */
   get nowMs(): number {
-    return this.isUnlogged ? this.node.time.wallMs() : stampMilliseconds(this.#newest.high, this.#newest.low);
+    return stampMilliseconds(this.#newest.high, this.#newest.low);
   }
 
   /** Sets the lease, before the first lock. */
@@ -163,10 +174,13 @@ export class Attempt {
   *decide(result: Result): Steps<Ending> {
     const { stream, sequence } = this.#terms.id;
     const decision = { stream, sequence, stamp: this.#newest, parts: this.#parts };
-    const value = encodeDecision(decision, this.#once === undefined ? null : keptForm(result));
-    const [answer = NIL] = yield [
-      { shard: this.#home, work: stepCommand(CommandType.decideCommit, stream, 0, value, this.#once) },
-    ];
+    const modifiers = commitModifiers(this.node.features);
+    // Without the modifier, the stamp of the session's record is that of the transaction.
+    const outcome = modifiers === 0 ? result : writtenAt(this.#newest, result);
+    const value = encodeDecision(decision, this.#once === undefined ? null : keptForm(outcome));
+    const work = stepCommand(CommandType.decideCommit, stream, 0, value, this.#once);
+    work.modifiers = modifiers;
+    const [answer = NIL] = yield [{ shard: this.#home, work }];
     if (answer.kind === "written" && answer.result.kind === "ok")
       return this.#committed(decision, { high: answer.stampHigh, low: answer.stampLow }, result);
     if (answer.kind !== "error" || retryOf(answer.code) === "safe") return this.#refused(this.#parts[0]!, answer);
@@ -236,6 +250,8 @@ export class Attempt {
     for (const one of answer.found)
       if (one.kind === "stamped" || one.kind === "version") this.#readBytes += one.value.length;
     this.#newest.observe(answer.stamp.high, answer.stamp.low);
+    // Older builds report no time for a hold.
+    if (answer.stamp.high === 0 && answer.stamp.low === 0) this.#observePresent();
     if (part.number !== 0 || this.isUnlogged || answer.epoch === this.#epoch) return null;
     // Another part may have been aborted before the home's lock arrived.
     this.#terms.epochs[this.#home] = answer.epoch;
@@ -266,16 +282,24 @@ export class Attempt {
       } as const;
       const [result = NIL] = yield [{ shard, work: { kind: "read", read } }];
       found[position] = result;
+      this.#observePresent();
       if (result.kind === "stamped") this.#readBytes += result.value.length;
     }
   }
 
-  #committed(decision: Decision, stamp: Stamp, result: Result): Ending {
-    this.#finishes = finishesOf(decision, stamp);
-    return done(
-      result.kind === "error" ? result : { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result },
-    );
+  #observePresent(): void {
+    const { high, low } = firstStampAt(this.node.time.wallMs());
+    this.#newest.observe(high, low);
   }
+
+  #committed(decision: Decision, stamp: Stamp, result: Result): Ending {
+    this.#finishes = finishesOf(decision, stamp, this.node.features);
+    return done(writtenAt(stamp, result));
+  }
+}
+
+function writtenAt({ high, low }: Stamp, result: Result): Result {
+  return result.kind === "error" ? result : { kind: "written", stampHigh: high, stampLow: low, result };
 }
 
 export function done(result: Result): Ending {

@@ -7,12 +7,12 @@ import { assert } from "../../core/assert.ts";
 import { murmur3 } from "../../core/murmur3.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { Manner } from "../../record/commit-format.ts";
-import type { Result } from "../../record/result.ts";
+import { integerResult, NIL, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../coordinator.ts";
 import { ABANDONED } from "../operation.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
-import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
 import { type Bulk, transactionJob } from "./job.ts";
+import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
 import { newPart } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 
@@ -25,6 +25,8 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
   if (id === 0) return done(NO_BUCKET);
   const portions = yield* portionsOf(attempt, bucket, bulk);
   const results = new Array<Result>(bulk.count);
+  /** By place. These keys may expire before the last portion is locked. */
+  const expiries = new Map<number, number>();
   let lastShard = -1;
   for (const places of portions) {
     if (attempt.isAbandoned) return done(ABANDONED);
@@ -42,13 +44,22 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
     if (refusal !== null || attempt.isAbandoned) return refusal ?? done(ABANDONED);
     const outcome = yield* evaluateJob(attempt, plan, job);
     assert(outcome.kind === "results", "independent operations have no condition and no limit");
-    for (const [i, place] of places.entries()) results[place] = outcome.results[i]!;
+    for (const [i, place] of places.entries()) {
+      results[place] = outcome.results[i]!;
+      if (results[place].kind === "ok") continue;
+      const { part, position } = plan.find(bucket.name, operations[i]!.key)!;
+      const found = plan.parts[part]!.found[position]!;
+      if ("expiryMs" in found && found.expiryMs !== 0) expiries.set(place, found.expiryMs);
+    }
     const failure = yield* attempt.stage(parts);
     if (failure !== null) return failure;
     for (const part of parts) part.keys.length = part.found.length = 0;
     yield (resume) => attempt.node.later(resume);
   }
   if (attempt.isAbandoned) return done(ABANDONED);
+  for (const [place, expiryMs] of expiries) {
+    if (expiryMs <= attempt.nowMs) results[place] = attempt.isUnlogged ? NIL : integerResult(0);
+  }
   const result: Result = { kind: "results", results };
   return attempt.isUnlogged ? ((yield* attempt.release()) ?? done(result)) : yield* attempt.decide(result);
 }

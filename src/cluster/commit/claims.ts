@@ -6,7 +6,7 @@ import { compareBytes } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/murmur3.ts";
-import { bytesIn, type ByteRange, CommandType } from "../../record/command-format.ts";
+import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
 import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/commit-format.ts";
 import { encodedKeys } from "../../record/transaction-format.ts";
 import { CallType } from "../call-type.ts";
@@ -68,7 +68,7 @@ function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
 }
 
 /** An invalid transaction changes nothing. */
-function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
+export function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
   try {
     return encodedKeys(transaction);
   } catch (cause) {

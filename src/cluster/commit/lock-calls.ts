@@ -2,8 +2,9 @@
  * The leader calls about locks. A *hold* is a shared lock in the leader's memory, for a transaction that only reads. It is lost
  * with the leadership, and its release tells whether it has lasted.
  *
- *   hold        body: a lock (record/commit-format.ts). Result: a LockAnswer. Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and
- *               the coordinator reads them one by one. Otherwise a sole part ends by itself
+ *   hold        body: a lock (record/commit-format.ts). Result: a LockAnswer with a time at which the hold stood.
+ *               Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one. Otherwise a sole
+ *               part ends by itself
  *   release     body: the lock without keys. Result: an integer if the hold has lasted, else nil or an error
  *   listLocks   Result: bytes (lock-report-format.ts)
  *
@@ -11,7 +12,7 @@
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
-import { ZERO_STAMP } from "../../core/stamp.ts";
+import { firstStampAt } from "../../core/stamp-order.ts";
 import { commitKey, decodeLock, type Lock, lockAnswerResult, Manner, Wanted } from "../../record/commit-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import { CallType } from "../call-type.ts";
@@ -57,8 +58,9 @@ function hold({ group, body, answer }: ArrivedCall): void {
   locks.current().add(commitKey(lock.stream, lock.part), body, "hold", lock);
   locks.any = true;
   const reads = new ReadResults(lock.keys.length, ANSWER_BYTES_MAX, (found) => {
+    const stamp = firstStampAt(admission.readingMs());
     const isLost = lock.manner === Manner.sole && !found.includes(TOO_MUCH_READ) && !endHold(group, lock);
-    answer(isLost ? NIL : lockAnswerResult({ stamp: ZERO_STAMP, epoch: 0, found }));
+    answer(isLost ? NIL : lockAnswerResult({ stamp, epoch: 0, found }));
   });
   // Otherwise the release confirms the leader.
   const proof = lock.manner === Manner.sole ? "round" : "index";

@@ -26,6 +26,8 @@ export interface HeldLock extends Aging {
   state: "hold" | "proposed" | "applied";
   /** Its last command is proposed. Later commands follow that in the log, but reads still have to wait. */
   isEnding: boolean;
+  /** Its transaction does not take effect before this time. 0 for a lock of an earlier leader. */
+  sinceMs: number;
 }
 
 export interface KeptDecision extends Aging {
@@ -52,7 +54,7 @@ export class LockTable {
     const isLong = decoded.keys.length > DECODED_KEYS_MAX;
     const lock = isLong ? compactLock(decoded, value) : decoded;
     const claim = isLong ? compactClaim(lockClaim(decoded), lock) : lockClaim(decoded);
-    const held = { claim, lock, writtenBuckets, state, isEnding: false, seenMs: null, isRecovering: false };
+    const held = { claim, lock, writtenBuckets, state, isEnding: false, sinceMs: 0, seenMs: null, isRecovering: false };
     this.#remove(name);
     this.#locks.set(name, held);
     this.held.add(held);

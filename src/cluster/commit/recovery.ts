@@ -11,16 +11,22 @@
 import { CommandType } from "../../record/command-format.ts";
 import { decodeDecision, encodeReference } from "../../record/commit-format.ts";
 import type { Dispatcher } from "../dispatcher.ts";
+import type { Features } from "../features.ts";
 import type { GroupState } from "../group-state.ts";
 import type { Aging, HeldLock, KeptDecision } from "./lock-table.ts";
-import { abortOf, deliver, finishesOf, resolve, runSteps, stepCommand, type Steps } from "./steps.ts";
+import { abortOf, deliver, finishesOf, resolve, runSteps, type Steps, stepCommand } from "./steps.ts";
 
 /** A decision is repeated after this time: a finish never does harm. */
 const DECISION_MS = 500;
 /** The pause after a recovery that did not succeed. */
 const RETRY_MS = 250;
 
-export function recoverCommits({ shard, locks }: GroupState, dispatcher: Dispatcher, nowMs: number): void {
+export function recoverCommits(
+  { shard, locks }: GroupState,
+  dispatcher: Dispatcher,
+  features: Features,
+  nowMs: number,
+): void {
   const table = locks.current();
   for (const held of table.held.owners) {
     if (!takeIfDue(held, held.lock.leaseMs, nowMs)) continue;
@@ -30,7 +36,7 @@ export function recoverCommits({ shard, locks }: GroupState, dispatcher: Dispatc
     } else runSteps(dispatcher, recoverLock(shard, held));
   }
   for (const kept of table.decisions.values()) {
-    if (takeIfDue(kept, DECISION_MS, nowMs)) runSteps(dispatcher, completeDecision(shard, kept));
+    if (takeIfDue(kept, DECISION_MS, nowMs)) runSteps(dispatcher, completeDecision(shard, kept, features));
   }
 }
 
@@ -50,9 +56,9 @@ function* recoverLock(shard: number, held: HeldLock): Steps<void> {
   held.isRecovering = false;
 }
 
-function* completeDecision(shard: number, kept: KeptDecision): Steps<void> {
+function* completeDecision(shard: number, kept: KeptDecision, features: Features): Steps<void> {
   const decision = decodeDecision(kept.record);
-  const isFinished = yield* deliver(finishesOf(decision, decision.stamp));
+  const isFinished = yield* deliver(finishesOf(decision, decision.stamp, features));
   if (isFinished)
     yield [
       { shard, work: stepCommand(CommandType.forgetCommit, decision.stream, 0, encodeReference(decision.sequence)) },

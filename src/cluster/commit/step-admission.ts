@@ -64,13 +64,13 @@ export class StepAdmission {
         addedBytes === 0 ? null : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount });
       if (full !== null) return full;
     }
-    locks.current().add(recordKey, value, "proposed", lock);
+    locks.current().add(recordKey, value, "proposed", lock).sinceMs = this.#group.newestStampMs;
     locks.any = true;
     return null;
   }
 
   #end(held: HeldLock, { stamp, writes }: Omit<Finish, "sequence">): void {
-    // A decision must be newer than its locks, and the next write of a key newer than the decision.
+    // The next write of a key must be newer than the transaction.
     if (stamp !== null) this.#clock.observe(stamp.high, stamp.low);
     this.#endWatches(held, writes);
     held.isEnding = true;

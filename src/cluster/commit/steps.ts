@@ -4,10 +4,18 @@
  */
 import type { Stamp } from "../../core/stamp.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import { type AttemptId, commitKey, type Decision, encodeFinish, encodeReference } from "../../record/commit-format.ts";
+import {
+  type AttemptId,
+  commitKey,
+  type Decision,
+  encodeFinish,
+  encodeReference,
+  MODIFIER_AT_LOCKS,
+} from "../../record/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../coordinator.ts";
 import type { Dispatcher } from "../dispatcher.ts";
+import { Feature, type Features } from "../features.ts";
 import type { ConnectionOrdering, Work } from "../operation.ts";
 import { Write } from "../write.ts";
 import { ReadResults } from "./read-results.ts";
@@ -74,11 +82,21 @@ export function abortOf(shard: number, { stream, sequence }: AttemptId, part: nu
 }
 
 /** For all parts but the first, which the decision has written. */
-export function finishesOf({ stream, sequence, parts }: Decision, stamp: Stamp): readonly ShardWork[] {
-  return parts.slice(1).map(({ shard, writes }, i) => ({
-    shard,
-    work: stepCommand(CommandType.finishPart, stream, i + 1, encodeFinish({ sequence, stamp, writes })),
-  }));
+export function finishesOf(
+  { stream, sequence, parts }: Decision,
+  stamp: Stamp,
+  features: Features,
+): readonly ShardWork[] {
+  return parts.slice(1).map(({ shard, writes }, i) => {
+    const work = stepCommand(CommandType.finishPart, stream, i + 1, encodeFinish({ sequence, stamp, writes }));
+    work.modifiers = commitModifiers(features);
+    return { shard, work };
+  });
+}
+
+/** Of a decision and its finishes. */
+export function commitModifiers(features: Features): number {
+  return features.isAgreed(Feature.commitAtLocks) ? MODIFIER_AT_LOCKS : 0;
 }
 
 /** Sends requests that may be repeated. True if all have succeeded. */

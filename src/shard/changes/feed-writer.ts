@@ -19,9 +19,10 @@ import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { feedBucket } from "../../core/ids.ts";
 import { murmur3 } from "../../core/murmur3.ts";
-import { compareStamps } from "../../core/stamp.ts";
+import { compareStamps, stampMilliseconds } from "../../core/stamp.ts";
 import type { BucketSettings } from "../../record/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
+import { isAtLocks } from "../../record/commit-format.ts";
 import {
   type Change,
   ChangePart,
@@ -168,33 +169,40 @@ export class FeedWriter {
 
   /** The expiry of the key's last value, if that is not recorded yet, and the write itself. */
   #changesOf(bucket: number, setting: BucketSettings, touched: TouchedKey): Change[] {
-    const { store, nowMs } = this.#context;
+    const { store, command, nowMs } = this.#context;
     const { key, version } = touched;
-    if (version === null) return this.#expiryOf(bucket, setting, touched);
-    const isFound = store.find(bucket, key, 0, key.length, version.keyHash);
-    const previous = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#context.presentValue() : null;
+    const { stampHigh, stampLow } = version ?? command;
+    const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
+    let previous = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#context.presentValue() : null;
     touched.mayHaveTimer = previous === null || store.expiryMs !== 0;
-    const changes = previous === null ? this.#expiryOf(bucket, setting, touched) : [];
-    const { stampHigh, stampLow, expiryMs } = version;
-    const value = version.kind === VersionKind.tombstone ? null : version.valueBytes;
-    if (value === null && previous === null) return changes;
+    const expired = previous === null ? this.#expiredValue(bucket, setting, touched) : null;
+    const changes: Change[] = [];
+    // A two-phase commit takes effect before it is applied. A value that has expired in between was replaced in time.
+    if (expired !== null && isAtLocks(command) && expired.expiryMs > stampMilliseconds(stampHigh, stampLow)) {
+      previous = expired.previous;
+    } else if (expired !== null) {
+      changes.push({ type: "expire", isApart: false, stampHigh, stampLow, key, value: null, ...expired });
+    }
+    const value = version === null || version.kind === VersionKind.tombstone ? null : version.valueBytes;
+    if (version === null || (value === null && previous === null)) return changes;
     const type = value === null ? "delete" : "put";
-    changes.push({ type, isApart: false, stampHigh, stampLow, expiryMs, key, value, previous });
+    changes.push({ type, isApart: false, stampHigh, stampLow, expiryMs: version.expiryMs, key, value, previous });
     return changes;
   }
 
-  #expiryOf(bucket: number, { changesSince: since }: BucketSettings, touched: TouchedKey): Change[] {
-    const { store, command, nowMs } = this.#context;
-    const { key, version } = touched;
-    const timer = findInFeed(store, bucket, timerKey(key), nowMs);
+  /** The key's last value, if it has expired and its timer still keeps it. */
+  #expiredValue(
+    bucket: number,
+    { changesSince: since }: BucketSettings,
+    touched: TouchedKey,
+  ): Pick<Change, "expiryMs" | "previous"> | null {
+    const { store, nowMs } = this.#context;
+    const timer = findInFeed(store, bucket, timerKey(touched.key), nowMs);
     touched.mayHaveTimer = timer !== null;
     // The key of an older timer may have been written while the feed was off.
-    if (timer === null || compareStamps(store.stampHigh, store.stampLow, since.high, since.low) < 0) return [];
+    if (timer === null || compareStamps(store.stampHigh, store.stampLow, since.high, since.low) < 0) return null;
     const expiryMs = timer.u64();
-    if (expiryMs > nowMs) return [];
-    const { stampHigh, stampLow } = version ?? command;
-    const previous = timer.raw(timer.remaining).slice();
-    return [{ type: "expire", isApart: false, stampHigh, stampLow, expiryMs, key, value: null, previous }];
+    return expiryMs > nowMs ? null : { expiryMs, previous: timer.raw(timer.remaining).slice() };
   }
 
   /** The timer itself is written last, because a replay finds the old entry of the order through it. */

@@ -6,6 +6,7 @@ import type { NewVersion } from "../../bridge/new-version.ts";
 import { ByteWriter } from "../../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
 import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
 import { type FeedFilter, passes } from "../../record/feed-filter-format.ts";
 import {
@@ -62,7 +63,9 @@ export class Tap implements WriteObserver {
   }
 
   written(version: NewVersion, previous: PreviousVersion | EnvelopeError | null): void {
-    const { command, nowMs } = this.#context;
+    const { command } = this.#context;
+    // The version of a two-phase commit is older than the command that writes it.
+    const nowMs = stampMilliseconds(version.stampHigh, version.stampLow);
     this.schedule?.written(version, nowMs);
     const event = eventOf(version);
     const wasPresent =

@@ -2,11 +2,13 @@
 import type { LockedWork } from "../../cluster/commit/job.ts";
 import { ReadResults } from "../../cluster/commit/read-results.ts";
 import type { Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
+import type { Moment, Moments } from "../../cluster/moments/moments.ts";
 import { Write, type WriteOptions } from "../../cluster/write.ts";
-import { text, utf8 } from "../../core/bytes.ts";
+import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/backup-row-format.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
-import { ZERO_STAMP } from "../../core/stamp.ts";
+import type { Stamp } from "../../core/stamp.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
@@ -30,6 +32,7 @@ const ALL_ACCOUNTS = {
   entriesMax: ACCOUNT_COUNT,
   bytesMax: 1 << 20,
 };
+const BACKUP_PAGE_BYTES = 16 * 1024;
 const ONCE_TRIES = 4;
 const SESSION_MS = 600_000;
 
@@ -50,6 +53,7 @@ export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
   transferOnce,
   transferIfUnchanged,
   transferLocked,
+  transferInteractively,
   transferByScripts,
   takeRoundByScript,
   postAlone,
@@ -57,6 +61,7 @@ export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
   readAccount,
   audit,
   scanMoment,
+  backUp,
   takeRound,
   takeRound,
   report,
@@ -107,6 +112,31 @@ function* transferLocked(desk: Desk): Errand {
     run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
   };
   noteOutcome(desk, id, yield (coordinator, ordering, waiter) => coordinator.transactLocked(ordering, work, waiter, 0));
+}
+
+/** Reads all accounts in an interactive transaction, by key or as a range, and then makes a transfer in it. */
+function* transferInteractively(desk: Desk): Errand {
+  const { books, random } = desk;
+  const { id, operations } = newTransfer(desk);
+  const places = Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account));
+  const reads = places.map((place) => ({ kind: "read", ...place, metadataOnly: false }) as const);
+  const askedAt = books.now();
+  const result = yield ({ interactive }, _, waiter) => {
+    const transaction = interactive.begin({ timeoutMs: MOMENT_MS, owner: "", mayLock: () => true });
+    const journals: string[] = [];
+    transaction.start(() => undefined);
+    if (random.chance(0.3)) transaction.range(BUCKETS[0], { ...ALL_ACCOUNTS, limit: 0 }, () => undefined);
+    for (const part of [reads.slice(0, 3), reads.slice(3)]) {
+      transaction.execute(BUCKETS[0], [{ conditions: [], operations: part }], 1 << 20, (groups) => {
+        const [found] = groups.kind === "results" ? groups.results : [];
+        if (found?.kind === "results") journals.push(...found.results.map(textOf));
+        if (journals.length === ACCOUNT_COUNT) books.checkTotal(journals, askedAt, "an interactive transaction");
+      });
+    }
+    transaction.execute(BUCKETS[0], [{ conditions: [], operations }], 1 << 20, () => undefined);
+    transaction.commit(undefined, (outcome) => waiter.resolve(0, outcome));
+  };
+  noteOutcome(desk, id, result);
 }
 
 /** Pipelines up to two transfers and an audit, which must show them. */
@@ -186,13 +216,8 @@ export function* audit({ books }: Desk): Errand<boolean> {
 /** Takes a moment, and scans all accounts as of it through another node. */
 function* scanMoment({ books }: Desk): Errand {
   const askedAt = books.now();
-  let stamp = ZERO_STAMP;
-  const taken = yield ({ moments }, _, waiter) =>
-    moments.take({ leaseMs: MOMENT_MS }, (moment) => {
-      if (!("kind" in moment)) stamp = moment.stamp;
-      waiter.resolve(0, "kind" in moment ? moment : OK);
-    });
-  if (taken.kind === "error") return;
+  const stamp = (yield* takeMoment({ leaseMs: MOMENT_MS }))?.stamp;
+  if (stamp === undefined) return;
   const journals = new Map<string, string>();
   const scanned = yield ({ moments, shardCount }, _, waiter) => {
     const pages = new ReadResults(BUCKETS.length * shardCount, 0, (all) =>
@@ -207,11 +232,62 @@ function* scanMoment({ books }: Desk): Errand {
         moments.at(stamp).scan({ name }, shard, ALL_ACCOUNTS, { resolve }, i * shardCount + shard);
   };
   if (scanned.kind === "error") return;
-  books.checkTotal(
-    Array.from({ length: ACCOUNT_COUNT }, (_, account) => journals.get(text(placeOf(account).key)) ?? ""),
-    askedAt,
-    "a snapshot",
-  );
+  books.checkTotal(accountsIn(journals), askedAt, "a snapshot");
+}
+
+/** Takes a whole backup of the accounts and then an incremental one. Each must restore a total of zero. */
+function* backUp({ books }: Desk): Errand {
+  const journals = new Map<string, string>();
+  const pins: Moment[] = [];
+  for (const how of ["a backup", "an incremental backup"]) {
+    const askedAt = books.now();
+    const since = pins.at(-1)?.stamp ?? null;
+    const pin = yield* takeMoment({ leaseMs: MOMENT_MS, isDurable: true });
+    if (pin === null) break;
+    pins.push(pin);
+    const rows = yield* backupRows(pin.stamp, since);
+    if (rows === null) break;
+    // The versions of a key come newest first.
+    for (const { key, value } of rows.toReversed()) journals.set(text(key), text(value ?? EMPTY_BYTES));
+    books.checkTotal(accountsIn(journals), askedAt, how);
+  }
+  for (const pin of pins) yield ({ moments }, _, waiter) => moments.release(pin, (result) => waiter.resolve(0, result));
+}
+
+/** Of both buckets; null after an error. */
+function* backupRows(stamp: Stamp, since: Stamp | null): Errand<Row[] | null> {
+  const rows: Row[] = [];
+  let shardCount = 1;
+  for (const name of BUCKETS) {
+    for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
+      const read = { type: "backup", stamp, since, place, bytesMax: BACKUP_PAGE_BYTES } as const;
+      const result: Result = yield (coordinator, _, waiter) => {
+        shardCount = coordinator.shardCount;
+        coordinator.backups.read(shard, { ...read, bucket: coordinator.bucket(name).id }, (page) =>
+          waiter.resolve(0, page),
+        );
+      };
+      if (result.kind !== "bytes") return null;
+      const page = decodePage(result.bytes);
+      rows.push(...decodeRows(page.rows, "a page of a backup"));
+      place = page.next;
+    }
+  }
+  return rows;
+}
+
+function* takeMoment(terms: Parameters<Moments["take"]>[0]): Errand<Moment | null> {
+  const taken: Moment[] = [];
+  yield ({ moments }, _, waiter) =>
+    moments.take(terms, (moment) => {
+      if (!("kind" in moment)) taken.push(moment);
+      waiter.resolve(0, OK);
+    });
+  return taken[0] ?? null;
+}
+
+function accountsIn(journals: ReadonlyMap<string, string>): string[] {
+  return Array.from({ length: ACCOUNT_COUNT }, (_, account) => journals.get(text(placeOf(account).key)) ?? "");
 }
 
 /** Writes one of two keys if neither exists, by conditions on the keys or on their range. */

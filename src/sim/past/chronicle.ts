@@ -8,20 +8,18 @@
  *   - a read at the present time gives the same when it is repeated
  *   - the versions of a key have no gaps
  */
-import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Moment, PastView } from "../../cluster/moments/moments.ts";
 import { worstOf } from "../../cluster/moments/pin-commands.ts";
 import { Write } from "../../cluster/write.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
 import type { Random } from "../../core/random.ts";
-import { firstStampAt, laterStamp, stampNumber } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
+import { firstStampAt, laterStamp, stampNumber } from "../../core/stamp-order.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
-
-/** Yields requests, and gets their results. */
-export type Task<Outcome = void> = Generator<(node: Coordinator, waiter: Waiter) => void, Outcome, Result>;
+import type { Task, Tasks } from "../tasks.ts";
 
 const PLAIN = { name: "12" };
 const KEPT = { name: "13" };
@@ -46,18 +44,22 @@ interface Seen {
 }
 
 export class Chronicle {
-  readonly violations: string[] = [];
-  isClosing = false;
+  readonly #tasks: Tasks;
   readonly #random: Random;
   #doneCount = 0;
   readonly #seen: Seen[] = [];
 
-  constructor(random: Random) {
-    this.#random = random;
+  constructor(tasks: Tasks) {
+    this.#tasks = tasks;
+    this.#random = tasks.random;
   }
 
-  *write(): Task {
-    while (!this.isClosing) {
+  tasks(): readonly Task[] {
+    return [this.#write(), this.#read(), this.#read()];
+  }
+
+  *#write(): Task {
+    while (!this.#tasks.isClosing) {
       const { bucket, key } = KEYS[this.#doneCount % KEYS.length]!;
       const bit = rangeOf(encodeBit(Math.floor(this.#doneCount / KEYS.length), 1));
       const write = new Write().set(CommandType.setBit, rangeOf(key), bit);
@@ -67,11 +69,11 @@ export class Chronicle {
   }
 
   /** After the last fault it must get a moment, and reads its first one again. */
-  *read(): Task {
+  *#read(): Task {
     while ((yield (node, waiter) => node.alterBucket(KEPT.name, { historyMs: LONG_MS }, waiter, 0)).kind === "error");
     let first: Seen | null = null;
     for (let isLast = false; !isLast; ) {
-      const mayEnd = this.isClosing;
+      const mayEnd = this.#tasks.isClosing;
       const seen = yield* this.#take();
       if (seen === null) continue;
       isLast = mayEnd;
@@ -156,7 +158,7 @@ export class Chronicle {
     this.#mustBeKept(result);
     const counts = result.kind === "entries" ? result.entries.map(({ value }) => bitCount(value)) : [];
     const hasGap = counts.some((count, i) => i > 0 && count !== counts[i - 1] && count + 1 !== counts[i - 1]);
-    if (hasGap) this.violations.push(`the versions of a key have a gap: ${counts}`);
+    if (hasGap) this.#tasks.violations.push(`the versions of a key have a gap: ${counts}`);
   }
 
   /** The steps that each of these keys shows; null after an error. */
@@ -177,11 +179,11 @@ export class Chronicle {
 
   #mustBeKept(result: Result): void {
     if (result.kind === "error" && result.code === "HISTORY_GONE")
-      this.violations.push(`a kept moment is gone: ${result.message}`);
+      this.#tasks.violations.push(`a kept moment is gone: ${result.message}`);
   }
 
   #wrong(stamp: Stamp, what: string): void {
-    this.violations.push(`the moment ${stampNumber(stamp)} ${what}`);
+    this.#tasks.violations.push(`the moment ${stampNumber(stamp)} ${what}`);
   }
 }
 
