@@ -16,7 +16,7 @@ import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../record/comm
 import { endsCommit, isCommitStep } from "../record/commit-format.ts";
 import { errorResult, integerResult, type Result } from "../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "./apply-load.ts";
-import { BucketUsage, type UsageGroup } from "./bucket-usage.ts";
+import { type Amount, BucketUsage, type UsageGroup } from "./bucket-usage.ts";
 import { StepAdmission } from "./commit/step-admission.ts";
 import type { Waiter } from "./coordinator.ts";
 import { FENCED } from "./fence-set.ts";
@@ -71,11 +71,12 @@ export class Admission implements UsageGroup {
   }
 
   /**
-   * Whether a write has to wait because applying it copies long values, which would delay everything behind it. Ask directly
-   * before each write, which then counts what it copies.
+   * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or because
+   * its quota cannot be judged yet. Ask directly before each write, which then counts what it copies.
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
+    if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
     this.#isWeighed = mayBeHeavy(work);
     const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
@@ -150,6 +151,15 @@ export class Admission implements UsageGroup {
     return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
   }
 
+  /** An operation is queued. What its quota will need is read now, together with that of the operations before it. */
+  foresee(work: Work): void {
+    if (work.kind === "write" && this.#usage.hasQuotas) this.#usage.mustWait(work);
+  }
+
+  lockedGrowth(bucket: number): Amount {
+    return this.#commitSteps.lockedGrowth(bucket);
+  }
+
   /** Answers an integer once a majority has confirmed that this node leads at the time of this call, or else an error. */
   confirm(answer: (result: Result) => void): void {
     const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
@@ -188,6 +198,11 @@ export class Admission implements UsageGroup {
     this.#load.forget();
     this.#group.locks.forgetProposed();
     this.#transactionIndex = 0;
+  }
+
+  #awaitsQuota(write: Write): boolean {
+    const isLock = write.type === CommandType.lockPart && write.bucket === SYSTEM_BUCKET;
+    return isLock ? this.#commitSteps.awaitsCount(write) : this.#usage.mustWait(write);
   }
 
   /** Why an operation on this bucket is not executed; `write` is null for a read. An admitted write counts towards its quota. */

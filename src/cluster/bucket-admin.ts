@@ -6,6 +6,7 @@
 import { encode } from "@msgpack/msgpack";
 import { type BucketKeeps, keepFields } from "../core/bucket-keeps.ts";
 import { text, utf8 } from "../core/bytes.ts";
+import type { Clock } from "../env/clock.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import { encodeRetirement, type Retirement } from "../record/retirement-format.ts";
@@ -28,6 +29,8 @@ export interface SystemAccess {
 }
 
 const CATALOG_SHARD = 0;
+const FOLLOW_PAUSE_FACTOR = 50;
+const FOLLOW_PAUSE_MS_MAX = 10_000;
 
 const UNFINISHED: Result = errorResult(
   "UNKNOWN_OUTCOME",
@@ -50,6 +53,7 @@ export class BucketAdmin {
   readonly #fencing = new Map<number, ((fenced: Fenced) => void)[]>();
   /** The buckets that are being emptied, by name. */
   readonly #renewals = new Map<string, SharedRun<Result>>();
+  #nextFollowMs = 0;
   readonly #pendingIds: SharedRun<readonly number[] | Result>;
 
   constructor(catalog: Catalog, access: SystemAccess) {
@@ -142,6 +146,20 @@ export class BucketAdmin {
           if (waiting === 0) done(failure ?? OK);
         });
       }
+    });
+  }
+
+  /**
+   * Called regularly on a node without a replica of the catalog. Its shards' quotas and its clients' transactions need the settings
+   * of buckets that no client of this node has named. Many buckets take long to read, so they are read less often.
+   */
+  follow(clock: Pick<Clock, "monotonicMs">): void {
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextFollowMs) return;
+    this.#nextFollowMs = Number.POSITIVE_INFINITY;
+    this.refresh((result) => {
+      const durationMs = result.kind === "error" ? 0 : clock.monotonicMs() - beganMs;
+      this.#nextFollowMs = clock.monotonicMs() + Math.min(FOLLOW_PAUSE_FACTOR * durationMs, FOLLOW_PAUSE_MS_MAX);
     });
   }
 

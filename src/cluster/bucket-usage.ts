@@ -5,13 +5,14 @@
  *   counted   the result of an iteration over the bucket, a page at a time, with pauses
  *   since     everything written since that iteration began, counted as growth (write-growth.ts), without deletions
  *
- * The sum is never below the real size, except for values that a transaction copies, whose size is unknown here. The bucket is
- * counted again when half of the distance to the limit may have been used, with every copy taken for the longest value. At the
- * limit, writes are refused until a count has found less. So overwriting a key again and again does not use up the quota, and a
- * bucket may exceed it by the writes during a count and by one value. A new leader refuses nothing until it has counted.
+ * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The bucket is
+ * counted again when half of the distance to the limit may have been used. At the limit, writes are refused until a count has found
+ * less, so overwriting a key again and again does not use up the quota. Writes wait briefly for a leader's first count. If that
+ * takes longer, they are judged by the part that it has found so far.
  *
  * The quota applies to the whole bucket. With several shards each may hold an equal part and a quarter more, because keys are not
- * spread evenly.
+ * spread evenly. A write that begins below the limit is still refused if it would end above that quarter, unless it gets there
+ * from below the equal part with a single value.
  *
  * Values longer than the limit in the shard's log are refused here too. Main thread only.
  */
@@ -20,8 +21,9 @@ import type { Clock } from "../env/clock.ts";
 import { type Command, CommandType } from "../record/command-format.ts";
 import { errorResult, type Result } from "../record/result.ts";
 import type { BucketQuota, Waiter } from "./coordinator.ts";
+import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
 import type { ShardLimits } from "./log-limits.ts";
-import { WriteGrowth } from "./write-growth.ts";
+import { type Growth, WriteGrowth } from "./write-growth.ts";
 
 const PAGE_KEYS = 512;
 const PAGE_BYTES_MAX = 256 * 1024;
@@ -29,7 +31,9 @@ const PAGE_PAUSE_MS = 1;
 /** The shortest time between two counts of a bucket; also at least this many times the duration of the last one. */
 const PAUSE_MS = 1_000;
 const PAUSE_FACTOR = 4;
+const FIRST_COUNT_WAIT_MS = 250;
 const SLACK = 1.25;
+const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
 const SWEEP_COUNT_MIN = 64;
 const FULL: Result = errorResult("QUOTA_EXCEEDED", "the bucket has used up its quota; delete something, or raise it");
 
@@ -49,30 +53,28 @@ export interface QuotaSource {
   quotaOf(bucket: number): BucketQuota | null;
 }
 
+/** Of keys and values. */
+export interface Amount {
+  byteCount: number;
+  keyCount: number;
+}
+
 interface Usage {
   /** The term of the count: a node that leads again counts again. */
   readonly term: number;
-  /** −1: unknown. */
-  countedBytes: number;
-  countedKeys: number;
+  /** Until the first count is complete: what it has found so far. */
+  counted: Amount;
+  isCounted: boolean;
   /** Written since the last complete count began. */
-  sinceBytes: number;
-  sinceKeys: number;
-  sinceCopies: number;
+  since: Amount;
   /** Written since the current count began. */
-  underwayBytes: number;
-  underwayKeys: number;
-  underwayCopies: number;
+  underway: Amount;
   isCounting: boolean;
   /** The earliest time of the next count. */
   pauseUntilMs: number;
-}
-
-/** Share of the quota; 1: all of it. */
-interface Fullness {
-  readonly counted: number;
-  readonly now: number;
-  readonly most: number;
+  /** Writes wait for the first count until then. */
+  readonly patienceEndMs: number;
+  readonly lengths: KeyLengths;
 }
 
 export interface UsageLimits {
@@ -86,13 +88,17 @@ export interface UsageGroup {
   readonly term: number;
   /** Reads after all writes so far. False if this node does not accept operations. */
   readLatest(request: ReadRequest, waiter: Waiter): boolean;
+  /** What the transactions that hold locks now may still add to a bucket. */
+  lockedGrowth(bucket: number): Amount;
 }
 
 export class BucketUsage {
   readonly #group: UsageGroup;
   readonly #quotas: QuotaSource;
   readonly #clock: Clock;
-  readonly #partOfShard: number;
+  readonly #shardCount: number;
+  /** The limit of this shard, in equal parts. */
+  readonly #partsMax: number;
   readonly #limits: ShardLimits;
   readonly #growth = new WriteGrowth();
   readonly #usages = new Map<number, Usage>();
@@ -103,58 +109,102 @@ export class BucketUsage {
     this.#group = group;
     this.#quotas = quotas;
     this.#clock = clock;
-    this.#partOfShard = shardCount === 1 ? 1 : SLACK / shardCount;
+    this.#shardCount = shardCount;
+    this.#partsMax = shardCount === 1 ? 1 : SLACK;
     this.#limits = limits;
+  }
+
+  get hasQuotas(): boolean {
+    return this.#quotas.hasQuotas;
+  }
+
+  /** Whether a write has to wait, because the size of its bucket or of its keys is being found out. */
+  mustWait(command: Command): boolean {
+    const quota = this.#quotas.quotaOf(command.bucket);
+    if (quota === null || !this.#growth.of(command).isAny) return false;
+    const usage = this.#usageOf(command.bucket);
+    if (this.#isFull(usage, quota)) return false;
+    const hasCopies = this.#growth.copyCount > 0 && quota.bytes > 0;
+    const lacksSources = hasCopies && !usage.lengths.hasAll(command, false);
+    if (this.awaitsCount(command.bucket) || lacksSources) return true;
+    const growth = hasCopies ? usage.lengths.growthOf(command, false).gross : this.#growth;
+    return this.#overshoots(usage, quota, growth) && !usage.lengths.hasAll(command, true);
+  }
+
+  /** Whether writes to the bucket wait for its first count. */
+  awaitsCount(bucket: number): boolean {
+    const usage = this.#quotas.quotaOf(bucket) === null ? null : this.#usageOf(bucket);
+    if (usage === null || usage.isCounted) return false;
+    this.#count(bucket, usage);
+    return this.#clock.monotonicMs() < usage.patienceEndMs;
   }
 
   /** The error with which a write to the bucket is refused; null if it is accepted, and then counted. */
   refusal(command: Command): Result | null {
     const { type, bucket, value } = command;
     if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
-    if (!this.#quotas.hasQuotas) return null;
-    if (this.#quotas.quotaOf(bucket) === null) return null;
-    const growth = this.#growth.of(command);
-    return growth.isAny ? this.growthRefusal(bucket, growth) : null;
+    const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
+    if (quota === null || !this.#growth.of(command).isAny) return null;
+    const growth = this.#growth;
+    const { lengths } = this.#usageOf(bucket);
+    if (!lengths.sweep() && growth.copyCount === 0) return this.#admit(bucket, quota, { gross: growth, net: growth });
+    const refusal = this.#admit(bucket, quota, lengths.growthOf(command, false));
+    if (refusal === null) lengths.growthOf(command, true);
+    return refusal;
   }
 
-  /** The same for a known growth. */
-  growthRefusal(bucket: number, growth: Pick<WriteGrowth, "byteCount" | "keyCount" | "copyCount">): Result | null {
+  /** The same for a key that a transaction over several shards locks, and to which it adds at most so many bytes. */
+  lockRefusal(bucket: number, key: Uint8Array, byteCount: number): Result | null {
     const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
     if (quota === null) return null;
+    const growth = { byteCount, keyCount: 1, largestBytes: byteCount };
+    this.#usageOf(bucket).lengths.lengthen(key, byteCount);
+    return this.#admit(bucket, quota, { gross: growth, net: growth });
+  }
+
+  #admit(bucket: number, quota: BucketQuota, { gross, net }: SizedGrowth): Result | null {
     const usage = this.#usageOf(bucket);
-    const fullness = this.#fullness(usage, quota);
-    if (usage.countedBytes < 0 || fullness.most >= (1 + fullness.counted) / 2) this.#count(bucket, usage);
-    if (usage.countedBytes >= 0 && fullness.now >= 1) return FULL;
-    usage.sinceBytes += growth.byteCount;
-    usage.sinceKeys += growth.keyCount;
-    usage.sinceCopies += growth.copyCount;
-    usage.underwayBytes += growth.byteCount;
-    usage.underwayKeys += growth.keyCount;
-    usage.underwayCopies += growth.copyCount;
+    const isRefused = this.#isFull(usage, quota) || this.#overshoots(usage, quota, net);
+    const halfway = (this.#partsMax + this.#parts(quota, usage.counted, NOTHING)) / 2;
+    if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
+      this.#count(bucket, usage);
+    if (isRefused) return FULL;
+    addTo(usage.since, gross);
+    addTo(usage.underway, gross);
     return null;
   }
 
-  /** The used fraction of this shard's part, of bytes or keys, whichever is more: as counted, now, and at most. */
-  #fullness(usage: Usage, { bytes, keys }: BucketQuota): Fullness {
-    const part = this.#partOfShard;
-    const share = (used: number, limit: number): number => (limit === 0 ? 0 : used / Math.max(1, limit * part));
-    const counted = Math.max(share(usage.countedBytes, bytes), share(usage.countedKeys, keys));
-    const nowBytes = usage.countedBytes + usage.sinceBytes;
-    const now = Math.max(share(nowBytes, bytes), share(usage.countedKeys + usage.sinceKeys, keys));
-    return {
-      counted,
-      now,
-      most: Math.max(now, share(nowBytes + usage.sinceCopies * this.#limits.valueBytesMax, bytes)),
-    };
+  #isFull({ counted, since }: Usage, quota: BucketQuota): boolean {
+    return this.#parts(quota, counted, since) >= this.#partsMax;
+  }
+
+  #overshoots({ counted, since }: Usage, quota: BucketQuota, growth: Growth): boolean {
+    const after = { byteCount: since.byteCount + growth.byteCount, keyCount: since.keyCount + growth.keyCount };
+    if (this.#parts(quota, counted, after) <= SLACK) return false;
+    const beforeLast = { byteCount: after.byteCount - growth.largestBytes, keyCount: after.keyCount - 1 };
+    return this.#parts(quota, counted, beforeLast) >= 1;
+  }
+
+  /** The sum of two amounts, in equal parts of the quota: of bytes or of keys, whichever is more. */
+  #parts({ bytes, keys }: BucketQuota, one: Amount, other: Amount): number {
+    const parts = (used: number, limit: number): number => (limit === 0 ? 0 : (used * this.#shardCount) / limit);
+    return Math.max(parts(one.byteCount + other.byteCount, bytes), parts(one.keyCount + other.keyCount, keys));
   }
 
   #usageOf(bucket: number): Usage {
     const { term } = this.#group;
     let usage = this.#usages.get(bucket);
     if (usage === undefined || usage.term !== term) {
+      const read: LengthReader = (key, done) =>
+        this.#group.readLatest(
+          { type: "get", bucket, key, metadataOnly: true },
+          { resolve: (_, found) => done(found) },
+        );
       usage = {
-        ...{ term, countedBytes: -1, countedKeys: -1, sinceBytes: 0, sinceKeys: 0, sinceCopies: 0 },
-        ...{ underwayBytes: 0, underwayKeys: 0, underwayCopies: 0, isCounting: false, pauseUntilMs: 0 },
+        ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
+        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0 },
+        patienceEndMs: this.#clock.monotonicMs() + FIRST_COUNT_WAIT_MS,
+        lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),
       };
       if (this.#usages.size >= this.#sweepCount) this.#sweep();
       this.#usages.set(bucket, usage);
@@ -172,7 +222,7 @@ export class BucketUsage {
     const startedMs = this.#clock.monotonicMs();
     if (usage.isCounting || startedMs < usage.pauseUntilMs) return;
     usage.isCounting = true;
-    const found = { bytes: 0, keys: 0 };
+    const found = { ...NOTHING };
     const end = (): void => {
       usage.isCounting = false;
       const nowMs = this.#clock.monotonicMs();
@@ -181,38 +231,26 @@ export class BucketUsage {
     const take = (result: Result): void => {
       if (result.kind === "error") return end();
       if (result.kind === "page") {
-        found.bytes += result.byteCount;
-        found.keys += result.matchCount;
+        addTo(found, { byteCount: result.byteCount, keyCount: result.matchCount });
         const { next } = result;
         if (next !== null) {
-          this.#notePartial(bucket, usage, found);
+          // A first count may never catch up with a fast writer.
+          if (!usage.isCounted) usage.counted = found;
           const after = next.slice();
           this.#clock.after(PAGE_PAUSE_MS, () => this.#readPage(bucket, usage.term, after, take, end));
           return;
         }
       }
-      usage.countedBytes = found.bytes;
-      usage.countedKeys = found.keys;
-      usage.sinceBytes = usage.underwayBytes;
-      usage.sinceKeys = usage.underwayKeys;
-      usage.sinceCopies = usage.underwayCopies;
+      usage.counted = found;
+      usage.isCounted = true;
+      usage.since = { ...usage.underway };
       end();
     };
     // Not within the call that writes. The first page waits for all earlier writes.
     this.#clock.soon(() => {
-      usage.underwayBytes = 0;
-      usage.underwayKeys = 0;
-      usage.underwayCopies = 0;
+      usage.underway = this.#group.lockedGrowth(bucket);
       this.#readPage(bucket, usage.term, null, take, end);
     });
-  }
-
-  /** A first count may never catch up with a fast writer, so a part that fills the quota by itself counts at once. */
-  #notePartial(bucket: number, usage: Usage, found: { bytes: number; keys: number }): void {
-    const quota = this.#quotas.quotaOf(bucket);
-    if (quota === null || usage.countedBytes >= 0) return;
-    const partial = { countedBytes: found.bytes, countedKeys: found.keys };
-    if (this.#fullness({ ...usage, ...partial }, quota).counted >= 1) Object.assign(usage, partial);
   }
 
   #readPage(
@@ -227,4 +265,9 @@ export class BucketUsage {
     const waiter = { resolve: (_tag: number, result: Result) => take(result) };
     if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiter)) giveUp();
   }
+}
+
+function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {
+  amount.byteCount += byteCount;
+  amount.keyCount += keyCount;
 }

@@ -8,7 +8,6 @@
 import type { MemtableSet } from "../bridge/memtable-set.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { murmur3 } from "../core/murmur3.ts";
-import { decodeCombinedBits } from "../record/bit-combination-format.ts";
 import {
   answersValue,
   type ByteRange,
@@ -19,7 +18,7 @@ import {
   rangeOf,
 } from "../record/command-format.ts";
 import { transactionIn } from "../record/transaction-format.ts";
-import { WriteGrowth } from "./write-growth.ts";
+import { sourcesOf, WriteGrowth } from "./write-growth.ts";
 import { NO_BYTES } from "./write.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
@@ -87,19 +86,19 @@ export class CopyWeight {
       case CommandType.copy:
         return this.#writes(value, this.#lengthOf(key));
       case CommandType.combineBits:
-        return this.#addCombination(key, value);
+        return this.#addCombination(command);
       default:
         return;
     }
   }
 
-  #addCombination(key: ByteRange, value: ByteRange): void {
+  #addCombination(command: Command): void {
     let longest = 0;
-    for (const source of combinedKeys(value).map(rangeOf)) {
+    for (const source of sourcesOf(command)) {
       this.#reads(source);
       longest = Math.max(longest, this.#lengthOf(source));
     }
-    this.#writes(key, longest);
+    this.#writes(command.key, longest);
   }
 
   #addTransaction(bytes: Uint8Array, depth: number): void {
@@ -149,15 +148,5 @@ export class CopyWeight {
     const [oldest] = this.#known.size >= KNOWN_MAX && !this.#known.has(hash) ? this.#known.keys() : [];
     if (oldest !== undefined) this.#known.delete(oldest);
     this.#known.set(hash, byteCount);
-  }
-}
-
-/** None if the value is invalid: the command changes nothing then. */
-function combinedKeys({ bytes, start, end }: ByteRange): readonly Uint8Array[] {
-  try {
-    return decodeCombinedBits(bytes.subarray(start, end)).keys;
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return [];
-    throw cause;
   }
 }

@@ -137,6 +137,7 @@ export class ForwardServer {
     const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
     this.#waiting.push({ ...taken, operation: { ...operation, work } });
     this.#waitingBytes += workBytes(work);
+    this.#group.admission?.foresee(work);
   }
 
   /** Executes or refuses an operation; false if it has to wait. */

@@ -167,8 +167,9 @@ export class Lane {
 
   #carryOut(operation: Operation): void {
     const isHeld = this.heavyWrites.has(operation.ordering) || this.#isTooHeavy(operation);
-    if (isHeld) this.heavyWrites.add(operation);
-    else this.#execute(operation);
+    if (!isHeld) return this.#execute(operation);
+    this.group.admission?.foresee(operation.work);
+    this.heavyWrites.add(operation);
   }
 
   #execute(operation: Operation): void {

@@ -52,6 +52,7 @@ export class Ticks {
     health.lookAtRoom();
     this.#node.changes.tick(nowMs);
     if (this.#isDue(GOSSIP_MS)) health.round();
+    if (this.#isDue(GOSSIP_MS)) this.#followCatalog();
     const next = this.#isDue(BALANCE_MS) ? health.nextHandOver : null;
     if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);
     // No node can join until the first members are in the catalog.
@@ -76,6 +77,13 @@ export class Ticks {
     group.reconcile(this.#aims.of(group.shard), this.#neighbours);
     group.succession?.relieve(this.#isWell);
     if (isBeat) group.beat();
+  }
+
+  /** A replica that was removed may never hear of that, so the leader's report decides. */
+  #followCatalog(): void {
+    const { health, identity, environment } = this.#node;
+    const { voters } = health.configurationOf(0);
+    if (voters.length > 0 && !voters.includes(identity.nodeId)) this.#dispatcher.buckets.follow(environment.clock);
   }
 
   #tendCatalog(): void {

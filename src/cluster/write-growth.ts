@@ -1,10 +1,18 @@
 /**
  * The upper bound of what a write adds to its bucket, computed from the command alone, so every key counts as new. The size of a
- * copied value is unknown; copies are only counted. Main thread only.
+ * copied value is unknown; copies are only counted (key-lengths.ts finds their sizes). Main thread only.
  */
 import { unreachable } from "../core/assert.ts";
+import { decodeCombinedBits } from "../record/bit-combination-format.ts";
 import { decodeBitFields, reachOf } from "../record/bit-field-format.ts";
-import { type Command, CommandReader, CommandType } from "../record/command-format.ts";
+import {
+  type ByteRange,
+  bytesIn,
+  type Command,
+  CommandReader,
+  CommandType,
+  rangeOf,
+} from "../record/command-format.ts";
 import { bitOffset, RANGE_HEADER_BYTES, rangeOffset } from "../record/part-format.ts";
 import { FLOAT_TEXT_BYTES_MAX } from "../core/extended-float.ts";
 import { viewOf } from "../core/bytes.ts";
@@ -16,14 +24,20 @@ const INTEGER_TEXT_BYTES_MAX = 20;
 const EXPONENT = 0x65;
 const LOWER_CASE = 0x20;
 
-export class WriteGrowth {
+export interface Growth {
   /** Of keys and values. */
+  readonly byteCount: number;
+  readonly keyCount: number;
+  /** The most bytes that one key adds. */
+  readonly largestBytes: number;
+}
+
+export class WriteGrowth implements Growth {
   byteCount = 0;
   keyCount = 0;
+  largestBytes = 0;
   /** Values of unknown size beside them. */
   copyCount = 0;
-  /** For the operations of a transaction, and of the one that may be in it. */
-  readonly #commands = [new CommandReader(), new CommandReader()] as const;
 
   /** Whether it makes anything larger. */
   get isAny(): boolean {
@@ -34,11 +48,13 @@ export class WriteGrowth {
     this.byteCount = 0;
     this.keyCount = 0;
     this.copyCount = 0;
-    this.#addCommand(command, 0);
+    this.largestBytes = 0;
+    if (command.type !== CommandType.transaction) this.#addCommand(command);
+    else for (const one of plainCommands(command)) this.#addCommand(one);
     return this;
   }
 
-  #addCommand({ type, key, value: { bytes, start, end } }: Command, depth: number): void {
+  #addCommand({ type, key, value: { bytes, start, end } }: Command): void {
     const keyBytes = key.end - key.start;
     switch (type) {
       case CommandType.put:
@@ -71,7 +87,6 @@ export class WriteGrowth {
         this.copyCount += 1;
         return this.#add(type === CommandType.copy ? end - start : keyBytes, 0);
       case CommandType.transaction:
-        return this.#addTransaction(bytes.subarray(start, end), depth);
       case CommandType.delete:
       case CommandType.commit:
       case CommandType.rollback:
@@ -114,21 +129,43 @@ export class WriteGrowth {
     }
   }
 
-  #addTransaction(bytes: Uint8Array, depth: number): void {
-    const transaction = transactionIn(bytes);
-    const command = this.#commands[depth];
-    // What does not parse, or lies deeper, changes nothing.
-    if (transaction instanceof EnvelopeError || command === undefined) return;
-    for (const operation of transaction.operations) {
-      if (operation.kind === "read") continue;
-      command.readWhole(operation.command);
-      this.#addCommand(command.command(), depth + 1);
-    }
-  }
-
   #add(keyBytes: number, valueBytes: number): void {
     this.byteCount += keyBytes + valueBytes;
     this.keyCount += 1;
+    this.largestBytes = Math.max(this.largestBytes, keyBytes + valueBytes);
+  }
+}
+
+/** For the operations of a transaction, and of the one that may be in it. */
+const READERS = [new CommandReader(), new CommandReader()] as const;
+
+/** The command itself, or the writes of a transaction. Each is valid until the next, and only one walk runs at a time. */
+export function* plainCommands(command: Command, depth = 0): Generator<Command> {
+  if (command.type !== CommandType.transaction) return yield command;
+  const transaction = transactionIn(bytesIn(command.value));
+  const reader = READERS[depth];
+  // An invalid transaction, or one at a deeper level, changes nothing.
+  if (transaction instanceof EnvelopeError || reader === undefined) return;
+  for (const operation of transaction.operations) {
+    if (operation.kind === "read") continue;
+    reader.readWhole(operation.command);
+    yield* plainCommands(reader.command(), depth + 1);
+  }
+}
+
+/** The key that a plain command writes. */
+export function targetOf({ type, key, value }: Command): ByteRange {
+  return type === CommandType.copy || type === CommandType.rename ? value : key;
+}
+
+/** The keys whose values a plain command takes for its target. None if it is invalid, because it changes nothing then. */
+export function sourcesOf({ type, key, value }: Command): readonly ByteRange[] {
+  if (type === CommandType.copy || type === CommandType.rename) return [key];
+  try {
+    return type === CommandType.combineBits ? decodeCombinedBits(bytesIn(value)).keys.map(rangeOf) : [];
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return [];
+    throw cause;
   }
 }
 

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import { BucketUsage, type UsageGroup } from "../../src/cluster/bucket-usage.ts";
 import type { BucketQuota } from "../../src/cluster/coordinator.ts";
-import { utf8 } from "../../src/core/bytes.ts";
+import { text, utf8 } from "../../src/core/bytes.ts";
 import { type ByteRange, CommandType } from "../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../src/record/part-format.ts";
+import { NIL } from "../../src/record/result.ts";
 import { encodeTransaction, type TransactionOperation } from "../../src/record/transaction-format.ts";
 
 const BUCKET = 70;
@@ -28,8 +29,10 @@ class Shard implements UsageGroup {
   /** What is there. */
   bytes = 0;
   keys = 0;
+  locked = { byteCount: 0, keyCount: 0 };
   pages = 1;
   countCount = 0;
+  readonly lengths = new Map<string, number>();
   readonly usage: BucketUsage;
   #later: (() => void)[] = [];
 
@@ -50,6 +53,11 @@ class Shard implements UsageGroup {
 
   readLatest(request, waiter) {
     if (!this.accepting) return false;
+    if (request.type === "get") {
+      const valueBytes = this.lengths.get(text(request.key));
+      this.#later.push(() => waiter.resolve(0, valueBytes === undefined ? NIL : { kind: "version", valueBytes }));
+      return true;
+    }
     const page = request.type === "page" && request.after !== null ? request.after[0]! : 0;
     const isLast = page + 1 === this.pages;
     const next = isLast ? null : Uint8Array.of(page + 1);
@@ -63,6 +71,10 @@ class Shard implements UsageGroup {
       next,
     });
     return true;
+  }
+
+  lockedGrowth() {
+    return { ...this.locked };
   }
 
   step(): void {
@@ -85,7 +97,10 @@ class Shard implements UsageGroup {
   }
 
   transact(...operations: readonly TransactionOperation[]): boolean {
-    return this.send(CommandType.transaction, encodeTransaction({ conditions: [], operations }));
+    const value = encodeTransaction({ conditions: [], operations });
+    const command = { type: CommandType.transaction, bucket: BUCKET, key: whole(utf8("")), value: whole(value) };
+    while (this.usage.mustWait(command)) this.step();
+    return this.send(CommandType.transaction, value);
   }
 }
 
@@ -237,33 +252,35 @@ test("a number that spells a long one counts as the longest", () => {
   expect([shard.send(CommandType.incrementFloat, utf8("1E300")), shard.write(1)]).toEqual([true, false]);
 });
 
-test("a value that is copied has an unknown size, so it is counted when it might be too large", () => {
+test("a copy counts with the length that its source has by then", () => {
   const shard = new Shard();
-  shard.quota = { bytes: 10 * VALUE_BYTES_MAX, keys: 0, rate: 0 };
-  shard.write(0);
-  shard.settle();
-  const copies: boolean[] = [];
-  for (let i = 0; i < 40; i++) {
-    const isTaken = shard.transact(write(CommandType.copy, "a", `copy${i}`));
-    copies.push(isTaken);
-    if (isTaken) shard.bytes += VALUE_BYTES_MAX;
-    shard.now += 10_000;
-    shard.settle();
-  }
-  // By one value it may always be exceeded.
-  expect(copies.filter((isTaken) => isTaken)).toHaveLength(11);
-  shard.bytes = 0;
-  shard.transact(write(CommandType.copy, "a", "b"));
-  shard.settle();
-  const before = shard.countCount;
-  // Small ones are found to be so, and do not lock the bucket out.
-  for (let i = 0; i < 100; i++) {
-    expect(shard.transact(write(CommandType.copy, "a", `copy${i}`))).toBe(true);
-    shard.now += 10_000;
-    shard.settle();
-  }
-  expect(shard.countCount - before).toBeWithin(15, 35);
-  expect(shard.transact(write(CommandType.rename, "a", "b"))).toBe(true);
+  shard.lengths.set("small", 8).set("large", 298);
+  const copies = (source: string, count: number): number =>
+    Array.from({ length: count }, () => shard.transact(write(CommandType.copy, source, "to"))).filter(Boolean).length;
+  expect(copies("small", 10)).toBe(10);
+  expect(shard.transact(write(put, "small", "x".repeat(95)))).toBe(true);
+  expect(copies("small", 2)).toBe(2);
+  const chain = [
+    write(CommandType.rename, "large", "a"),
+    ...["b", "c", "d", "e"].map((to) => write(CommandType.copy, "a", to)),
+  ];
+  expect(shard.transact(...chain)).toBe(false);
+  expect(copies("large", 10)).toBe(3);
+});
+
+test("a transaction is refused as a whole if it would overshoot, but not for the keys that it replaces", () => {
+  const shard = new Shard();
+  const puts = (keys: string): TransactionOperation[] => [...keys].map((key) => write(put, key, "x".repeat(99)));
+  for (const key of "abcdefgh") shard.lengths.set(key, 99);
+  shard.bytes = 800;
+  expect(shard.transact(...puts("ijklmnop"))).toBe(false);
+  expect(shard.transact(...puts("abcdefgh"))).toBe(true);
+});
+
+test("a count does not lose what the holders of locks will write", () => {
+  const shard = new Shard();
+  shard.locked.byteCount = 1_000;
+  expect(shard.transact(write(put, "a"))).toBe(false);
 });
 
 test("a first count that never ends refuses writes once it has found the quota", () => {

@@ -42,6 +42,7 @@ function attemptWith(...rounds) {
     isUnlogged: false,
     isPatient: false,
     epochs: [],
+    growths: new Map(),
   });
   const steps = runJob(attempt, job);
   const { value: ending } = rounds.reduce((_, answers) => steps.next(answers), steps.next());

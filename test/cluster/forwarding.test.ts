@@ -73,6 +73,8 @@ class FakeGroup {
     return this.congested || this.fence === "underway";
   }
 
+  foresee(): void {}
+
   isTooHeavy(): boolean {
     return false;
   }

@@ -80,6 +80,8 @@ export interface AttemptTerms {
   readonly isPatient: boolean;
   /** The last known epoch of each shard. */
   readonly epochs: number[];
+  /** Shared by the attempts of a transaction. See `Attempt.growths`. */
+  readonly growths: Map<string, Map<string, number>>;
 }
 
 export const AGAIN: Ending = { kind: "again", cause: OUTLIVED };
@@ -112,6 +114,11 @@ export class Attempt {
     this.valueBytesMax = terms.node.commonValueBytesMax;
     this.partBytesMax = Math.max(PART_BYTES_MIN, this.valueBytesMax);
     this.#once = terms.isUnlogged ? undefined : terms.once;
+  }
+
+  /** By bucket and key: the bytes to announce, where an earlier attempt would have added more than its lock had announced. */
+  get growths(): AttemptTerms["growths"] {
+    return this.#terms.growths;
   }
 
   get isAbandoned(): boolean {

@@ -106,11 +106,21 @@ export class Commits {
     const deadlineMs = node.time.monotonicMs() + node.settings.requestTimeoutMs;
     const { isUnlogged } = task;
     const once = task.options?.once;
+    const growths = new Map<string, Map<string, number>>();
     for (let tries = 0, fencedIn: number | undefined; !ordering.hasEnded; tries++) {
       const error = (yield this.#lookUps(task, ordering, fencedIn)).find(({ kind }) => kind === "error");
       if (error !== undefined) return error;
       const id = this.#nextId();
-      const attempt = new Attempt({ node, ordering, id, isUnlogged, once, isPatient: tries > 0, epochs: this.#epochs });
+      const attempt = new Attempt({
+        node,
+        ordering,
+        id,
+        isUnlogged,
+        once,
+        isPatient: tries > 0,
+        epochs: this.#epochs,
+        growths,
+      });
       const ending = yield* task.steps(attempt);
       // The client's next operation could time out while a large transaction is finished.
       if (isLarge(task)) yield* this.#close(attempt, id);

@@ -1,19 +1,22 @@
 /** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
 import { assert } from "../../core/assert.ts";
+import { byteString } from "../../core/bytes.ts";
 import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { Wanted } from "../../record/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import { expiryBy } from "../own-times.ts";
-import { type Attempt, done, type Ending } from "./attempt.ts";
+import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import type { CommitJob } from "./job.ts";
-import { partBytes, Plan } from "./plan.ts";
+import { type Part, partBytes, Plan } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 
 /** Keys that are worked on before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
 /** Larger transactions are staged. */
 const DECISION_BYTES_MAX = 256 * 1024;
+const GROWTH_MARGIN = 1 + 1 / 32;
+const GROWTH_MARGIN_BYTES = 16;
 
 export const NO_BUCKET = errorResult("NO_BUCKET", "a bucket of the transaction was dropped; nothing was done");
 const NO_KEYS = errorResult("INVALID_ARGUMENT", "a transaction locks at least one key");
@@ -37,18 +40,25 @@ export function* commitPlan(attempt: Attempt, plan: Plan, job: CommitJob): Steps
   const result = yield* evaluateJob(attempt, plan, job);
   if (job.isUnlogged) return done(result);
   if (!attempt.fits(parts)) return done(TOO_LARGE);
+  if (outgrowsLocks(attempt, parts)) return AGAIN;
   const byteCount = parts.reduce((sum, part) => sum + partBytes(part), 0);
   const isStaged =
     parts.some(({ number }) => number > 0) && byteCount > Math.min(DECISION_BYTES_MAX, attempt.partBytesMax);
   return (isStaged ? yield* attempt.stage(parts) : null) ?? (yield* attempt.decide(result));
 }
 
-export function* planOf({ node, partBytesMax }: Attempt, job: CommitJob): Steps<Plan> {
+export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob): Steps<Plan> {
   const plan = new Plan(node);
   let count = 0;
   for (const use of job.uses()) {
     plan.add(use);
     if (++count % KEYS_PER_TURN === 0) yield (resume) => node.later(resume);
+  }
+  for (const [bucket, keys] of growths) {
+    for (const [name, byteCount] of keys) {
+      const planned = plan.find(bucket, Buffer.from(name, "latin1"));
+      if (planned?.isExclusive === true) planned.addedBytes = Math.max(planned.addedBytes, byteCount);
+    }
   }
   plan.cut(job.ranges, partBytesMax);
   return plan;
@@ -83,6 +93,28 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   return step.value;
+}
+
+/**
+ * Leaders charge quotas with the growth that the locks announce, and that of a copy or a script is known only afterwards. If it is
+ * larger, the next attempt announces it, with a margin for values that change meanwhile.
+ */
+function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
+  let outgrows = false;
+  for (const { keys, writes, found } of parts) {
+    for (const { position, value } of writes) {
+      const { ref, key, addedBytes } = keys[position]!;
+      if (ref.quota.bytes === 0 || value === null) continue;
+      const before = found[position];
+      const byteCount =
+        value.length + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
+      if (byteCount <= addedBytes) continue;
+      outgrows = true;
+      const ofBucket = growths.get(ref.name) ?? new Map<string, number>();
+      growths.set(ref.name, ofBucket.set(byteString(key), Math.ceil(byteCount * GROWTH_MARGIN) + GROWTH_MARGIN_BYTES));
+    }
+  }
+  return outgrows;
 }
 
 /** The stamp is 0 unless it was wanted. */

@@ -13,10 +13,9 @@ import {
   type Lock,
   type PartWrite,
   sequenceOf,
-  Wanted,
 } from "../../record/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { BucketUsage } from "../bucket-usage.ts";
+import type { Amount, BucketUsage } from "../bucket-usage.ts";
 import { FENCED } from "../fence-set.ts";
 import type { GroupState } from "../group-state.ts";
 import { WATCHED_CHANGED, type WatchedKeys } from "../watched-keys.ts";
@@ -33,6 +32,26 @@ export class StepAdmission {
     this.#clock = clock;
     this.#usage = usage;
     this.#watched = watched;
+  }
+
+  /** Whether a lock has to wait for the first count of a bucket with a quota. */
+  awaitsCount({ value }: Command): boolean {
+    return decodeLock(bytesIn(value)).keys.some(
+      ({ bucket, addedBytes }) => addedBytes > 0 && this.#usage.awaitsCount(bucket),
+    );
+  }
+
+  /** What the transactions that hold locks now may still add to a bucket. */
+  lockedGrowth(bucket: number): Amount {
+    const growth = { byteCount: 0, keyCount: 0 };
+    for (const { lock, writtenBuckets, isEnding } of this.#group.locks.current().held.owners) {
+      if (isEnding || !writtenBuckets.includes(bucket)) continue;
+      for (const locked of lock.keys.filter((one) => one.bucket === bucket && one.addedBytes > 0)) {
+        growth.byteCount += locked.addedBytes;
+        growth.keyCount += 1;
+      }
+    }
+    return growth;
   }
 
   /** Returns the refusal. After null the caller proposes the step. */
@@ -56,12 +75,9 @@ export class StepAdmission {
     const lock = decodeLock(value);
     const { locks, term } = this.#group;
     if (isFenced(this.#group, lock)) return FENCED;
-    for (const { bucket, key, mark, addedBytes, wanted } of lock.keys) {
+    for (const { bucket, key, mark, addedBytes } of lock.keys) {
       if (mark !== null && !this.#watched.hasMark(term, bucket, key, mark)) return WATCHED_CHANGED;
-      // What is computed from a value may be as long as any.
-      const copyCount = (wanted & Wanted.value) === 0 ? 0 : 1;
-      const full =
-        addedBytes === 0 ? null : this.#usage.growthRefusal(bucket, { byteCount: addedBytes, keyCount: 1, copyCount });
+      const full = addedBytes === 0 ? null : this.#usage.lockRefusal(bucket, key, addedBytes);
       if (full !== null) return full;
     }
     locks.current().add(recordKey, value, "proposed", lock).sinceMs = this.#group.newestStampMs;

@@ -1,0 +1,20 @@
+/** Quotas hold in shards whose leaders have no replica of the catalog, and have never been asked for the bucket. */
+import { expect, test } from "bun:test";
+import { replyText } from "../../src/client/reply.ts";
+import { TestCluster } from "./test-cluster.ts";
+
+test("a leader without the catalog learns of a quota", async () => {
+  const cluster = await TestCluster.start({ nodes: 3, shards: 3, workers: 0, flags: ["--replication-factor", "1"] });
+  try {
+    while (!(await cluster.status(0))?.shards.every(({ voters }) => voters.length === 1)) await Bun.sleep(50);
+    const client = await cluster.client([await cluster.leader()]);
+    expect(replyText(await client.command("BUCKET", "CREATE", "small", "KEYS", "60"))).toBe("OK");
+    await client.command("USE", "small");
+    await Bun.sleep(3_000);
+    for (let i = 0; i < 300; i++) await client.command("SET", `k${i}`, "v");
+    expect(Number(replyText(await client.command("DBSIZE")))).toBeWithin(60, 76);
+    client.close();
+  } finally {
+    await cluster.stop();
+  }
+}, 90_000);
