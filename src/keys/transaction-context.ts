@@ -5,7 +5,8 @@
  * for it. Any thread.
  */
 import { byteString } from "../core/bytes.ts";
-import { CommandReader, copyOf } from "../record/command-format.ts";
+import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
+import { Cause } from "../record/notice-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
 import type { FoundValue, KeyContext } from "./key-context.ts";
@@ -30,7 +31,7 @@ interface PendingVersion {
   readonly value: ChangingValue | null;
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
-  /** The CommandType that names the write in keyspace notifications. */
+  /** Names the write in keyspace notifications: see `Cause`. */
   readonly cause: number;
   /** Bytes counted towards the limit. The value may have been changed since, for the next version. */
   readonly byteCount: number;
@@ -128,7 +129,12 @@ export class TransactionContext implements KeyContext, FoundValue {
   }
 
   rewrite(expiryMs: number): boolean {
-    this.#change(null, this.#foundValue(), expiryMs, this.#found?.cause);
+    this.#change(
+      null,
+      this.#foundValue(),
+      expiryMs,
+      this.#found === null ? undefined : this.#found.cause | Cause.withExpiry,
+    );
     return true;
   }
 
@@ -136,6 +142,13 @@ export class TransactionContext implements KeyContext, FoundValue {
   copyTo(key: Uint8Array): void {
     const value = this.#found === null ? this.#foundValue() : this.#foundValue().share();
     this.#change(key, value, this.expiryMs);
+  }
+
+  /** Names the pending version of a key by another cause than its command. */
+  setCause(key: Uint8Array, cause: number): void {
+    const name = byteString(key);
+    const version = this.versions.get(name);
+    if (version !== undefined) this.versions.set(name, { ...version, cause });
   }
 
   remove(): boolean {
@@ -174,6 +187,20 @@ export class TransactionContext implements KeyContext, FoundValue {
     const key = earlier?.key ?? otherKey ?? this.command.key();
     const byteCount = key.length + (value?.byteCount ?? 0) + KEY_OVERHEAD_BYTES;
     this.byteCount += byteCount - (earlier?.byteCount ?? 0);
-    this.versions.set(name, { key, value, expiryMs, cause, byteCount });
+    const keepsNewExpiry = value !== null && earlier?.expiryMs === expiryMs && changesExpiry(earlier);
+    this.versions.set(name, {
+      key,
+      value,
+      expiryMs,
+      cause: cause | (keepsNewExpiry ? Cause.withExpiry : 0),
+      byteCount,
+    });
   }
+}
+
+/** Whether the transaction has set or removed the expiry of this version. */
+function changesExpiry({ cause, expiryMs }: PendingVersion): boolean {
+  if (cause === CommandType.put || cause === CommandType.conditionalPut) return expiryMs !== 0;
+  const isOnExpiry = cause === CommandType.expire || cause === CommandType.persist || cause === CommandType.getExpire;
+  return isOnExpiry || (cause & Cause.withExpiry) !== 0;
 }

@@ -6,6 +6,7 @@ import { assert } from "../core/assert.ts";
 import { byteString, EMPTY_BYTES } from "../core/bytes.ts";
 import { slabBytes } from "../core/slab-bytes.ts";
 import { type CommandReader, CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
+import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
@@ -91,7 +92,9 @@ export class Workspace {
     const { value, expiryMs } = found;
     const put = { kind: "write", type: CommandType.conditionalPut, modifiers, key: newKey, value, expiryMs } as const;
     if (this.execute(to, put).kind !== "ok") return integerResult(0);
-    if (type === CommandType.rename)
+    const isMove = type === CommandType.rename;
+    this.#of(to).evaluation.changes.setCause(newKey, isMove ? Cause.move : Cause.copyToBucket);
+    if (isMove) {
       this.execute(from, {
         kind: "write",
         type: CommandType.delete,
@@ -100,6 +103,8 @@ export class Workspace {
         value: EMPTY_BYTES,
         expiryMs: 0,
       });
+      this.#of(from).evaluation.changes.setCause(key, Cause.move);
+    }
     return integerResult(1);
   }
 

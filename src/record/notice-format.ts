@@ -3,7 +3,7 @@
  * A batch is a run of
  *
  *   u8 kind, u32 bucket, blob key, then
- *     1 key event   u8 event (position in KEY_EVENTS, from 1), u8 flags (IS_NEW, SETS_EXPIRY)
+ *     1 key event   u8 event (position in KEY_EVENTS, from 1), u8 flags; builds ignore those that they do not know
  *     2 change      u32 epoch, u64 sequence, blob change (feed-format.ts); empty if it has to be read from the feed
  *     3 emptied     nothing; the key is empty
  */
@@ -24,8 +24,18 @@ export type KeyEvent = (typeof KEY_EVENTS)[number];
 
 /** The key had no value. Set only with `Want.newKeys`. */
 export const IS_NEW = 1;
-/** A `set` that also sets an expiry. */
+/** The write also sets an expiry, or removes one. */
 export const SETS_EXPIRY = 2;
+export const REMOVES_EXPIRY = 4;
+/** A `set` or `del` that is part of a move, or a `set` that is a copy from another bucket. */
+export const IS_MOVE = 8;
+export const IS_COPY = 16;
+
+/**
+ * The cause of a version is the type of its command, or one of the first two. `withExpiry` is added if several commands of a
+ * transaction have written the key, and one of them has set or removed its expiry. Older builds report all these as `set` or `del`.
+ */
+export const Cause = { move: 126, copyToBucket: 127, withExpiry: 128 } as const;
 
 /** Bits that select key events. They apply to all buckets, and the others need `writes`. */
 export const Want = { writes: 1, expiry: 2, newKeys: 4 } as const;

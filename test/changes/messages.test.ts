@@ -90,6 +90,28 @@ test("keyspace notifications name each event, also over shards, and report expir
   expect(await writer.ask("CONFIG SET notify-keyspace-events ")).toBe("OK");
 });
 
+test("moves, copies to other databases, and expiries within a transaction have their own events too", async () => {
+  await writer.ask("SET m 1", "CONFIG SET notify-keyspace-events EA");
+  const listener = await peer("PSUBSCRIBE __key*");
+  const multi = (...commands: string[]): string[] => ["MULTI", ...commands, "EXEC"];
+  for (const [commands, ...events] of [
+    [["COPY m c DB 1"], "1 copy_to c", "1 set c"],
+    [["MOVE m 1"], "0 del m", "0 move_from m", "1 move_to m", "1 set m"],
+    [multi("INCR n", "PEXPIRE n 90000"), "0 expire n", "0 incrby n"],
+    [multi("INCR n", "INCR n"), "0 incrby n"],
+    [multi("PEXPIRE n 80000", "INCR n"), "0 expire n", "0 incrby n"],
+    [multi("PEXPIRE n 70000", "PEXPIRE n 60000"), "0 expire n"],
+    [multi("INCR n", "PERSIST n"), "0 incrby n", "0 persist n"],
+    [multi("INCR n", "PEXPIRE n 90000", "SET o 1", "SET p 1"), "0 expire n", "0 incrby n", "0 set o", "0 set p"],
+    [["DEL n"], "0 del n"],
+  ]) {
+    await writer.ask(...commands);
+    const heard = (await listener.take(events.length)).map((message) => message.replace(/.*@(\d)__:/, "$1 "));
+    expect(heard.sort()).toEqual(events);
+  }
+  await writer.ask("CONFIG SET notify-keyspace-events ");
+}, 5_000);
+
 test("a key that was read is invalidated once: by a write, its expiry, a full table or FLUSHDB", async () => {
   const client = await tracking();
   await client.ask("MGET a b");

@@ -4,16 +4,27 @@
  */
 import type { BucketRef, Coordinator } from "../../cluster/coordinator.ts";
 import { concatBytes, utf8 } from "../../core/bytes.ts";
-import { IS_NEW, type KeyEvent, type NoticeReader, SETS_EXPIRY, Want } from "../../record/notice-format.ts";
+import {
+  IS_COPY,
+  IS_MOVE,
+  IS_NEW,
+  type KeyEvent,
+  type NoticeReader,
+  REMOVES_EXPIRY,
+  SETS_EXPIRY,
+  Want,
+} from "../../record/notice-format.ts";
 import type { Channels } from "./channels.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
 import { expandedFlags } from "./keyspace-flags.ts";
 
 const DATABASE_COUNT = 16;
-const CLASS_OF: Readonly<Record<KeyEvent | "new", string>> = {
+type Event = KeyEvent | "new" | "move_from" | "move_to";
+
+const CLASS_OF: Readonly<Record<Event, string>> = {
   ...{ set: "$", incrby: "$", incrbyfloat: "$", append: "$", setrange: "$", setbit: "$" },
   ...{ del: "g", expire: "g", persist: "g", rename_from: "g", rename_to: "g", copy_to: "g" },
-  ...{ expired: "x", new: "n" },
+  ...{ move_from: "g", move_to: "g", expired: "x", new: "n" },
 };
 
 export class KeyspaceNotifications implements KeyEventSink {
@@ -44,9 +55,12 @@ export class KeyspaceNotifications implements KeyEventSink {
     if ((notice.flags & IS_NEW) !== 0) this.#notify(bucket, key, "new");
     this.#notify(bucket, key, notice.event);
     if ((notice.flags & SETS_EXPIRY) !== 0) this.#notify(bucket, key, "expire");
+    if ((notice.flags & REMOVES_EXPIRY) !== 0) this.#notify(bucket, key, "persist");
+    if ((notice.flags & IS_MOVE) !== 0) this.#notify(bucket, key, notice.event === "del" ? "move_from" : "move_to");
+    if ((notice.flags & IS_COPY) !== 0) this.#notify(bucket, key, "copy_to");
   }
 
-  #notify(bucket: string, key: Uint8Array, event: KeyEvent | "new"): void {
+  #notify(bucket: string, key: Uint8Array, event: Event): void {
     if (!this.#flags.includes(CLASS_OF[event])) return;
     const label = this.#numbered.find(({ selects }) => selects === bucket)?.name ?? bucket;
     const send = (channel: Uint8Array, payload: Uint8Array): void =>

@@ -11,13 +11,17 @@ import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
 import { type FeedFilter, passes } from "../../record/feed-filter-format.ts";
 import {
   beginNotice,
+  Cause,
   endChangeNotice,
   endKeyNotice,
   type Interest,
+  IS_COPY,
+  IS_MOVE,
   IS_NEW,
   isEmptyInterest,
   type KeyEvent,
   NoticeKind,
+  REMOVES_EXPIRY,
   SETS_EXPIRY,
   Want,
 } from "../../record/notice-format.ts";
@@ -74,7 +78,7 @@ export class Tap implements WriteObserver {
     const isNew = this.needsPrevious && !wasPresent && version.kind !== VersionKind.tombstone;
     const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
     const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
-    const flags = (isNew ? IS_NEW : 0) | (setsExpiry ? SETS_EXPIRY : 0);
+    const flags = (isNew ? IS_NEW : 0) | (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);
     endKeyNotice(event, flags, this.#begin(NoticeKind.key, version.bucket, version.key()));
   }
 
@@ -125,7 +129,17 @@ const EVENT_OF: ReadonlyMap<number, KeyEvent> = new Map([
   [CommandType.copy, "copy_to"],
 ]);
 
-function eventOf({ cause, kind, expiryMs }: NewVersion): KeyEvent {
+/** The events that accompany the main one. */
+function flagsOf({ cause, expiryMs }: NewVersion, event: KeyEvent): number {
+  const type = cause & ~Cause.withExpiry;
+  const transfer = (type === Cause.move ? IS_MOVE : 0) | (type === Cause.copyToBucket ? IS_COPY : 0);
+  if (cause === type || event === (expiryMs === 0 ? "persist" : "expire")) return transfer;
+  return transfer | (expiryMs === 0 ? REMOVES_EXPIRY : SETS_EXPIRY);
+}
+
+function eventOf(version: NewVersion): KeyEvent {
+  const { kind, expiryMs } = version;
+  const cause = version.cause & ~Cause.withExpiry;
   if (kind === VersionKind.tombstone) return cause === CommandType.rename ? "rename_from" : "del";
   if (cause === CommandType.getExpire) return expiryMs === 0 ? "persist" : "expire";
   return EVENT_OF.get(cause) ?? "set";
