@@ -6,5 +6,5 @@ export { connect } from "./client/connect.ts";
 export type * from "./client/database.ts";
 export * from "./client/errors.ts";
 export type { ConnectOptions, TlsOptions } from "./client/settings.ts";
-export { structured } from "./client/structured-codec.ts";
 export type { SchemaIssue, StandardSchema } from "./client/standard-schema.ts";
+export { structured } from "./client/structured-codec.ts";

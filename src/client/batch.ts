@@ -2,8 +2,9 @@
  * A batch of writes. An atomic one is one request and one command. Otherwise each step is a request: steps on the same key are
  * sent in order, the others in parallel.
  */
-import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+
 import { EnvelopeError } from "../core/errors.ts";
+import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import { locatedBatchConflict, locatedConflict } from "./conflicts.ts";
 import type { Batch, CallOptions, CommitOptions, Condition, Expiry, Key, StepResult, Version } from "./database.ts";
 import { InvalidArgumentError, ProtocolError } from "./errors.ts";

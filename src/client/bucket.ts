@@ -22,12 +22,13 @@ import type {
   ReadOptions,
   ScanOptions,
   ToldVersion,
+  Updater,
   Versioned,
   VersionedEntry,
+  VersionsOptions,
   Watcher,
   WatchOptions,
   WatchTarget,
-  VersionsOptions,
   Written,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -52,6 +53,7 @@ import { pastBucket } from "./past/past-bucket.ts";
 import { PastCalls, pointOf } from "./past/past-calls.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "./read-many.ts";
 import { scanPages, wireScan } from "./scan.ts";
+import { update } from "./update.ts";
 import type { Values } from "./values.ts";
 import { BucketWatcher } from "./watcher.ts";
 
@@ -190,6 +192,10 @@ export class TypedBucket<T> implements Bucket<T> {
   put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
   async put(key: Key, value: T, options: PutOptions<T> = {}): Promise<unknown> {
     return (await this.#put(key, value, options, false, "done")).version;
+  }
+
+  update(key: Key, change: Updater<T>, options: CallOptions & Expiry = {}): Promise<T> {
+    return update(this, this.calls.caller, key, change, options);
   }
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {

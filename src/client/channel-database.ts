@@ -14,14 +14,14 @@ import type {
   CreateOptions,
   Database,
   DatabaseStatus,
-  Transaction,
   Snapshot,
+  Transaction,
 } from "./database.ts";
-import { Transactions } from "./transaction/transactions.ts";
 import { BucketExistsError, InvalidArgumentError } from "./errors.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { checkOptions } from "./known-options.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
+import { Transactions } from "./transaction/transactions.ts";
 import { Values } from "./values.ts";
 
 export class ChannelDatabase implements Database {

@@ -1,6 +1,7 @@
 /** CRC-32 of frames on any runtime. The runtime's own function is ten times as fast and is used if it exists. */
-import { buf } from "crc-32";
+
 import * as zlib from "node:zlib";
+import { buf } from "crc-32";
 import type { Checksum } from "../wire/binary-format.ts";
 
 /** Missing in some supported releases of the runtimes, whatever the types say. */

@@ -47,7 +47,8 @@ export interface ReadOptions extends CallOptions {
 export interface Condition<T> {
   readonly ifAbsent?: true;
   readonly ifPresent?: true;
-  readonly ifVersion?: Version;
+  /** Null: the key must be absent. Undefined is no condition, so write `seen?.version ?? null`. */
+  readonly ifVersion?: Version | null;
   readonly ifValue?: T;
 }
 
@@ -58,6 +59,9 @@ export interface Expiry {
   /** Keeps the expiry of the previous value. */
   readonly keepTtl?: true;
 }
+
+/** Gets undefined for an absent key. It may be called several times, so it should have no other effect. */
+export type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
 
 export interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {}
 
@@ -183,6 +187,11 @@ export interface Bucket<T> {
   /** The version that it has written, for a later `ifVersion`. Undefined as long as a node of the cluster runs an older build. */
   put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
   put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
+  /**
+   * Replaces the value by the result of `change`, and returns that. After a concurrent write `change` is called again
+   * with the newer value, until the timeout. The key keeps its expiry unless the options give one.
+   */
+  update(key: Key, change: Updater<T>, options?: CallOptions & Expiry): Promise<T>;
   /** Puts, and returns the previous value. */
   swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
   /** Not atomic: rejected with the first error, when others may have been written. */

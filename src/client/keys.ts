@@ -4,6 +4,7 @@ import type { BinaryReadMode, Condition as WireCondition, Expiry as WireExpiry }
 import { checkedBytes, encodeText } from "./codec.ts";
 import type { Condition, Expiry, Key, ReadMode, Version } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
+import { warnIfUndefined } from "./known-options.ts";
 import type { Values } from "./values.ts";
 
 export function keyBytes(key: Key): Uint8Array {
@@ -52,7 +53,8 @@ export function wireCondition<T>(condition: Condition<T>, values: Values<T>): Wi
   const count =
     Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
   if (count > 1) throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
-  if (ifAbsent === true) return { kind: "absent" };
+  if (count === 0) warnIfUndefined(condition);
+  if (ifAbsent === true || ifVersion === null) return { kind: "absent" };
   if (ifPresent === true) return { kind: "present" };
   if (ifVersion !== undefined) return { kind: "version", version: checkedVersion(ifVersion) };
   return condition.ifValue === undefined

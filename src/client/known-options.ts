@@ -16,8 +16,8 @@ import type {
   PutOptions,
   ReadOptions,
   ScanOptions,
-  WatchOptions,
   VersionsOptions,
+  WatchOptions,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import type { ConnectOptions, TlsOptions } from "./settings.ts";
@@ -58,6 +58,7 @@ const OPTIONS = {
   read: READ,
   put: PUT,
   putMany: { ...CALL, ...EXPIRY },
+  update: { ...CALL, ...EXPIRY },
   delete: { ...CALL, ...CONDITION },
   scan: SCAN,
   count: { ...CALL, prefix: true, start: true, end: true } satisfies Names<CountOptions>,
@@ -94,13 +95,32 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
   }
   const known = OPTIONS[of];
-  for (const name in options) if (!Object.hasOwn(known, name)) warn(name, Object.keys(known));
+  for (const name in options) if (!Object.hasOwn(known, name)) warnOfUnknown(name, Object.keys(known));
 }
 
-function warn(name: string, known: readonly string[]): void {
-  if (warned.has(name) || warned.size >= WARNINGS_MAX) return;
-  warned.add(name);
-  const text = `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`;
+/** A condition that is present but undefined is no condition, although its writer usually means an absent key. */
+export function warnIfUndefined(condition: Condition<unknown>): void {
+  if (condition.ifVersion === undefined && "ifVersion" in condition) {
+    warnOnce(
+      "ifVersion",
+      "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`",
+    );
+  }
+  if (condition.ifValue === undefined && "ifValue" in condition) {
+    warnOnce(
+      "ifValue",
+      "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`",
+    );
+  }
+}
+
+function warnOfUnknown(name: string, known: readonly string[]): void {
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`);
+}
+
+function warnOnce(subject: string, text: string): void {
+  if (warned.has(subject) || warned.size >= WARNINGS_MAX) return;
+  warned.add(subject);
   // Does not exist in browser-like runtimes.
   if (typeof globalThis.process?.emitWarning === "function") globalThis.process.emitWarning(text);
   else console.warn(text);

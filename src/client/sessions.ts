@@ -6,8 +6,9 @@
  * A session is replaced long before the cluster could forget it. After half of its lifetime it takes no new writes, and after all
  * of it its writes are not repeated any more.
  */
-import { SESSION_WINDOW } from "../core/session-window.ts";
+
 import type { EnvelopeError } from "../core/errors.ts";
+import { SESSION_WINDOW } from "../core/session-window.ts";
 import type { Once } from "../wire/binary-messages.ts";
 import type { Patience } from "./patience.ts";
 

@@ -1,7 +1,7 @@
 /** The options of `connect` and their defaults. */
 import { TIMER_MS_MAX } from "../core/timer-limit.ts";
-import { InvalidArgumentError } from "./errors.ts";
 import type { ReadMode } from "./database.ts";
+import { InvalidArgumentError } from "./errors.ts";
 
 export interface TlsOptions {
   /** PEM of the trusted authorities; default: those of the system. */

@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { TRACE_TEXT_LENGTH_MAX } from "../core/trace-context.ts";
 import {
   BINARY_HEADER_BYTES,
   BINARY_MAGIC,
@@ -18,8 +19,8 @@ import {
   compressedParts,
   endBinaryFrame,
   NO_REQUEST,
-  replaceBody,
   RequestType,
+  replaceBody,
 } from "../wire/binary-format.ts";
 import {
   type BinaryLimits,
@@ -31,7 +32,6 @@ import {
 import { decodeReply } from "../wire/binary-reply-format.ts";
 import { encodeRequest } from "../wire/binary-request-format.ts";
 import { COMPRESSIONS, compressedBody, expand } from "../wire/body-compression.ts";
-import { TRACE_TEXT_LENGTH_MAX } from "../core/trace-context.ts";
 import { PackReader } from "../wire/message-pack.ts";
 import type { Channel, ChannelEvents, ReplySink } from "./channel.ts";
 import { checksum } from "./checksum.ts";

@@ -8,7 +8,7 @@
  *
  * These numbers are stored: never reuse one.
  */
-import { decode, encode, ExtensionCodec } from "@msgpack/msgpack";
+import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
 import { text, utf8 } from "../core/bytes.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidArgumentError } from "./errors.ts";

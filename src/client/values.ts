@@ -2,7 +2,7 @@
  * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the schema
  * validates asynchronously.
  */
-import { bytes, checkedBytes, type Codec, json } from "./codec.ts";
+import { bytes, type Codec, checkedBytes, json } from "./codec.ts";
 import type { BucketOptions } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
 import { checkOptions } from "./known-options.ts";

@@ -1,7 +1,7 @@
 /** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
 import type { WatchReplyChange } from "../wire/binary-messages.ts";
 import { onAbort } from "./abort-listeners.ts";
-import type { Watcher, WatchEvent, WatchOptions, WatchTarget } from "./database.ts";
+import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { copiedKey, dateOf, keyText } from "./keys.ts";

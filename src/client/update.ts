@@ -1,0 +1,44 @@
+/** Reads a key, computes its next value and writes it on condition of its version, until no other write comes between. */
+import { EnvelopeError } from "../core/errors.ts";
+import type { Caller } from "./caller.ts";
+import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";
+import { InvalidArgumentError } from "./errors.ts";
+import { copiedKey, wireExpiry } from "./keys.ts";
+import { checkOptions } from "./known-options.ts";
+import { impatienceError } from "./retry-policy.ts";
+
+/** A conflict is over much sooner than the outage for which the client's pauses are made. */
+const PAUSE_DIVISOR = 10;
+
+export async function update<T>(
+  bucket: Bucket<T>,
+  caller: Caller,
+  given: Key,
+  change: Updater<T>,
+  options: CallOptions & Expiry,
+): Promise<T> {
+  checkOptions("update", options);
+  if (typeof change !== "function") throw new InvalidArgumentError("update needs a function that gives the new value");
+  const key = copiedKey(given);
+  const expiry = wireExpiry(options).kind === "none" ? ({ keepTtl: true } as const) : {};
+  const { signal, traceparent } = options;
+  const patience = caller.patience(options);
+  const left = (): CallOptions => ({ timeoutMs: patience.remainingMs, traceparent, ...(signal && { signal }) });
+  try {
+    for (let attempt = 0; ; attempt++) {
+      const seen = await bucket.getVersioned(key, left());
+      const value = await change(seen?.value);
+      if (patience.over !== null) throw impatienceError(patience, false, null);
+      try {
+        await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
+        return value;
+      } catch (cause) {
+        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT") throw cause;
+        await patience.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
+        if (patience.over !== null) throw impatienceError(patience, false, cause);
+      }
+    }
+  } finally {
+    patience.release();
+  }
+}
