@@ -82,7 +82,8 @@ interface ReadOptions extends CallOptions {
 interface Condition<T> {
     readonly ifAbsent?: true;
     readonly ifPresent?: true;
-    readonly ifVersion?: Version;
+    /** Null: the key must be absent. Undefined is no condition, so write `seen?.version ?? null`. */
+    readonly ifVersion?: Version | null;
     readonly ifValue?: T;
 }
 /** When a key expires. At most one of them; without any it never does. */
@@ -92,6 +93,8 @@ interface Expiry {
     /** Keeps the expiry of the previous value. */
     readonly keepTtl?: true;
 }
+/** Gets undefined for an absent key. It may be called several times, so it should have no other effect. */
+type Updater<T> = (value: T | undefined) => T | PromiseLike<T>;
 interface PutOptions<T> extends CallOptions, Condition<T>, Expiry {
 }
 interface DeleteOptions<T> extends CallOptions, Condition<T> {
@@ -207,6 +210,11 @@ interface Bucket<T> {
     /** The version that it has written, for a later `ifVersion`. Undefined as long as a node of the cluster runs an older build. */
     put<V = ToldVersion>(key: Key, value: T, options?: PutOptions<T>): Written<undefined extends V ? V : ToldVersion>;
     put(key: Key, value: T, options?: PutOptions<T>): Promise<void>;
+    /**
+     * Replaces the value by the result of `change`, and returns that. After a concurrent write `change` is called again
+     * with the newer value, until the timeout. The key keeps its expiry unless the options give one.
+     */
+    update(key: Key, change: Updater<T>, options?: CallOptions & Expiry): Promise<T>;
     /** Puts, and returns the previous value. */
     swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
     /** Not atomic: rejected with the first error, when others may have been written. */
@@ -691,4 +699,4 @@ declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallOptions, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallOptions, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };

@@ -3055,16 +3055,18 @@ class Caller {
   nodes;
   sessions;
   admission;
+  #retrying;
   #isClosed = false;
-  constructor(settings, open) {
+  constructor(settings, open, retrying) {
+    this.#retrying = retrying;
     this.settings = settings;
     this.admission = new Admission(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
     this.sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
   }
-  static async connect(settings, open) {
-    const caller = new Caller(settings, open);
+  static async connect(settings, open, retrying) {
+    const caller = new Caller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
     const patience = caller.patience({ timeoutMs });
     const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
@@ -3156,6 +3158,7 @@ class Caller {
         throw lastError(error, doubt);
       last = error;
       avoided = channel;
+      this.#retrying?.(error, channel);
       await patience.sleep(this.nodes.pauseMs(attempt));
       if (patience.over !== null)
         throw impatienceError(patience, doubt !== null, last);
@@ -3268,6 +3271,98 @@ function keepFields(historyMs, changesMs) {
   return { ...historyMs == null ? {} : { historyMs }, ...changesMs == null ? {} : { changesMs } };
 }
 
+// src/client/known-options.ts
+var CALL = { timeoutMs: true, signal: true, traceparent: true };
+var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
+var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
+var READ = { ...CALL, read: true };
+var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
+var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
+var SCAN = { ...CALL, ...RANGE, versions: true };
+var ALTER = { ...CALL, history: true, changes: true };
+var TLS = { ca: true, cert: true, key: true, serverName: true };
+var CONNECT = {
+  nodes: true,
+  user: true,
+  password: true,
+  token: true,
+  tls: true,
+  clientName: true,
+  timeoutMs: true,
+  connectTimeoutMs: true,
+  silenceMs: true,
+  connectionsPerNode: true,
+  compress: true,
+  read: true,
+  exactlyOnce: true,
+  sessionTtlMs: true,
+  pendingMax: true,
+  pendingBytesMax: true,
+  waitingMax: true
+};
+var OPTIONS = {
+  call: CALL,
+  read: READ,
+  put: PUT,
+  putMany: { ...CALL, ...EXPIRY },
+  update: { ...CALL, ...EXPIRY },
+  delete: { ...CALL, ...CONDITION },
+  scan: SCAN,
+  count: { ...CALL, prefix: true, start: true, end: true },
+  changes: {
+    ...CALL,
+    prefix: true,
+    start: true,
+    end: true,
+    reverse: true,
+    limit: true
+  },
+  versions: { ...CALL, limit: true, before: true },
+  scanSync: RANGE,
+  watch: { ...CALL, since: true, previous: true },
+  "batch.put": { ...CONDITION, ...EXPIRY },
+  "batch.delete": CONDITION,
+  "batch.check": CONDITION,
+  lock: { bucket: true, shared: true },
+  commit: { ...CALL, atomic: true },
+  bucket: { codec: true, schema: true, read: true },
+  "buckets.alter": ALTER,
+  "buckets.create": { ...ALTER, durability: true, ifAbsent: true },
+  connect: CONNECT,
+  tls: TLS
+};
+var WARNINGS_MAX = 100;
+var warned = new Set;
+function checkOptions(of, options) {
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
+  }
+  const known = OPTIONS[of];
+  for (const name in options)
+    if (!Object.hasOwn(known, name))
+      warnOfUnknown(name, Object.keys(known));
+}
+function warnIfUndefined(condition) {
+  if (condition.ifVersion === undefined && "ifVersion" in condition) {
+    warnOnce("ifVersion", "EnvelopeDB writes without a condition when ifVersion is undefined; for a key that must be absent write `ifVersion: seen?.version ?? null`");
+  }
+  if (condition.ifValue === undefined && "ifValue" in condition) {
+    warnOnce("ifValue", "EnvelopeDB writes without a condition when ifValue is undefined; for a key that must be absent write `ifAbsent: true`");
+  }
+}
+function warnOfUnknown(name, known) {
+  warnOnce(`unknown ${name}`, `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`);
+}
+function warnOnce(subject, text) {
+  if (warned.has(subject) || warned.size >= WARNINGS_MAX)
+    return;
+  warned.add(subject);
+  if (typeof globalThis.process?.emitWarning === "function")
+    globalThis.process.emitWarning(text);
+  else
+    console.warn(text);
+}
+
 // src/client/keys.ts
 function keyBytes(key) {
   return typeof key === "string" ? encodeText(key) : checkedBytes(key);
@@ -3306,7 +3401,9 @@ function wireCondition(condition, values) {
   const count = Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
   if (count > 1)
     throw new InvalidArgumentError("one of ifAbsent, ifPresent, ifVersion and ifValue, not several");
-  if (ifAbsent === true)
+  if (count === 0)
+    warnIfUndefined(condition);
+  if (ifAbsent === true || ifVersion === null)
     return { kind: "absent" };
   if (ifPresent === true)
     return { kind: "present" };
@@ -3435,87 +3532,6 @@ async function inParallel(items, run) {
   await Promise.all(lanes);
   if (failures.length > 0)
     throw failures[0];
-}
-
-// src/client/known-options.ts
-var CALL = { timeoutMs: true, signal: true, traceparent: true };
-var CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-var EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
-var READ = { ...CALL, read: true };
-var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
-var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
-var SCAN = { ...CALL, ...RANGE, versions: true };
-var ALTER = { ...CALL, history: true, changes: true };
-var TLS = { ca: true, cert: true, key: true, serverName: true };
-var CONNECT = {
-  nodes: true,
-  user: true,
-  password: true,
-  token: true,
-  tls: true,
-  clientName: true,
-  timeoutMs: true,
-  connectTimeoutMs: true,
-  silenceMs: true,
-  connectionsPerNode: true,
-  compress: true,
-  read: true,
-  exactlyOnce: true,
-  sessionTtlMs: true,
-  pendingMax: true,
-  pendingBytesMax: true,
-  waitingMax: true
-};
-var OPTIONS = {
-  call: CALL,
-  read: READ,
-  put: PUT,
-  putMany: { ...CALL, ...EXPIRY },
-  delete: { ...CALL, ...CONDITION },
-  scan: SCAN,
-  count: { ...CALL, prefix: true, start: true, end: true },
-  changes: {
-    ...CALL,
-    prefix: true,
-    start: true,
-    end: true,
-    reverse: true,
-    limit: true
-  },
-  versions: { ...CALL, limit: true, before: true },
-  scanSync: RANGE,
-  watch: { ...CALL, since: true, previous: true },
-  "batch.put": { ...CONDITION, ...EXPIRY },
-  "batch.delete": CONDITION,
-  "batch.check": CONDITION,
-  lock: { bucket: true, shared: true },
-  commit: { ...CALL, atomic: true },
-  bucket: { codec: true, schema: true, read: true },
-  "buckets.alter": ALTER,
-  "buckets.create": { ...ALTER, durability: true, ifAbsent: true },
-  connect: CONNECT,
-  tls: TLS
-};
-var WARNINGS_MAX = 100;
-var warned = new Set;
-function checkOptions(of, options) {
-  if (typeof options !== "object" || options === null) {
-    throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
-  }
-  const known = OPTIONS[of];
-  for (const name in options)
-    if (!Object.hasOwn(known, name))
-      warn(name, Object.keys(known));
-}
-function warn(name, known) {
-  if (warned.has(name) || warned.size >= WARNINGS_MAX)
-    return;
-  warned.add(name);
-  const text = `EnvelopeDB ignores the unknown option '${name}'; known here are ${known.join(", ")}`;
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(text);
-  else
-    console.warn(text);
 }
 
 // src/client/batch.ts
@@ -4079,12 +4095,20 @@ class Walk {
     }
   }
   async#open(avoided, patience) {
-    const { nodes } = this.#caller;
-    const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience);
-    if (!hasRoom(channel))
-      throw tooManyScans();
-    this.#stream = new PageStream(channel, this.#request, patience.traceparent);
-    return this.#stream;
+    const { nodes, settings } = this.#caller;
+    const queue = ScanQueue.of(nodes);
+    for (;; ) {
+      const channel = nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience).catch((cause) => {
+        queue.wakeOne();
+        throw cause;
+      });
+      const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
+      if (free !== null) {
+        this.#stream = new PageStream(free, this.#request, patience.traceparent, queue);
+        return this.#stream;
+      }
+      await queue.wait(patience, settings.waitingMax);
+    }
   }
   #passed({ entries, isLast }) {
     const key = entries.at(-1)?.key.slice();
@@ -4104,6 +4128,35 @@ function restOfScan(scan, lastKey, count) {
   const limit = scan.limit === 0 ? 0 : scan.limit - count;
   return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
 }
+
+class ScanQueue {
+  static #ofOwner = new WeakMap;
+  #waiters = new Set;
+  static of(owner) {
+    const queue = ScanQueue.#ofOwner.get(owner) ?? new ScanQueue;
+    ScanQueue.#ofOwner.set(owner, queue);
+    return queue;
+  }
+  async wait(patience, waitingMax) {
+    if (this.#waiters.size >= waitingMax)
+      throw tooManyScans();
+    let waiter = null;
+    const isWoken = await patience.until((finish) => {
+      waiter = finish;
+      this.#waiters.add(finish);
+    });
+    if (isWoken !== null)
+      return;
+    if (waiter === null || !this.#waiters.delete(waiter))
+      this.wakeOne();
+    throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
+  }
+  wakeOne() {
+    const [first] = this.#waiters;
+    if (first !== undefined && this.#waiters.delete(first))
+      first(true);
+  }
+}
 function tooManyScans() {
   const limit = `${SCANS_OF_CONNECTION_MAX} scans are open, as many as a connection may have`;
   return new OverloadedError(`${limit}; leave a loop, or call \`return()\` of an iterator, before the next one`);
@@ -4116,11 +4169,13 @@ function hasRoom(channel) {
 class PageStream {
   channel;
   #id;
+  #queue;
   #outcomes = [];
   #deliver = null;
   #isOwed = false;
   #isOver = false;
-  constructor(channel, request, traceparent) {
+  constructor(channel, request, traceparent, queue) {
+    this.#queue = queue;
     this.channel = channel;
     openScans.set(channel, (openScans.get(channel) ?? 0) + 1);
     this.#id = channel.send(request, {
@@ -4153,6 +4208,7 @@ class PageStream {
       return;
     this.#isOver = true;
     openScans.set(this.channel, (openScans.get(this.channel) ?? 1) - 1);
+    this.#queue.wakeOne();
   }
   #take(outcome) {
     if (outcome.kind === "lost" || outcome.reply.type !== "page" || outcome.reply.isLast)
@@ -4327,6 +4383,39 @@ async function* scan(calls, values, options) {
         yield versions === true ? { ...entry, value, version } : { ...entry, value };
       }
     }
+  }
+}
+
+// src/client/update.ts
+var PAUSE_DIVISOR = 10;
+async function update(bucket, caller, given, change, options) {
+  checkOptions("update", options);
+  if (typeof change !== "function")
+    throw new InvalidArgumentError("update needs a function that gives the new value");
+  const key = copiedKey(given);
+  const expiry = wireExpiry(options).kind === "none" ? { keepTtl: true } : {};
+  const { signal, traceparent } = options;
+  const patience = caller.patience(options);
+  const left = () => ({ timeoutMs: patience.remainingMs, traceparent, ...signal && { signal } });
+  try {
+    for (let attempt = 0;; attempt++) {
+      const seen = await bucket.getVersioned(key, left());
+      const value = await change(seen?.value);
+      if (patience.over !== null)
+        throw impatienceError(patience, false, null);
+      try {
+        await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
+        return value;
+      } catch (cause) {
+        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT")
+          throw cause;
+        await patience.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
+        if (patience.over !== null)
+          throw impatienceError(patience, false, cause);
+      }
+    }
+  } finally {
+    patience.release();
   }
 }
 
@@ -4643,6 +4732,9 @@ class TypedBucket {
   async put(key, value, options = {}) {
     return (await this.#put(key, value, options, false, "done")).version;
   }
+  update(key, change, options = {}) {
+    return update(this, this.calls.caller, key, change, options);
+  }
   async swap(key, value, options = {}) {
     const reply = await this.#put(key, value, options, true, "value", "absent");
     return reply.type === "absent" ? undefined : this.values.decode(reply.value);
@@ -4739,6 +4831,130 @@ function keyEntry({ key, expiryMs }) {
 }
 function valueEntry({ key, expiryMs }, value) {
   return { key: keyText(key), keyBytes: key, expiresAt: dateOf(expiryMs), value };
+}
+
+// src/client/values.ts
+var ISSUES_SHOWN_MAX = 3;
+
+class Values {
+  #codec;
+  #schema;
+  constructor(options) {
+    checkOptions("bucket", options);
+    const codec = options.codec ?? json();
+    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
+      throw new InvalidArgumentError("a codec has the functions encode and decode");
+    }
+    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
+      throw new InvalidArgumentError("the schema does not follow Standard Schema");
+    }
+    this.#codec = codec;
+    this.#schema = options.schema ?? null;
+  }
+  encode(value) {
+    if (this.#schema === null)
+      return this.encodeUnchecked(value);
+    const valid = validated(this.#schema, value, "the value to be written");
+    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
+  }
+  encodeUnchecked(value) {
+    return checkedBytes(this.#codec.encode(value));
+  }
+  decode(stored, isOwned = false) {
+    const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
+    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
+  }
+  decodeSync(owned) {
+    const value = this.decode(owned, true);
+    if (!(value instanceof Promise))
+      return value;
+    value.catch(() => {
+      return;
+    });
+    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
+  }
+}
+function validated(schema, value, what) {
+  const result = schema["~standard"].validate(value) ?? { value };
+  const outputOf = (verdict) => {
+    if (verdict.issues === undefined)
+      return verdict.value;
+    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
+    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
+  };
+  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
+}
+function issueText({ message, path }) {
+  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
+  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
+}
+
+// src/client/past/held-snapshot.ts
+var LEASE_MS = 60000;
+var RENEW_MS = 1e4;
+var RELEASE_MS = 1000;
+
+class HeldSnapshot {
+  version;
+  time;
+  #caller;
+  #taken;
+  #open;
+  #timer;
+  #closed = null;
+  constructor(caller, taken, open) {
+    this.version = taken.version;
+    this.time = timeOfVersion(taken.version);
+    this.#caller = caller;
+    this.#taken = taken;
+    this.#open = open.add(this);
+    this.#timer = setInterval(() => this.#renew(), RENEW_MS);
+    this.#timer.unref?.();
+  }
+  static async take(caller, options, open) {
+    checkOptions("call", options);
+    const request = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
+    const call = { kind: "read", byteCount: 0, leader: () => null, request };
+    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+  }
+  bucket(name, options = {}) {
+    const values = new Values(options);
+    const calls = new PastCalls(this.#caller, name, () => this.#point());
+    return pastBucket(new TypedBucket(calls, values), calls, values);
+  }
+  close() {
+    clearInterval(this.#timer);
+    this.#open.delete(this);
+    const { version, id } = this.#taken;
+    this.#closed ??= this.#send((deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }), RELEASE_MS).then(() => {
+      return;
+    });
+    return this.#closed;
+  }
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+  #point() {
+    if (this.#closed !== null)
+      throw new HistoryGoneError("the snapshot was closed or has expired");
+    return { kind: "snapshot", value: this.version };
+  }
+  async#renew() {
+    const { version, id } = this.#taken;
+    const error = await this.#send((deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }), RENEW_MS);
+    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
+      await this.close();
+  }
+  async#send(request, timeoutMs) {
+    try {
+      await this.#caller.perform({ kind: "read", byteCount: 0, leader: () => this.#taken.node, request }, { timeoutMs }, ["done"]);
+      return null;
+    } catch (cause) {
+      if (cause instanceof EnvelopeError)
+        return cause;
+      throw cause;
+    }
+  }
 }
 
 // src/wire/ascii-text.ts
@@ -5435,62 +5651,6 @@ function nodeLost(reason) {
   return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
 }
 
-// src/client/values.ts
-var ISSUES_SHOWN_MAX = 3;
-
-class Values {
-  #codec;
-  #schema;
-  constructor(options) {
-    checkOptions("bucket", options);
-    const codec = options.codec ?? json();
-    if (typeof codec.encode !== "function" || typeof codec.decode !== "function") {
-      throw new InvalidArgumentError("a codec has the functions encode and decode");
-    }
-    if (options.schema !== undefined && typeof options.schema?.["~standard"]?.validate !== "function") {
-      throw new InvalidArgumentError("the schema does not follow Standard Schema");
-    }
-    this.#codec = codec;
-    this.#schema = options.schema ?? null;
-  }
-  encode(value) {
-    if (this.#schema === null)
-      return this.encodeUnchecked(value);
-    const valid = validated(this.#schema, value, "the value to be written");
-    return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
-  }
-  encodeUnchecked(value) {
-    return checkedBytes(this.#codec.encode(value));
-  }
-  decode(stored, isOwned = false) {
-    const value = isOwned && this.#codec === bytes ? stored : this.#codec.decode(stored);
-    return this.#schema === null ? value : validated(this.#schema, value, "the stored value");
-  }
-  decodeSync(owned) {
-    const value = this.decode(owned, true);
-    if (!(value instanceof Promise))
-      return value;
-    value.catch(() => {
-      return;
-    });
-    throw new InvalidArgumentError("the schema validates asynchronously; use `get` or `scan`");
-  }
-}
-function validated(schema, value, what) {
-  const result = schema["~standard"].validate(value) ?? { value };
-  const outputOf = (verdict) => {
-    if (verdict.issues === undefined)
-      return verdict.value;
-    const shown = verdict.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join("; ");
-    throw new SchemaError(`${what} does not fit the schema: ${shown}`, verdict.issues);
-  };
-  return "then" in result ? Promise.resolve(result).then(outputOf) : outputOf(result);
-}
-function issueText({ message, path }) {
-  const steps = (path ?? []).map((step) => String(typeof step === "object" ? step.key : step));
-  return steps.length === 0 ? message : `${steps.join(".")}: ${message}`;
-}
-
 // src/client/transaction/attempt-view.ts
 class AttemptView {
   attempt;
@@ -5726,74 +5886,6 @@ function tooLate({ over, signal, timeoutMs }, last) {
   return new DeadlineExceededError(message, "safe", last ?? undefined);
 }
 
-// src/client/past/held-snapshot.ts
-var LEASE_MS = 60000;
-var RENEW_MS = 1e4;
-var RELEASE_MS = 1000;
-
-class HeldSnapshot {
-  version;
-  time;
-  #caller;
-  #taken;
-  #open;
-  #timer;
-  #closed = null;
-  constructor(caller, taken, open) {
-    this.version = taken.version;
-    this.time = timeOfVersion(taken.version);
-    this.#caller = caller;
-    this.#taken = taken;
-    this.#open = open.add(this);
-    this.#timer = setInterval(() => this.#renew(), RENEW_MS);
-    this.#timer.unref?.();
-  }
-  static async take(caller, options, open) {
-    checkOptions("call", options);
-    const request = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
-    const call = { kind: "read", byteCount: 0, leader: () => null, request };
-    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
-  }
-  bucket(name, options = {}) {
-    const values = new Values(options);
-    const calls = new PastCalls(this.#caller, name, () => this.#point());
-    return pastBucket(new TypedBucket(calls, values), calls, values);
-  }
-  close() {
-    clearInterval(this.#timer);
-    this.#open.delete(this);
-    const { version, id } = this.#taken;
-    this.#closed ??= this.#send((deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }), RELEASE_MS).then(() => {
-      return;
-    });
-    return this.#closed;
-  }
-  [Symbol.asyncDispose]() {
-    return this.close();
-  }
-  #point() {
-    if (this.#closed !== null)
-      throw new HistoryGoneError("the snapshot was closed or has expired");
-    return { kind: "snapshot", value: this.version };
-  }
-  async#renew() {
-    const { version, id } = this.#taken;
-    const error = await this.#send((deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }), RENEW_MS);
-    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
-      await this.close();
-  }
-  async#send(request, timeoutMs) {
-    try {
-      await this.#caller.perform({ kind: "read", byteCount: 0, leader: () => this.#taken.node, request }, { timeoutMs }, ["done"]);
-      return null;
-    } catch (cause) {
-      if (cause instanceof EnvelopeError)
-        return cause;
-      throw cause;
-    }
-  }
-}
-
 // src/client/channel-database.ts
 class ChannelDatabase {
   buckets;
@@ -6007,6 +6099,9 @@ class ByteWriter {
     this.view = new DataView(bytes.buffer);
   }
 }
+
+// src/core/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
 
 // src/wire/binary-messages.ts
 function isLastReply(reply) {
@@ -6514,9 +6609,6 @@ function hasZstd() {
 function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
-
-// src/core/trace-context.ts
-var TRACE_TEXT_LENGTH_MAX = 512;
 
 // src/client/checksum.ts
 var import_crc_32 = __toESM(require_crc32(), 1);
