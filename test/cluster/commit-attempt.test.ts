@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { Catalog } from "../../src/cluster/catalog.ts";
 import { Attempt } from "../../src/cluster/commit/attempt.ts";
+import { runBucketWork } from "../../src/cluster/commit/bucket-steps.ts";
 import { transactionJob } from "../../src/cluster/commit/job.ts";
 import { runJob } from "../../src/cluster/commit/job-steps.ts";
 import { LockGate } from "../../src/cluster/commit/lock-gate.ts";
@@ -64,6 +65,26 @@ test("an attempt is repeated only if it certainly did nothing, and keeps its loc
   expect(attemptWith(both, [LOST], [stamped(integerResult(0))])).toBe("again, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [stamped(NIL)])).toBe("UNKNOWN_OUTCOME, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [LOST])).toBe("UNKNOWN_OUTCOME");
+});
+
+test("work under the lock of a bucket locks no key if the bucket was dropped meanwhile", () => {
+  const ref = { name: "shop", id: 20, seed: 20 };
+  const node = {
+    catalog: { ref: () => ref },
+    tokens: { shardOf: () => 0 },
+    lanes: [{}],
+    commonValueBytesMax: 4096,
+    settings: { requestTimeoutMs: 1 },
+  };
+  const attempt = new Attempt({ node, id: { stream: 1, sequence: 1 }, epochs: [], growths: new Map() });
+  const put = { kind: "write", type: CommandType.put, modifiers: 0, key: utf8("k"), value: utf8("v"), expiryMs: 0 };
+  const prepare = (done) => done({ conditions: [], operations: [{ ...put, bucket: "shop" }] });
+  const steps = runBucketWork(attempt, { buckets: new Set(["shop"]), prepare });
+  steps.next();
+  steps.next([locked(0)]).value(() => undefined);
+  // The id of a dropped bucket is 0, which is also that of the system bucket.
+  ref.id = 0;
+  expect(steps.next().value).toMatchObject({ kind: "done", result: { code: "NO_BUCKET" } });
 });
 
 test("a lock holds back its key and the rest of that connection, in order; other connections pass", () => {

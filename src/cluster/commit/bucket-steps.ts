@@ -32,6 +32,7 @@ export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending
   const job = { ...transactionJob("", transaction, undefined), isUnlogged: false };
   if (!job.buckets.isSubsetOf(work.buckets)) return done(CONFLICT);
   const plan = yield* planOf(attempt, job);
+  if (plan.lacksBucket) return done(NO_BUCKET);
   // These parts pass the writers that wait for the first lock.
   for (const part of plan.parts) part.manner = Manner.following;
   return yield* commitPlan(attempt, plan, job);
