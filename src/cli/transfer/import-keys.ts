@@ -7,6 +7,7 @@ import type { Target } from "../../client/target.ts";
 import { byteString, utf8 } from "../../core/bytes.ts";
 import { crc32 } from "../../core/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 import { visibleLines } from "../../core/visible-text.ts";
 import { readCheckpointAs, removeCheckpoint, writeCheckpoint } from "../import/checkpoint.ts";
 import { type Destination, whyElsewhere } from "../import/destination.ts";
@@ -19,7 +20,7 @@ import { differences } from "./differences.ts";
 import { shownKey } from "./escaped-bytes.ts";
 import type { KeyEntry } from "./key-entry.ts";
 import { KeyLink } from "./key-link.ts";
-import { hasPrefix, type KeySource, type SourceOptions } from "./key-source.ts";
+import type { KeySource, SourceOptions } from "./key-source.ts";
 import { isDatabase, openSource } from "./open-source.ts";
 import { Rounds } from "./rounds.ts";
 

@@ -1,6 +1,5 @@
 /** What `import` needs of a source of keys: another database, or an export. */
 import type { TargetTls } from "../../client/target.ts";
-import { equalBytes } from "../../core/bytes.ts";
 import type { KeyEntry } from "./key-entry.ts";
 
 /** A batch from a database's files ends when it reaches one of these. */
@@ -54,10 +53,6 @@ export interface SourceAddress {
 }
 
 export const LOGIN_ADVICE = "give the login as user:password@host, or the password in ENVELOPEDB_SOURCE_PASSWORD";
-
-export function hasPrefix(key: Uint8Array, prefix: Uint8Array): boolean {
-  return prefix.length === 0 || equalBytes(key.subarray(0, prefix.length), prefix);
-}
 
 /** Why a value of this length is not even read; null if it is. */
 export function whyTooLong(byteCount: number): string | null {

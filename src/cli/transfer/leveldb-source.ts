@@ -7,8 +7,9 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { compareBytes, equalBytes, text } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 import type { KeyEntry } from "./key-entry.ts";
-import { BATCH_BYTES, BATCH_KEYS, hasPrefix, type KeyBatch, type KeySource, type SourceOptions } from "./key-source.ts";
+import { BATCH_BYTES, BATCH_KEYS, type KeyBatch, type KeySource, type SourceOptions } from "./key-source.ts";
 import {
   compareVersions,
   logVersions,

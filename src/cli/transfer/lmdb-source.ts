@@ -9,12 +9,12 @@ import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { equalBytes, text } from "../../core/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 import { shownKey } from "./escaped-bytes.ts";
 import type { KeyEntry } from "./key-entry.ts";
 import {
   BATCH_BYTES,
   BATCH_KEYS,
-  hasPrefix,
   type KeyBatch,
   type KeySource,
   type SourceOptions,

@@ -1,6 +1,6 @@
 /** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
 import { assert } from "../../core/assert.ts";
-import { byteString } from "../../core/bytes.ts";
+import { bytesOfString, byteString } from "../../core/bytes.ts";
 import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { Wanted } from "../../record/commit-format.ts";
@@ -56,7 +56,7 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
   }
   for (const [bucket, keys] of growths) {
     for (const [name, byteCount] of keys) {
-      const planned = plan.find(bucket, Buffer.from(name, "latin1"));
+      const planned = plan.find(bucket, bytesOfString(name));
       if (planned?.isExclusive === true) planned.addedBytes = Math.max(planned.addedBytes, byteCount);
     }
   }
