@@ -1,7 +1,7 @@
 /**
- * Shortcuts into the long chains of versions in a memtable. A chain has only links from newer to older, and a key with a
- * history keeps every version. So the writer notes about every 32nd version that it keeps, and a search for an old stamp
- * begins at the nearest of them.
+ * Shortcuts into the long chains of versions in a memtable. A chain links only from newer to older versions, and a key
+ * with a history keeps every version. So the writer notes about every 32nd version that it keeps, and a search for an
+ * old stamp begins at the nearest of them.
  *
  * They are outside the arena, so plain writes need no memory for them. Only the writer's thread has them: in any other
  * thread there are none, and a search walks the chain.

@@ -78,8 +78,8 @@ export interface BenchResult {
 }
 
 /**
- * Runs the benchmark and prints the result, after a signal that of the time until then. Returns the exit code: 0 if no operation
- * failed and no signal came. Throws UNAVAILABLE, PROTOCOL.
+ * Runs the benchmark and prints the result. After a signal it prints the figures up to then. Returns the exit code: 0
+ * if no operation failed and no signal came. Throws UNAVAILABLE, PROTOCOL.
  */
 export async function runBench(given: BenchOptions): Promise<number> {
   const stop = stopSignals([], (code) => process.exit(code));

@@ -1,6 +1,7 @@
 /**
- * `node <port> --clear` while the other members have kept their data. They refuse a member with an empty directory, because it has
- * forgotten its votes and writes. So it takes the steps for a wiped disk by itself: it is removed from the cluster and joins again.
+ * Handles `node <port> --clear` while the other members have kept their data. They refuse a member with an empty
+ * directory, because it has forgotten its votes and writes. So the member follows the procedure for a wiped disk: it is
+ * removed from the cluster and joins again.
  */
 import { parseTargets } from "../client/target.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -19,7 +20,10 @@ const POLL_MS = 250;
 const POLLS_LEFT_OUT = 4;
 const REMOVAL_POLLS_MAX = 120;
 
-/** Resolves with true when the others work as a cluster without this node, and with false when it has become one of them. */
+/**
+ * Resolves with true when the others work as a cluster without this node, and with false when it has become one of
+ * them.
+ */
 export async function isLeftOut(node: RunningNode, others: readonly NodePlace[], stop: AbortSignal): Promise<boolean> {
   const addresses = others.map(({ http }) => http);
   for (let count = 0; node.status().problem !== undefined && !stop.aborted; await Bun.sleep(POLL_MS)) {
@@ -30,8 +34,8 @@ export async function isLeftOut(node: RunningNode, others: readonly NodePlace[],
 }
 
 /**
- * Replaces this process by one that joins under the name of the stopped node. That also closes the connections whose requests were
- * waiting for a leader. Throws why the cluster does not remove the member.
+ * Replaces this process by one that joins under the name of the stopped node. That also closes the connections whose
+ * requests were waiting for a leader. Throws if the cluster does not remove the member.
  */
 export async function joinAgain(
   { id, peer, data }: NodeSettings,

@@ -1,6 +1,6 @@
 /**
- * The ports and directories of a cluster on one machine: client ports from the base, peer ports 100 above, HTTP 200 above. `cluster`
- * starts all of its members, and `node <port>` one.
+ * The ports and directories of a cluster on one machine: client ports from the base, peer ports 100 above, HTTP 200
+ * above. `cluster` starts all of its members, and `node <port>` one.
  */
 import { createServer } from "node:net";
 import { availableParallelism } from "node:os";
@@ -63,7 +63,10 @@ function placeSettings(place: NodePlace, all: readonly NodePlace[]): Record<stri
   return { ...place, peers, cores: String(Math.max(1, Math.floor(availableParallelism() / all.length))) };
 }
 
-/** The settings that `cluster` would give the member, and the user's. `data` is the directory of all members. Throws CONFIG. */
+/**
+ * The settings that `cluster` would give the member, and the user's. `data` is the directory of all members. Throws
+ * CONFIG.
+ */
 export function memberFlags(member: LocalMember, given: GivenSettings["flags"]): GivenSettings["flags"] {
   const { port, nodes, basePort } = member;
   const { data = "./data", ...others } = given;
@@ -84,7 +87,10 @@ export function establishedOthers({ port, nodes, basePort }: LocalMember, data: 
   return others.every((other) => hasDatabase(other.data)) ? others : [];
 }
 
-/** Throws CONFIG if a new database would be created among the members' directories, where it would look as if their data were lost. */
+/**
+ * Throws CONFIG if a new database would be created among the members' directories, where it would look as if their data
+ * were lost.
+ */
 export function refuseBesideMembers(data: string): void {
   const members = ["n1", "n2", "n3"].filter((name) => hasDatabase(join(data, name)));
   if (members.length === 0 || hasDatabase(data)) return;
@@ -93,7 +99,9 @@ export function refuseBesideMembers(data: string): void {
   throw new EnvelopeError("CONFIG", `${found}. ${starts}. For a new single node, give another --data`);
 }
 
-/** Locks the directory for a moment, so that data of a running node is never deleted. Throws DIRECTORY_IN_USE, CONFIG. */
+/**
+ * Locks the directory for a moment, so that data of a running node is never deleted. Throws DIRECTORY_IN_USE, CONFIG.
+ */
 export function prepareDirectory(data: string, clear: boolean): void {
   const disk = new RealDisk();
   const existed = disk.exists(data);

@@ -1,4 +1,7 @@
-/** What all subcommands take from their surroundings: the variables `ENVELOPEDB_…`, and `~` in paths that no shell has expanded. */
+/**
+ * What all subcommands take from their surroundings: the variables `ENVELOPEDB_…`, and `~` in paths that no shell has
+ * expanded.
+ */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
@@ -47,8 +50,8 @@ function nearest(name: string, known: readonly string[]): string | null {
 }
 
 /**
- * Replaces a leading `~` by the home directory. Earlier releases took it for the name of a directory, so the path stays as it is
- * if it exists there, with the file `mark` in it.
+ * Replaces a leading `~` by the home directory. Earlier releases took it for the name of a directory, so the path stays
+ * as it is if it exists there, with the file `mark` in it.
  */
 export function homePath(path: string, mark = "", warn: Warn = printWarning): string {
   if (path !== "~" && !path.startsWith("~/")) return path;

@@ -143,7 +143,9 @@ export class ScanQueue {
     return queue;
   }
 
-  /** Resolves when a scan has ended. Rejects at the deadline, because then the program has probably left its scans open. */
+  /**
+   * Resolves when a scan has ended. Rejects at the deadline, because then the program has probably left its scans open.
+   */
   async wait(patience: Patience, waitingMax: number): Promise<void> {
     if (this.#waiters.size >= waitingMax) throw tooManyScans();
     let waiter: ((isWoken: true) => void) | null = null;

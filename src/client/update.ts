@@ -1,4 +1,6 @@
-/** Reads a key, computes its next value and writes it on condition of its version, until no other write comes between. */
+/**
+ * Reads a key, computes its next value and writes it on condition of its version, until no other write comes between.
+ */
 import { EnvelopeError } from "../core/errors.ts";
 import type { Caller } from "./caller.ts";
 import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";

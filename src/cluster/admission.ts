@@ -71,8 +71,8 @@ export class Admission implements UsageGroup {
   }
 
   /**
-   * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or because
-   * its quota cannot be judged yet. Ask directly before each write, which then counts what it copies.
+   * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or
+   * because its quota cannot be judged yet. Ask directly before each write, which then counts what it copies.
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
@@ -151,7 +151,9 @@ export class Admission implements UsageGroup {
     return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
   }
 
-  /** An operation is queued. What its quota will need is read now, together with that of the operations before it. */
+  /**
+   * Starts the reads that the quota check of a queued write needs, so that they overlap with those of earlier writes.
+   */
   foresee(work: Work): void {
     if (work.kind === "write" && this.#usage.hasQuotas) this.#usage.mustWait(work);
   }

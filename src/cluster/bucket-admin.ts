@@ -150,8 +150,9 @@ export class BucketAdmin {
   }
 
   /**
-   * Called regularly on a node without a replica of the catalog. Its shards' quotas and its clients' transactions need the settings
-   * of buckets that no client of this node has named. Many buckets take long to read, so they are read less often.
+   * Called regularly on a node without a replica of the catalog. Its shards' quotas and its clients' transactions need
+   * the settings of buckets that no client of this node has named. Many buckets take long to read, so they are read
+   * less often.
    */
   follow(clock: Pick<Clock, "monotonicMs">): void {
     const beganMs = clock.monotonicMs();

@@ -5,14 +5,14 @@
  *   counted   the result of an iteration over the bucket, a page at a time, with pauses
  *   since     everything written since that iteration began, counted as growth (write-growth.ts), without deletions
  *
- * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The bucket is
- * counted again when half of the distance to the limit may have been used. At the limit, writes are refused until a count has found
- * less, so overwriting a key again and again does not use up the quota. Writes wait briefly for a leader's first count. If that
- * takes longer, they are judged by the part that it has found so far.
+ * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The
+ * bucket is counted again when half of the distance to the limit may have been used. At the limit, writes are refused
+ * until a count has found less, so overwriting a key again and again does not use up the quota. Writes wait briefly for
+ * a leader's first count. If that takes longer, they are judged by the part that it has found so far.
  *
- * The quota applies to the whole bucket. With several shards each may hold an equal part and a quarter more, because keys are not
- * spread evenly. A write that begins below the limit is still refused if it would end above that quarter, unless it gets there
- * from below the equal part with a single value.
+ * The quota applies to the whole bucket. With several shards each may hold an equal part and a quarter more, because
+ * keys are not spread evenly. A write that begins below the limit is still refused if it would end above that quarter,
+ * unless a single value takes the shard there from below its equal part.
  *
  * Values longer than the limit in the shard's log are refused here too. Main thread only.
  */

@@ -40,7 +40,9 @@ export const Feature = {
   clusterSettings: 17,
   /** The read of backups, and their reports in the catalog. */
   backups: 19,
-  /** A dropped bucket can leave its quota to the next one of its name, and a user's first snapshots are never refused. */
+  /**
+   * A dropped bucket can leave its quota to the next one of its name, and a user's first snapshots are never refused.
+   */
   tenantShares: 20,
   /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
   commitAtLocks: 21,

@@ -48,7 +48,10 @@ interface Batch {
   readonly reads: Operation[];
   /** When the question was made, on the monotonic clock: everything acknowledged before is visible at `index`. */
   readonly madeMs: number;
-  /** The cluster's time when the question was sent. The leader may have extended a key's life since, so expiry is judged by it. */
+  /**
+   * The cluster's time when the question was sent. Expiry is judged by this time, because the leader may have extended
+   * a key's life since.
+   */
   askedWallMs: number;
   /** The index, 0 until it is known, and when it became known. */
   index: number;

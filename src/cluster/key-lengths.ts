@@ -1,7 +1,7 @@
 /**
- * The lengths of values in one bucket with a quota, for writes whose growth does not follow from the command: copies, and writes
- * that would exceed the quota unless their keys exist already. A length is read after all writes so far. Later writes raise it, so
- * it stays an upper bound until it is forgotten. Main thread only.
+ * The lengths of values in one bucket with a quota, for writes whose growth does not follow from the command: copies,
+ * and writes that would exceed the quota unless their keys exist already. A length is read after all writes so far.
+ * Later writes raise it, so it stays an upper bound until it is forgotten. Main thread only.
  */
 import { byteString } from "../core/bytes.ts";
 import type { Clock } from "../env/clock.ts";
@@ -54,7 +54,9 @@ export class KeyLengths {
     return false;
   }
 
-  /** Whether the lengths of the command's sources, and if wanted of its targets, are known. Asks for those that are not. */
+  /**
+   * Whether the lengths of the command's sources, and if wanted of its targets, are known. Asks for those that are not.
+   */
   hasAll(command: Command, withTargets: boolean): boolean {
     this.sweep();
     let hasAll = true;
@@ -67,7 +69,10 @@ export class KeyLengths {
     return hasAll;
   }
 
-  /** What the command adds. `isAdmitted`: the known lengths follow it. A source of unknown length counts as the longest value. */
+  /**
+   * The growth of the command. With `isAdmitted`, its writes also update the known lengths. A source of unknown length
+   * counts as the longest value.
+   */
   growthOf(command: Command, isAdmitted: boolean): SizedGrowth {
     const written = new Map<string, number>();
     const lengthOf = (name: string): number | undefined => written.get(name) ?? this.#lengths.get(name)?.bytesMax;

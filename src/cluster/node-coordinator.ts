@@ -117,7 +117,10 @@ export class NodeCoordinator extends Router implements Coordinator {
     this.dispatcher.buckets.renew(name, (result) => waiter.resolve(tag, result), this.#agreed(terms));
   }
 
-  /** Replicas of older builds would ignore the terms. Until they are gone, only the caller's own look at the id protects a bucket. */
+  /**
+   * Replicas of older builds would ignore the terms. Until they are gone, only the caller's earlier check of the id
+   * protects a bucket.
+   */
   #agreed(terms: Retirement): Retirement {
     return this.features.isAgreed(Feature.tenantShares) ? terms : {};
   }

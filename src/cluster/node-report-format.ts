@@ -1,7 +1,7 @@
 /**
- * Reports of nodes about themselves, which others pass on: the body of a `report` frame, a MessagePack array of NodeReport. They
- * serve display and routing, and warn of users that a node has not read yet. A node that is wrongly reported as leader refuses
- * the operations that it gets.
+ * Reports of nodes about themselves, which others pass on: the body of a `report` frame, a MessagePack array of
+ * NodeReport. They serve display and routing, and warn of users that a node has not read yet. A node that is wrongly
+ * reported as leader refuses the operations that it gets.
  */
 import { encode } from "@msgpack/msgpack";
 import { EnvelopeError } from "../core/errors.ts";
@@ -33,9 +33,13 @@ export interface NodeReport {
   readonly isWritable: boolean;
   /** Its address for clients; empty if other machines cannot use it. Absent in reports of older builds. */
   readonly clientAddress?: string;
-  /** The port for clients, also if it is open on all interfaces; 0 until it is open. Absent in reports of older builds. */
+  /**
+   * The port for clients, also if it is open on all interfaces; 0 until it is open. Absent in reports of older builds.
+   */
   readonly clientPort?: number;
-  /** The version of the users from which on this node requires a login; 0: it knows of none. Absent in older reports. */
+  /**
+   * The first version of the users at which this node requires a login; 0 if it knows of none. Absent in older reports.
+   */
   readonly loginFrom?: number;
   /** The cluster's time at the report, and its lead over the node's wall clock (cluster-time.ts). */
   readonly timeMs?: number;

@@ -1,6 +1,7 @@
 /**
- * The proposed commands that may extend the life of a key, until they are applied. Such a command judges expiry by its stamp. A
- * read that does not see it yet must not judge its key by a later time: the key would expire, and then come back.
+ * The proposed commands that may extend the life of a key, until they are applied. Such a command judges expiry by its
+ * stamp. A read that does not see it yet must not judge its key by a later time: the key would expire, and then come
+ * back.
  *
  * Keys are hashed only when a read asks, so writes alone cost little. Main thread only.
  */

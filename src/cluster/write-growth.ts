@@ -139,7 +139,9 @@ export class WriteGrowth implements Growth {
 /** For the operations of a transaction, and of the one that may be in it. */
 const READERS = [new CommandReader(), new CommandReader()] as const;
 
-/** The command itself, or the writes of a transaction. Each is valid until the next, and only one walk runs at a time. */
+/**
+ * The command itself, or the writes of a transaction. Each is valid until the next, and only one walk runs at a time.
+ */
 export function* plainCommands(command: Command, depth = 0): Generator<Command> {
   if (command.type !== CommandType.transaction) return yield command;
   const transaction = transactionIn(bytesIn(command.value));
@@ -158,7 +160,9 @@ export function targetOf({ type, key, value }: Command): ByteRange {
   return type === CommandType.copy || type === CommandType.rename ? value : key;
 }
 
-/** The keys whose values a plain command takes for its target. None if it is invalid, because it changes nothing then. */
+/**
+ * The keys whose values a plain command takes for its target. None if it is invalid, because it changes nothing then.
+ */
 export function sourcesOf({ type, key, value }: Command): readonly ByteRange[] {
   if (type === CommandType.copy || type === CommandType.rename) return [key];
   try {

@@ -1,6 +1,6 @@
 /**
- * Dials a host by the addresses that its name has now. Bun.connect keeps the answers of the resolver for 30 seconds, so it would
- * not reach a peer that has come back at another address until then. Main thread only.
+ * Dials a host by the addresses that its name has now. Bun.connect keeps the answers of the resolver for 30 seconds, so
+ * it would not reach a peer that has come back at another address until then. Main thread only.
  */
 import { isIP } from "node:net";
 import type { Clock } from "./clock.ts";

@@ -514,7 +514,10 @@ function complete(written: Parsed, origins: ReadonlyMap<SettingName, string>, ma
   return { ...rest, memtableBytes, wish, areShardsSaid: written.shards !== undefined, peer, peers: members };
 }
 
-/** A planned memtable grows until it holds the largest entry. Throws CONFIG if memtableBytes or memoryBytes forbids that. */
+/**
+ * A planned memtable grows until it holds the largest entry. Throws CONFIG if memtableBytes or memoryBytes forbids
+ * that.
+ */
 function fittingMemtable(parsed: Parsed & { shards: number }, origins: ReadonlyMap<SettingName, string>): number {
   const { memtableBytes, memtableArenas, memoryBytes, shards, keyBytesMax, valueBytesMax } = parsed;
   const arenaBytes = leastArenaBytes(keyBytesMax, valueBytesMax);

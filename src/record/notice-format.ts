@@ -32,8 +32,9 @@ export const IS_MOVE = 8;
 export const IS_COPY = 16;
 
 /**
- * The cause of a version is the type of its command, or one of the first two. `withExpiry` is added if several commands of a
- * transaction have written the key, and one of them has set or removed its expiry. Older builds report all these as `set` or `del`.
+ * The cause of a version is the type of its command, or one of the first two. `withExpiry` is added if several commands
+ * of a transaction have written the key, and one of them has set or removed its expiry. Older builds report all these
+ * as `set` or `del`.
  */
 export const Cause = { move: 126, copyToBucket: 127, withExpiry: 128 } as const;
 

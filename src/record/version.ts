@@ -31,8 +31,8 @@ export interface VersionCursor {
   seek(bucket: number, key: Uint8Array): void;
   next(): void;
   /**
-   * On the way forward, passes many versions of the current key at once. It stays on a version above the stamp if it is on
-   * one, and passes no cut mark (storage/retention.ts). `next` does the last steps. See `leapAtTimes`.
+   * Skips forward over many versions of the current key. It skips only to a version above the stamp, and never over a
+   * cut mark (storage/retention.ts). The caller takes the last steps with `next`. See `leapAtTimes`.
    */
   leap?(stamp: Stamp): void;
 }
@@ -40,7 +40,9 @@ export interface VersionCursor {
 /** Steps between two leaps. Most keys have fewer versions. */
 const STEPS_PER_LEAP = 16;
 
-/** Call it before each step of a walk down to a stamp, so that its cost does not depend on the number of newer versions. */
+/**
+ * Call it before each step of a walk down to a stamp, so that its cost does not depend on the number of newer versions.
+ */
 export function leapAtTimes(cursor: VersionCursor, stamp: Stamp, stepCount: number): void {
   if (stepCount % STEPS_PER_LEAP === STEPS_PER_LEAP - 1) cursor.leap?.(stamp);
 }

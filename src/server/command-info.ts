@@ -39,7 +39,7 @@ export interface CommandInfo {
   readonly immediate: boolean;
   /** EVAL or a relative; see `scriptKeys`. */
   readonly isScript?: boolean;
-  /** As that of a subcommand. */
+  /** See `SubcommandInfo.takesList`. */
   readonly takesList?: boolean;
   readonly subcommands: readonly SubcommandInfo[];
 }

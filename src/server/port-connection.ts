@@ -232,8 +232,8 @@ export abstract class PortConnection
   }
 
   /**
-   * Call it before a long reply is copied to the output. The largest connections are closed only after the turn, in which
-   * hundreds may get such a reply. False: there is no room, and this one has been closed.
+   * Call it before a long reply is copied to the output. The largest connections are closed only after the turn, in
+   * which hundreds may get such a reply. False: there is no room, and this one has been closed.
    */
   protected reserves(byteCount: number): boolean {
     const { memory } = this.port;

@@ -159,7 +159,9 @@ class ClusterSim {
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
-  /** A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early. */
+  /**
+   * A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
+   */
   #newTasks(season: Season): Tasks {
     const tasks = new Tasks(this.#scheduler, this.#nodes);
     if (season === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());

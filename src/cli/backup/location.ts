@@ -26,7 +26,10 @@ export interface Location {
   remove(name: string): Promise<void>;
 }
 
-/** Writes a file that later runs find only by a listing. Throws IO, and removes the file, if the listing does not show it. */
+/**
+ * Writes a file that later runs find only by a listing. Throws IO, and removes the file, if the listing does not show
+ * it.
+ */
 export async function writeListed(location: Location, name: string, bytes: Uint8Array): Promise<void> {
   await location.write(name, bytes);
   for (const pauseMs of LISTING_PAUSES_MS) {

@@ -39,8 +39,8 @@ export class Repository {
   }
 
   /**
-   * Newest first, by the stamps of the database: the clocks of the machines that took them may have been wrong. Only for a damaged
-   * manifest the time in its id has to do.
+   * Newest first, by the stamps of the database: the clocks of the machines that took them may have been wrong. A
+   * backup with a damaged manifest is placed by the time in its id.
    */
   async backupIds(): Promise<string[]> {
     const dated = overlapped(await this.#listedIds(), async (id) => {
@@ -72,7 +72,7 @@ export class Repository {
     return this.#first(await this.backupIds(), accepts);
   }
 
-  /** Like `newest` if all clocks were right, and otherwise any accepted backup. It reads fewer manifests. */
+  /** An accepted backup, which is the newest one if all clocks were right. It reads fewer manifests than `newest`. */
   async recent(accepts: (backup: Backup) => boolean): Promise<Backup | null> {
     const nowMs = Date.now();
     const ids = (await this.#listedIds()).sort((a, b) => Number(idMs(a) > nowMs) - Number(idMs(b) > nowMs));

@@ -11,7 +11,10 @@ const ADDRESS = /^s3:\/\/([A-Za-z0-9][\w.-]*)(?:\/+(.*?))?\/*$/;
 const SILENCE_MS_MIN = 2_000;
 const MESSAGE_LENGTH_MAX = 500;
 
-/** The first row that matches `<HTTP status> <S3's code>` decides. Only UNAVAILABLE is retried, which is the default. */
+/**
+ * The first row that matches `<HTTP status> <S3's code>` decides. The default is UNAVAILABLE, the only code that is
+ * retried.
+ */
 const REFUSALS: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [
     /^(408|429|499) |Throttl|SlowDown|RequestTimeout|OperationAborted|RequestConflict|KMS.*(Internal|Timeout)/,

@@ -1,6 +1,6 @@
 /**
- * One HTTP request to S3, signed with AWS Signature Version 4. Bun's own client sends no checksum, and shows neither the progress
- * of a transfer nor the status of an answer.
+ * One HTTP request to S3, signed with AWS Signature Version 4. Bun's own client sends no checksum, and shows neither
+ * the progress of a transfer nor the status of an answer.
  */
 import { createHash, createHmac } from "node:crypto";
 import { concatBytes, EMPTY_BYTES } from "../../core/bytes.ts";
@@ -8,7 +8,10 @@ import { sha256Of } from "./manifest-format.ts";
 import type { S3Settings } from "./s3-settings.ts";
 
 const CHUNK_BYTES = 64 * 1024;
-/** The kernel accepts this much of an upload before it is sent. Its progress is invisible, so it gets time at a low rate. */
+/**
+ * The kernel buffers this much of an upload. The progress of those bytes is invisible, so the timeout assumes that they
+ * leave at a low rate.
+ */
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 const BUFFERED_BYTES_PER_MS = 32;
 

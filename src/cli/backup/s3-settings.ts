@@ -16,8 +16,8 @@ export interface S3Settings {
 type Variables = Readonly<Record<string, string | undefined>>;
 
 /**
- * `S3_…` wins over `AWS_…`. But a `.env` file may belong to any application in the current directory, so credentials that are
- * exported win over the file's. The file then gives only an endpoint or a region that nothing else sets.
+ * `S3_…` wins over `AWS_…`. But a `.env` file may belong to any application in the current directory, so credentials
+ * that are exported win over the file's. The file then gives only an endpoint or a region that nothing else sets.
  */
 export function s3Settings(
   flags: { readonly s3Endpoint?: string; readonly s3Region?: string },

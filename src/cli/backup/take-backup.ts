@@ -63,7 +63,7 @@ export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<
   return backup;
 }
 
-/** Whether a schedule starts, and no backup has been due since the last one that counts. */
+/** Whether this is the first backup of a schedule, and none has been due since the last one that `--keep` counts. */
 async function isExtra({ task, database, momentMs }: Run, { names, starting = null }: BackupWish): Promise<boolean> {
   if (starting === null) return false;
   const series = seriesName(database, names);

@@ -1,6 +1,6 @@
 /**
- * Converts a cell of a table to JSON: text, unless `--types` sets another type. Numbers keep their digits. A comma in a number
- * needs an option, because "1,234" means different numbers in different countries.
+ * Converts a cell of a table to JSON: text, unless `--types` sets another type. Numbers keep their digits. A comma in a
+ * number needs an option, because "1,234" means different numbers in different countries.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isJson } from "../../core/exact-json.ts";

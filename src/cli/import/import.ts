@@ -1,6 +1,7 @@
 /**
- * `import FILE`: stores each record as JSON text under its key. A KeyLink sends each one until a server has acknowledged
- * it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window and the keys' hashes are in memory.
+ * `import FILE`: stores each record as JSON text under its key. A KeyLink sends each one until a server has
+ * acknowledged it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window
+ * and the keys' hashes are in memory.
  *
  * Every record is counted once: acknowledged, skipped (blank), failed (no key, or refused for good), or not reached because of an
  * interruption. The exit code is 0 only if all were acknowledged or blank.

@@ -59,7 +59,10 @@ export async function isPipe(path: string): Promise<boolean> {
   return (await fileBytes(path)) === null;
 }
 
-/** Throws MISSING_FILE; while reading, CORRUPTION for incomplete compressed data, INVALID_ARGUMENT for a format that is not read. */
+/**
+ * Throws MISSING_FILE; while reading, CORRUPTION for incomplete compressed data, INVALID_ARGUMENT for a format that is
+ * not read.
+ */
 export async function openInput(path: string): Promise<InputFile> {
   const totalBytes = await fileBytes(path);
   const isStandard = STANDARD_INPUT.includes(path);

@@ -35,7 +35,10 @@ export async function openRecords(
   return { fraction: file.fraction, records: () => records };
 }
 
-/** The records of an input that is open already; `key` is null for an export. Throws INVALID_ARGUMENT for invalid types at once. */
+/**
+ * The records of an input that is open already; `key` is null for an export. Throws INVALID_ARGUMENT for invalid types
+ * at once.
+ */
 export function recordsOf(
   source: AsyncGenerator<Uint8Array>,
   input: ImportInput,

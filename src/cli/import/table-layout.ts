@@ -56,8 +56,8 @@ interface Tried {
 }
 
 /**
- * R's write.table begins each row with its name, and gives that column no cell in the header. A separator inside a cell also
- * makes a row too long, so the names must be quoted as R quotes them, or be the numbers of the rows between tabs.
+ * R's write.table begins each row with its name, and gives that column no cell in the header. A separator inside a cell
+ * also makes a row too long, so the names must be quoted as R quotes them, or be the numbers of the rows between tabs.
  */
 function hasRowNames(
   [header = [], ...rows]: readonly (readonly string[])[],

@@ -81,7 +81,7 @@ class Pass {
   readonly #task: string;
   /** Only a file can have several records with one key. */
   readonly #replaced: ReplacedRecords | null;
-  /** While comparing: the problems that a later record with the same key may still take back. */
+  /** While comparing: the problems by key. A later record with the same key replaces the problem. */
   readonly #wrong: Map<string, string> | null;
   #tally: Tally = { doneCount: 0, failedCount: 0, problems: [] };
   #checkpointPath: string | null = null;

@@ -5,7 +5,7 @@ export interface KeyEntry {
   readonly value: Uint8Array;
   /** Milliseconds since 1970; 0: never. */
   readonly expiryMs: number;
-  /** By how much another reading of the source may differ in `expiryMs`, because that is computed from the time left. */
+  /** How much `expiryMs` may differ between two readings of a source that reports only the time left. */
   readonly expirySlackMs?: number;
 }
 

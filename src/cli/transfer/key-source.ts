@@ -54,7 +54,7 @@ export interface SourceAddress {
 
 export const LOGIN_ADVICE = "give the login as user:password@host, or the password in ENVELOPEDB_SOURCE_PASSWORD";
 
-/** Why a value of this length is not even read; null if it is. */
+/** The reason to skip a value of this length without reading it; null if it is short enough. */
 export function whyTooLong(byteCount: number): string | null {
   return byteCount > VALUE_BYTES_MAX ? `its ${byteCount} bytes are more than a value can have` : null;
 }

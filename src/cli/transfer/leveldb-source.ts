@@ -1,7 +1,7 @@
 /**
  * Reads a LevelDB directory without changing it: the newest version of each key, merged from its logs and tables. The
- * logs are checked and held in memory before the first key is returned; of each level one block is. A position is the
- * last key.
+ * logs are checked and held in memory before the first key is returned. Of the tables, one block for each level is in
+ * memory. A position is the last key.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";

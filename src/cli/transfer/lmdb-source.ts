@@ -1,9 +1,9 @@
 /**
  * Reads one database of an LMDB file without changing it. A position is the last key.
  *
- * All keys are walked, also with a prefix, because their order may be any. The lock file is not written either, so a
- * running program does not know of this reader and may reuse its pages. A batch therefore counts only if no transaction
- * was committed while it was read. Otherwise the walk continues after the last key in the new state.
+ * All keys are walked, also with a prefix, because a database may have its own order of keys. The lock file is not
+ * written, so a running program does not know of this reader and may reuse its pages. A batch therefore counts only if
+ * no transaction was committed while it was read. Otherwise the walk continues after the last key in the new state.
  */
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Writes the keys of a tool through sessions of the binary protocol. A request without an answer is repeated at the next
- * target under the same sequence number, so the abandoned copy has no effect, however late it arrives.
+ * Writes the keys of a tool through sessions of the binary protocol. A request without an answer is repeated at the
+ * next target under the same sequence number, so the abandoned copy has no effect, however late it arrives.
  *
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
  */

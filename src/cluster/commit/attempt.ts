@@ -8,12 +8,12 @@
  *              the client is answered
  *   finish     the other parts log their writes and drop their locks
  *
- * Invariant: a part drops its lock without writing only after a decision has become impossible (recovery.ts). So at the decision
- * all locks stand. The transaction takes effect when the last of them is taken: that lock's stamp decides which keys have
- * expired, and is the stamp of all its versions.
+ * Invariant: a part drops its lock without writing only after a decision has become impossible (recovery.ts). So at the
+ * decision all locks stand. The transaction takes effect when the last of them is taken: that lock's stamp decides
+ * which keys have expired, and is the stamp of all its versions.
  *
- * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood together,
- * and the latest time that a leader has reported for them decides about expiry. Main thread only.
+ * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood
+ * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
 import { retryOf } from "../../core/errors.ts";
 import { HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
@@ -116,7 +116,7 @@ export class Attempt {
     this.#once = terms.isUnlogged ? undefined : terms.once;
   }
 
-  /** By bucket and key: the bytes to announce, where an earlier attempt would have added more than its lock had announced. */
+  /** By bucket and key: the growth that the lock must announce, because an earlier attempt announced too little. */
   get growths(): AttemptTerms["growths"] {
     return this.#terms.growths;
   }

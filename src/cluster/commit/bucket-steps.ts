@@ -1,6 +1,6 @@
 /**
- * Takes work through one attempt that learns its keys only while it runs, such as a script that lists keys. A shared lock
- * on whole buckets keeps all other writers out. The work reads without further locks, and its transaction is then locked,
+ * One attempt at work that learns its keys only while it runs, such as a script that lists keys. A shared lock on whole
+ * buckets keeps all other writers out. The work reads without further locks, and its transaction is then locked,
  * checked and committed in the same attempt. Main thread only.
  */
 import { EMPTY_BYTES } from "../../core/bytes.ts";

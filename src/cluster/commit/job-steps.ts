@@ -96,8 +96,9 @@ export function* evaluateJob({ node, nowMs, valueBytesMax }: Attempt, plan: Plan
 }
 
 /**
- * Leaders charge quotas with the growth that the locks announce, and that of a copy or a script is known only afterwards. If it is
- * larger, the next attempt announces it, with a margin for values that change meanwhile.
+ * Leaders charge quotas with the growth that the locks announce, but the growth of a copy or a script is known only
+ * after its evaluation. If it exceeds the announced one, the next attempt announces it, with a margin for values that
+ * change meanwhile.
  */
 function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
   let outgrows = false;

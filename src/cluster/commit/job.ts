@@ -44,7 +44,7 @@ export interface LockedWork {
 export interface BucketWork {
   /** Their names. */
   readonly buckets: ReadonlySet<string>;
-  /** Gives what is to be committed, with a bucket in each item, or null to give up. It may be called again. */
+  /** `done` gets the transaction, whose items all name their bucket, or null to give up. Each attempt calls it. */
   prepare(done: (transaction: Transaction | null) => void): void;
 }
 

@@ -3,8 +3,8 @@
  * with the leadership, and its release tells whether it has lasted.
  *
  *   hold        body: a lock (record/commit-format.ts). Result: a LockAnswer with a time at which the hold stood.
- *               Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one. Otherwise a sole
- *               part ends by itself
+ *               Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one. Otherwise
+ *               a sole part ends by itself
  *   release     body: the lock without keys. Result: an integer if the hold has lasted, else nil or an error
  *   listLocks   Result: bytes (lock-report-format.ts)
  *

@@ -41,7 +41,9 @@ export interface InteractiveTransaction {
   commit(once: Once | undefined, done: Done): void;
   /** Ends it at once, unless its commit has been sent. `why` completes "the transaction …". */
   rollBack(why: string): void;
-  /** The user's rights have changed. Ends it as `rollBack` does if it has locked or written a key that is now denied. */
+  /**
+   * The user's rights have changed. Ends it as `rollBack` does if it has locked or written a key that is now denied.
+   */
   rightsChanged(): void;
   /** As `rollBack`, after its earlier calls. */
   fail(why: string): void;

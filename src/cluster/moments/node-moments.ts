@@ -179,7 +179,7 @@ export class NodeMoments implements Moments {
   };
 }
 
-/** It has the stamp, because a release with another stamp leaves the pin in place and must not free the share. */
+/** The name has the stamp, because a release with another stamp leaves the pin in place and must not free the share. */
 function shareName(stamp: Stamp, id: number): string {
   return `${stampNumber(stamp)}-${id}`;
 }

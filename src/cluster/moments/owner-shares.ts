@@ -19,7 +19,7 @@ export class OwnerShares {
     return true;
   }
 
-  /** Whether the owner's next moment is one of those that it is sure of. */
+  /** Whether the owner's next moment is granted even beyond `snapshotsMax`. */
   isAssured(owner: string, nowMs: number): boolean {
     const ends = [...(this.#leases.get(owner)?.values() ?? [])];
     return ends.filter((untilMs) => untilMs > nowMs).length < MOMENTS_ASSURED;

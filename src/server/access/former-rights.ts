@@ -1,7 +1,8 @@
 /**
- * Rights name a bucket, but a snapshot reads the bucket that had the name at its moment. If that bucket has been dropped or emptied
- * since, the name may have gone to another tenant. So a user must also have had the right while the old bucket existed: at the
- * snapshot's moment, or by entries of the catalog that are older than the bucket's end. Main thread only.
+ * Rights name a bucket, but a snapshot reads the bucket that had the name at its moment. If that bucket has been
+ * dropped or emptied since, the name may have gone to another tenant. So a user must also have had the right while the
+ * old bucket existed: at the snapshot's moment, or by entries of the catalog that are older than the bucket's end.
+ * Main thread only.
  */
 import { bucketKey, PENDING_PREFIX, placeOf } from "../../cluster/catalog.ts";
 import { FENCE_PREFIX } from "../../cluster/fence-set.ts";
@@ -39,7 +40,9 @@ type Entries = (key: string) => Promise<StampedResult | null>;
 export class FormerRights implements PastGuard {
   readonly #access: Access;
   readonly #moments: Pick<Moments, "catalogEntry">;
-  /** Ids of buckets that still existed after the last change of users, so that the present rights were rights to them. */
+  /**
+   * Ids of buckets that still existed after the last change of users, so that the present rights were rights to them.
+   */
   readonly #outliving = new Set<number>();
   /** By moment, bucket and user. */
   readonly #principals = new Map<string, Promise<Principal>>();
@@ -92,7 +95,10 @@ export class FormerRights implements PastGuard {
     return new Principal(user, true, grants.flat(), null);
   }
 
-  /** The present entries that have not changed since the bucket ended. The fence is written before the pending entry is removed. */
+  /**
+   * The present entries that have not changed since the bucket ended. The fence is written before the pending entry is
+   * removed.
+   */
   async #beforeEndOf(id: number): Promise<Entries> {
     const now: Entries = (key) => this.#entry(utf8(key), null);
     const end = (await now(`${PENDING_PREFIX}${id}`)) ?? (await now(`${FENCE_PREFIX}${id}`));

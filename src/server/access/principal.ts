@@ -53,7 +53,7 @@ export class Principal {
     return this.grants.some((grant) => (grant.rights & rights) !== 0);
   }
 
-  /** Without any right a user takes nothing of what all users share. */
+  /** A user without any right gets no share of common resources, such as snapshots and sessions. */
   get hasRights(): boolean {
     return this.hasAny(ALL_RIGHTS);
   }

@@ -7,8 +7,8 @@ import type { BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts"
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
 
 /**
- * Bits of `Right`, on a key or (null) on the whole bucket. 0: any right in the bucket; without one it seems not to exist. Without a
- * bucket: any right at all.
+ * Bits of `Right`, on a key or (null) on the whole bucket. 0: any right in the bucket; without one it seems not to
+ * exist. Without a bucket: any right at all.
  */
 type Ask = (rights: number, bucket: string | null, key: Uint8Array | null) => boolean;
 

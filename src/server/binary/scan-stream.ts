@@ -215,7 +215,9 @@ export class ScanStream implements Waiter {
   }
 }
 
-/** A long value that has been sent must not stay in memory while the client reads. The last key is needed to continue. */
+/**
+ * A long value that has been sent must not stay in memory while the client reads. The last key is needed to continue.
+ */
 function dropTaken(source: Source): void {
   const last = source.entries[source.place - 1];
   if (last === undefined) return;

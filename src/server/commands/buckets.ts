@@ -168,8 +168,8 @@ function isOperator({ login }: ConnectedClient): boolean {
 }
 
 /**
- * A user who may create the bucket may set its first limits. They apply when the answer arrives. Only an operator may raise those
- * that an earlier bucket of the name has left.
+ * A user who may create the bucket may set its first limits. They apply when the answer arrives. Only an operator may
+ * raise those that an earlier bucket of the name has left.
  */
 function createBucket(client: ConnectedClient, name: string, { durability, quota, keeps }: BucketOptions): void {
   const { coordinator } = client;

@@ -1,4 +1,6 @@
-/** HELP: the names of all commands, and the syntax of one. Its replies are short lines, for people who type over `nc`. */
+/**
+ * HELP: the names of all commands, and the syntax of one. Its replies are short lines, for people who type over `nc`.
+ */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-client.ts";
 import { type CommandEntry, sessionCommand } from "../command-table.ts";

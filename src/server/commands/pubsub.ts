@@ -13,7 +13,9 @@ import { unknownForm } from "../texts.ts";
 import { reply, replyLater } from "./kit/replies.ts";
 import { containerCommand, subcommand } from "./kit/subcommands.ts";
 
-/** A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`. */
+/**
+ * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
+ */
 const ASSURED_SUBSCRIPTIONS = 65_536;
 const MEMORY_SHARE = 1 / 2;
 /** Microseconds for a name of a list. */

@@ -34,7 +34,9 @@ export function pastKeyCount(request: RequestArguments): number {
   return pastKindOf(request) === null ? 0 : Math.max(1, request.count - FIRST_INNER - 1);
 }
 
-/** The command that another one contains. The keys of a long one are taken over several turns, so it gets its own bytes. */
+/**
+ * The command that another one contains. The keys of a long one are taken over several turns, so it gets its own bytes.
+ */
 export function innerRequest(request: RequestArguments, first: number): RequestArguments {
   if (request.count <= ARGUMENTS_AT_ONCE) return INNER.take(request, first);
   return new RequestArguments().take(request, first).detached();

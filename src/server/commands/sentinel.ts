@@ -54,8 +54,8 @@ interface Place {
 }
 
 /**
- * Null until the member's port for clients is known. A member that listens on all interfaces is named by the host that its peers
- * dial, or by `localHost` if it runs on this machine.
+ * Null until the member's port for clients is known. A member that listens on all interfaces is named by the host that
+ * its peers dial, or by `localHost` if it runs on this machine.
  */
 function placeOf(member: MemberStatus, localHost: string | undefined, isOwn: boolean): Place | null {
   const { name, peerAddress, report, connected: isAlive } = member;

@@ -1,6 +1,6 @@
 /**
- * Long values in replies of HTTP. Many clients may wait for the same one, and each encoder would copy it several times. So
- * the port keeps one copy of equal values, and routes and encoders get a short random *stand-in* in its place:
+ * Long values in replies of HTTP. Many clients may wait for the same one, and each encoder would copy it several times.
+ * So the port keeps one copy of equal values, and routes and encoders get a short random *stand-in* in its place:
  *
  *   value ─▶ hold ─▶ stand-in ─▶ route ─▶ JSON or protobuf ─▶ splice ─▶ pieces: encoded bytes, shared value, …
  *
@@ -15,7 +15,9 @@ const STAND_IN_BYTES = 24;
 /** The bytes at each end of a value by which an equal one is looked up. */
 const SAMPLE_BYTES = 1024;
 
-/** How an encoder writes bytes. `text` is a string of JSON, which json-bytes.ts marks with the stand-in in hexadecimal. */
+/**
+ * How an encoder writes bytes. `text` is a string of JSON, which json-bytes.ts marks with the stand-in in hexadecimal.
+ */
 export type ValueForm = "raw" | "text" | "base64";
 
 const OF_STAND_IN = new WeakMap<Uint8Array, LongValue>();
@@ -88,7 +90,7 @@ export class LongValues {
   readonly #memory: ClientMemory;
   /** One entry for each stand-in that was given out and not found again yet. */
   readonly #waiting: LongValue[] = [];
-  /** Those that are being sent, with the bytes that are. */
+  /** The values that are being sent, each with its encoded bytes. */
   readonly #sending: { readonly value: LongValue; readonly bytes: Uint8Array }[] = [];
 
   /** `shared`: those of the whole port, by name. */
@@ -140,7 +142,7 @@ export class LongValues {
     return this.#sending.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
-  /** Those that were found have left. */
+  /** Releases the values that `find` has returned, after they have been sent. */
   sent(): void {
     for (const { value } of this.#sending.splice(0)) this.#release(value);
   }

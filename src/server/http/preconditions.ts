@@ -1,4 +1,7 @@
-/** If-Match and If-None-Match (RFC 9110, section 13). The entity tag of a key is its version in quotes, that of a bucket its id. */
+/**
+ * If-Match and If-None-Match (RFC 9110, section 13). The entity tag of a key is its version in quotes, that of a bucket
+ * its id.
+ */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Condition } from "../../wire/binary-messages.ts";
 import { badRequest, HttpError } from "./http-error.ts";

@@ -10,7 +10,7 @@ const RESERVED_BYTES_MAX = 128 * 1024 * 1024;
 const LAPSE_MS = 1000;
 /** Copies of a value on its way from a shard in another thread to a route, as measured for a scan. */
 const COPY_COUNT = 8;
-/** So long after a long reply, further ones are expected. */
+/** For this time after a long reply, further long ones are expected. */
 const WARY_MS = 10_000;
 
 interface Waiter {

@@ -1,6 +1,6 @@
 /**
- * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way, and
- * the interactive one since BEGIN. Main thread only.
+ * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way,
+ * and the interactive one since BEGIN. Main thread only.
  */
 import type { Waiter } from "../../cluster/coordinator.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
@@ -59,7 +59,7 @@ export class ClientTransactions implements TransactionState {
     this.#newReplies = newReplies;
   }
 
-  /** Bytes of memory that what is queued, watched and under way takes. */
+  /** The memory of queued commands, of watches and of the transactions under way. */
   get heldBytes(): number {
     const waitingBytes = (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0);
     return waitingBytes + this.#runBytes + (this.last?.heldBytes ?? 0);
@@ -241,7 +241,7 @@ export class ClientTransactions implements TransactionState {
     run?.finishIfDone();
   }
 
-  /** The connection is as new. Transactions under way are still answered. */
+  /** Resets the connection's state. Transactions under way are still answered. */
   drop(): void {
     this.open?.rollBack("has lost its client");
     this.open = null;

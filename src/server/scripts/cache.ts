@@ -1,7 +1,7 @@
 /**
- * The scripts that a node knows, by their SHA-1, in memory only. SCRIPT LOAD sends a script to all nodes, and a node that lacks one
- * asks the others. A script belongs to every user who has sent it. When the cache is full, the user with the most bytes loses
- * scripts, first the oldest that only EVAL has brought. Main thread only.
+ * The scripts that a node knows, by their SHA-1, in memory only. SCRIPT LOAD sends a script to all nodes, and a node
+ * that lacks one asks the others. A script belongs to every user who has sent it. When the cache is full, the user with
+ * the most bytes loses scripts, first the oldest that only EVAL has brought. Main thread only.
  */
 import { byteString } from "../../core/bytes.ts";
 import { compile } from "../../lua/compiler.ts";
@@ -78,7 +78,7 @@ export class ScriptCache implements ScriptStore {
     const entry = this.#entries.get(sha) ?? { script, userCount: 0 };
     const known = this.#shelves.get(user);
     if (known?.evaluated.has(entry) === true || known?.loaded.has(entry) === true) return script;
-    // It is on the shelf only after room has been made, so that it does not go itself.
+    // The script is put on the shelf after the eviction, so that it cannot be evicted itself.
     this.#count(user, entry, 1);
     this.#evict();
     this.#shelves.get(user)!.evaluated.add(entry);

@@ -218,7 +218,10 @@ export class KeyView {
     return keys;
   }
 
-  /** A page of stored keys without those that the batch has removed. The last one gets all that the batch has written. */
+  /**
+   * A page of stored keys without those that the batch has removed. The last page also gets the keys that the batch has
+   * written.
+   */
   page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
     const { workspace } = this;
     const isRemoved = (key: Uint8Array): boolean =>

@@ -1,6 +1,7 @@
 /**
- * Runs jobs under the locks of a two-phase commit, which no other transaction passes. This succeeds only if they are quick and keep
- * to the keys of their last run, or to its buckets if they list keys; otherwise it ends like a conflict. Main thread only.
+ * Runs jobs under the locks of a two-phase commit, which no other transaction passes. This succeeds only if they are
+ * quick and keep to the keys of their last run, or to its buckets if they list keys; otherwise it ends like a conflict.
+ * Main thread only.
  */
 import type { BucketWork, LockedWork } from "../../cluster/commit/job.ts";
 import { nameOf } from "../../cluster/interactive/host.ts";

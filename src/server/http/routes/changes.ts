@@ -74,8 +74,8 @@ export const CHANGE_ROUTES: readonly Route[] = [
 ];
 
 /**
- * An EventSource gives up for good at any status but 200. So it gets a passing refusal as a stream that ends after one event, and
- * then reconnects by itself. Null for other clients and other errors.
+ * An EventSource gives up for good at any status but 200. So it gets a temporary refusal as a stream that ends after
+ * one event, and then reconnects by itself. Null for other clients and other errors.
  */
 export function reconnectionReply({ method, headers }: Exchange, error: EnvelopeError): HttpReply | null {
   const { status } = error instanceof HttpError ? error : thrown(error);

@@ -1,6 +1,6 @@
 /**
- * The standard health service of gRPC, grpc.health.v1.Health, which reports the readiness of the node. Its messages have one field
- * each, so they are written here, and a probe does not load the library of the other gRPC calls.
+ * The standard health service of gRPC, grpc.health.v1.Health, which reports the readiness of the node. Its messages
+ * have one field each, so they are written here, and a probe does not load the library of the other gRPC calls.
  *
  *   body of a call      u8 1 if compressed | u32 length, big-endian | message
  *   HealthCheckRequest  0x0a | length | name of the service; empty for the whole server
