@@ -3,11 +3,11 @@
  * directory, because it has forgotten its votes and writes. So the member follows the procedure for a wiped disk: it is
  * removed from the cluster and joins again.
  */
-import { parseTargets } from "../client/target.ts";
+import { parseTargets, type Target } from "../client/target.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { flagName, type NodeSettings } from "../node/config.ts";
 import type { RunningNode } from "../node/start-node.ts";
-import { checkInterrupt } from "./backup/retries.ts";
+import { checkInterrupt, outcomeOf } from "./backup/retries.ts";
 import { answer, memberNames, withClient } from "./cluster-admin.ts";
 import { type NodePlace, prepareDirectory } from "./cluster-layout.ts";
 import { shardLeaders } from "./cluster-status.ts";
@@ -15,10 +15,39 @@ import { loginFromEnvironment } from "./login.ts";
 import type { GivenSettings } from "./node-settings.ts";
 import { ownProcess } from "./own-command.ts";
 
+const LOGIN_CODES: readonly string[] = ["UNAUTHENTICATED", "BAD_CREDENTIALS", "FORBIDDEN"];
+const READY_MS_MAX = 2_000;
 const POLL_MS = 250;
 /** In a new cluster the others may elect a leader a moment before this member has heard from all of them. */
 const POLLS_LEFT_OUT = 4;
 const REMOVAL_POLLS_MAX = 120;
+
+/** Throws CONFIG if the others are running and would refuse to remove this member, so that its data is kept. */
+export async function checkMayRejoin(others: readonly NodePlace[]): Promise<void> {
+  if (!(await Promise.all(others.map(isReady))).includes(true)) return;
+  // This command needs the same right as a removal.
+  const outcome = await outcomeOf(
+    withClient(targetsOf(others), (client) => answer(client, ["CONFIG", "GET", "shards"])),
+  );
+  if (!(outcome instanceof EnvelopeError) || !LOGIN_CODES.includes(outcome.code)) return;
+  const advice = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD to a user with the right cluster";
+  throw new EnvelopeError(
+    "CONFIG",
+    `nothing was cleared, because the others would not take this member back: ${advice}`,
+  );
+}
+
+/** Unlike the status, readiness needs no login. A member that does not answer is not ready. */
+function isReady({ http }: NodePlace): Promise<boolean> {
+  return fetch(`http://${http}/health/ready`, { signal: AbortSignal.timeout(READY_MS_MAX) }).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+}
+
+function targetsOf(others: readonly NodePlace[]): readonly Target[] {
+  return parseTargets(others.map(({ client }) => client).join(), loginFromEnvironment(process.env));
+}
 
 /**
  * Resolves with true when the others work as a cluster without this node, and with false when it has become one of
@@ -43,8 +72,7 @@ export async function joinAgain(
   others: readonly NodePlace[],
   stop: AbortSignal,
 ): Promise<never> {
-  const targets = parseTargets(others.map(({ client }) => client).join(), loginFromEnvironment(process.env));
-  const seed = await withClient(targets, async (client) => {
+  const seed = await withClient(targetsOf(others), async (client) => {
     if ((await memberNames(client)).includes(id)) await answer(client, ["MEMBER", "REMOVE", id]);
     for (let count = 0; (await memberNames(client)).includes(id); count++) {
       if (count === REMOVAL_POLLS_MAX) throw new EnvelopeError("UNAVAILABLE", `the cluster has not removed ${id} yet`);

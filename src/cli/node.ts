@@ -5,13 +5,13 @@
  * and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
 import { writeSync } from "node:fs";
-import type { NodeSettings } from "../node/config.ts";
 import type { Logger } from "../env/environment.ts";
 import { holdProcess } from "../env/hold-process.ts";
 import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
+import type { NodeSettings } from "../node/config.ts";
 import { type RunningNode, startNode } from "../node/start-node.ts";
-import { isLeftOut, joinAgain } from "./cleared-member.ts";
+import { checkMayRejoin, isLeftOut, joinAgain } from "./cleared-member.ts";
 import {
   establishedOthers,
   type LocalMember,
@@ -51,7 +51,11 @@ export async function runNode(command: NodeCommand): Promise<number> {
     for (const why of warnings) printWarning(why);
     throw cause;
   }
-  if (member?.clear) prepareDirectory(settings.data, true);
+  const others = member === null ? [] : establishedOthers(member, settings.data);
+  if (member?.clear) {
+    await checkMayRejoin(others);
+    prepareDirectory(settings.data, true);
+  }
   const log = pinoLog(settings.logLevel, { node: settings.id });
   log.levels.set(settings.logLevel, settings.logModules);
   for (const why of warnings) log.warn("a setting may be wrong", { why });
@@ -61,7 +65,6 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
-  const others = member === null ? [] : establishedOthers(member, settings.data);
   const node = await startNode(settings, realEnvironment(log));
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   tell(`${settings.id} ready on ${node.clientAddress}\n`, log);

@@ -12,6 +12,9 @@ import { impatienceError } from "./retry-policy.ts";
 /** A conflict is over much sooner than the outage for which the client's pauses are made. */
 const PAUSE_DIVISOR = 10;
 
+/** For each client, the last update of each key. Updates of one key take turns, because all but one would conflict. */
+const LAST_UPDATES = new WeakMap<Caller, Map<string, Promise<unknown>>>();
+
 export async function update<T>(
   bucket: Bucket<T>,
   caller: Caller,
@@ -26,7 +29,15 @@ export async function update<T>(
   const { signal, traceparent } = options;
   const patience = caller.patience(options);
   const left = (): CallOptions => ({ timeoutMs: patience.remainingMs, traceparent, ...(signal && { signal }) });
+  const lastUpdates = LAST_UPDATES.get(caller) ?? new Map<string, Promise<unknown>>();
+  LAST_UPDATES.set(caller, lastUpdates);
+  const name = `${bucket.name}/${key.join()}`;
+  const earlier = lastUpdates.get(name);
+  const ended = Promise.withResolvers<void>();
+  lastUpdates.set(name, ended.promise);
   try {
+    if (earlier !== undefined) await patience.race(earlier);
+    if (patience.over !== null) throw impatienceError(patience, false, null);
     for (let attempt = 0; ; attempt++) {
       const seen = await bucket.getVersioned(key, left());
       const value = await change(seen?.value);
@@ -42,5 +53,7 @@ export async function update<T>(
     }
   } finally {
     patience.release();
+    ended.resolve();
+    if (lastUpdates.get(name) === ended.promise) lastUpdates.delete(name);
   }
 }

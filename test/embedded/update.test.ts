@@ -31,6 +31,13 @@ test("update loses none of many concurrent increments, and keeps the expiry", as
   expect(await bucket.ttl("k")).toBeGreaterThan(0);
 });
 
+test("the updates of one client do not conflict with each other", async () => {
+  await using db = await open({ path: ":memory:" });
+  let callCount = 0;
+  await Promise.all(Array.from({ length: 1_000 }, () => db.bucket("0").update("k", () => ++callCount)));
+  expect(callCount).toBe(1_000);
+});
+
 test("update passes on the error of its function, and ends at its timeout if it always loses", async () => {
   await using db = await open({ path: ":memory:" });
   const bucket = db.bucket("0");

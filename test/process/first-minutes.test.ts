@@ -82,6 +82,21 @@ test("node PORT is a member of what cluster starts, and --clear empties only its
   expect(readdirSync(join(folder.path, "data")).sort()).toEqual(["n1", "n2", "n3"]);
 });
 
+test("--clear deletes nothing if the running members would not take the member back without a login", async () => {
+  for (const index of [0, 1, 2]) await member(index);
+  await answers(0, "SET a 1", "OK");
+  expect(await ask(0, "USER ADD root PASSWORD a-long-password ROLES admin,cluster")).toBe("OK");
+  const third = running.pop()!;
+  third.kill();
+  await third.exited;
+  await until(async () => (await fetch(`http://127.0.0.1:${base + 200}/health/ready`)).ok);
+  await refused(
+    ["node", String(base + 2), "--base-port", String(base), "--clear"],
+    /nothing was cleared.*ENVELOPEDB_USER/,
+  );
+  expect(existsSync(join(folder.path, "data/n3/node.meta"))).toBe(true);
+});
+
 test("a single node's database opens beside members, and a dead leader has no lag", async () => {
   await start(["node", ...ANY_PORTS]).out.until(/ready/);
   await stopAll();

@@ -96,6 +96,16 @@ test("a refused key does not keep the others of its batch from being written", a
   expect(await server.ask("EXISTS", "a", "b", "c", "d")).toBe("3");
 });
 
+test("a quota that has room delays overwrites, and one that is used up ends the work", async () => {
+  await using server = await serve();
+  await server.ask("BUCKET", "CREATE", "q", "QUOTA", "400KiB");
+  const writes = Array.from({ length: 3_000 }, (_, i) => put(`k${i}`, "v".repeat(100)));
+  await using link = linkTo(server.address, { bucket: "q" });
+  for (let round = 0; round < 2; round++) expect((await link.write(writes)).filter(Boolean)).toEqual([]);
+  await using hasty = linkTo(server.address, { bucket: "q", giveUpAfterMs: 600 });
+  await expect(hasty.write(writes.map((_, i) => put(`more${i}`, "v".repeat(1_000))))).rejects.toThrow("quota");
+}, 30_000);
+
 test("without a bucket the keys go to the user's own one, and the right to write is enough", async () => {
   await using server = await serve();
   await server.ask("BUCKET", "CREATE", "own");

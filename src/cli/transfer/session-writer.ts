@@ -19,8 +19,10 @@ import { bytesOf } from "./rounds.ts";
 /** A session keeps the results of this many writes (RESULT_BYTES_MAX), and can therefore answer a repeated batch. */
 const BATCH_KEYS_MAX = 256;
 const BATCH_BYTES_MAX = 1024 * 1024;
+/** A quota counts an overwrite as growth until the bucket is counted again, so a refusal may pass within this time. */
+const QUOTA_WAIT_MS = 10_000;
 const SESSION_TTL_MS_MIN = 120_000;
-/** These refusals concern single keys. Every other error ends the tool's work. */
+/** These refusals may concern only some keys of a batch. Every other error ends the tool's work. */
 const OF_KEYS: ReadonlySet<ErrorCode> = new Set(["TOO_LARGE", "INVALID_ARGUMENT", "QUOTA_EXCEEDED", "CROSS_SHARD"]);
 
 export interface LinkOptions extends RetryOptions {
@@ -99,11 +101,22 @@ export class SessionWriter {
     const refusal = await outcomeOf(withRetries(this.#options, () => this.#send(batch.map(operationOf))));
     if (refusal === undefined) return;
     if (!OF_KEYS.has(refusal.code)) throw refusal;
-    if (batch.length === 1) problems.set(batch[0]!, `${refusal.code} ${refusal.message}`);
+    if (batch.length === 1 && refusal.code === "QUOTA_EXCEEDED") await this.#awaitQuota(batch[0]!);
+    else if (batch.length === 1) problems.set(batch[0]!, `${refusal.code} ${refusal.message}`);
     else {
       await this.#writeBatch(batch.slice(0, batch.length / 2), problems);
       await this.#writeBatch(batch.slice(batch.length / 2), problems);
     }
+  }
+
+  /** A quota that stays used up ends the work, so that an import can be resumed at this key. */
+  async #awaitQuota(write: KeyWrite): Promise<void> {
+    const giveUpAfterMs = Math.min(QUOTA_WAIT_MS, this.#options.giveUpAfterMs);
+    await withRetries({ ...this.#options, giveUpAfterMs }, async () => {
+      const refusal = await outcomeOf(this.#send([operationOf(write)]));
+      if (refusal === undefined) return;
+      throw refusal.code === "QUOTA_EXCEEDED" ? new EnvelopeError("UNAVAILABLE", refusal.message) : refusal;
+    });
   }
 
   async #send(operations: readonly Operation[]): Promise<void> {
