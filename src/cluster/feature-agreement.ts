@@ -96,6 +96,12 @@ export class FeatureAgreement implements Features {
     }));
   }
 
+  /** The list that release 102c98d showed, and later features only while an upgrade waits for them. */
+  get shortStatus(): readonly FeatureStatus[] {
+    const numbers: Readonly<Record<string, number>> = FEATURES;
+    return this.status.filter(({ name, agreed }) => !agreed || numbers[name]! <= FEATURES.backups);
+  }
+
   /** Names of members whose build may lack it. */
   missingOn(feature: Feature): readonly string[] {
     return this.#members.list().flatMap(({ id, name }) => (this.#has(id, feature) ? [] : [name]));

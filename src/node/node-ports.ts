@@ -137,7 +137,8 @@ function statusOf(
     shards: node.coordinator.shards(),
     members: node.coordinator.members(),
     figures: node.coordinator.figures(),
-    features: node.features.status,
+    features: node.features.shortStatus,
+    allFeatures: node.features.status,
     ...(obstacle === null ? {} : { problem: obstacle }),
   };
 }

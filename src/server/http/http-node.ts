@@ -17,6 +17,7 @@ export interface NodeStatus {
   readonly certificate: CertificateStatus | null;
   /** The features of the members' builds. */
   readonly features: readonly FeatureStatus[];
+  readonly allFeatures: readonly FeatureStatus[];
   /** What keeps the node from taking part in its cluster, and what to do about it. */
   readonly problem?: string;
 }
