@@ -4,16 +4,18 @@
  * never longer than the peer waits. If this node does not lead, it refuses an operation and the rest of its round (forwarder.ts).
  * Main thread only.
  */
-import { type Admission, OVERLOADED } from "./admission.ts";
+
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 import { CommandReader } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
+import { type Admission, OVERLOADED } from "./admission.ts";
 import type { Waiter } from "./coordinator.ts";
 import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
 import type { ForwardTransport } from "./forwarder.ts";
+import { hasLongValue, LongResults, type ValueResult } from "./long-results.ts";
 import { workBytes } from "./operation.ts";
 import type { ReadTerms } from "./read-batch.ts";
 import type { ShardGroup } from "./shard-group.ts";
@@ -23,6 +25,10 @@ const KEEP_BYTES_MAX = 1024 * 1024;
 const ANSWER_BYTES_MAX = 1024 * 1024;
 /** Bytes of results that may wait for the way to the asking node; those beyond are lost to it, their outcome unknown. */
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
+/** While more bytes wait for the way to the asking node, long values are held back and other results pass them. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+/** Bytes of different long values that may be held back; reads of further ones are refused. */
+const HELD_BYTES_MAX = 96 * 1024 * 1024;
 /** Bytes of operations that may wait for the shard; more are refused. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -36,6 +42,11 @@ interface WaitingOperation {
   readonly operation: Forwarded;
   /** The first tick at which it was waiting; null if there was none. */
   sinceMs: number | null;
+}
+
+interface HeldAnswer extends Pick<WaitingOperation, "sinceMs"> {
+  readonly requestId: number;
+  readonly result: ValueResult;
 }
 
 export class ForwardServer {
@@ -64,6 +75,9 @@ export class ForwardServer {
   /** In order of arrival. */
   #waiting: WaitingOperation[] = [];
   #waitingBytes = 0;
+  /** In order of arrival. */
+  #held: HeldAnswer[] = [];
+  readonly #long = new LongResults();
 
   /** `session` is the asking process; answers to it are of no use to another one. */
   constructor(group: ServedGroup, peer: NodeId, session: number, transport: ForwardTransport, wake: () => void) {
@@ -98,12 +112,12 @@ export class ForwardServer {
 
   /** Whether something waits for the shard, or its result for the way back. */
   get awaitsTurn(): boolean {
-    return this.#waiting.length > 0 || this.#outcomes.length > 0;
+    return this.isWaiting || this.#outcomes.length > 0;
   }
 
-  /** Whether operations wait for the shard. */
+  /** Whether operations wait for the shard, or long values for the way back. */
   get isWaiting(): boolean {
-    return this.#waiting.length > 0;
+    return this.#waiting.length > 0 || this.#held.length > 0;
   }
 
   /**
@@ -111,6 +125,9 @@ export class ForwardServer {
    * outcome is unknown, and it must not take effect behind what the client has sent since, perhaps by another node.
    */
   expire(nowMs: number, longAgoMs: number): void {
+    for (const answer of this.#held) answer.sinceMs ??= nowMs;
+    this.#held = this.#held.filter(({ sinceMs }) => sinceMs! > longAgoMs);
+    if (this.#held.length === 0) this.#long.clear();
     for (const waiting of this.#waiting) waiting.sinceMs ??= nowMs;
     const kept = this.#waiting.findIndex(({ sinceMs }) => sinceMs === null || sinceMs > longAgoMs);
     for (const { operation } of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
@@ -121,6 +138,19 @@ export class ForwardServer {
 
   /** Hands the results gathered so far to the transport; if they cannot leave now, with a later call. */
   flush(): void {
+    while (this.#held.length > 0 && this.#hasRoom) {
+      const { requestId, result } = this.#held.shift()!;
+      this.#encode(requestId, result);
+      if (this.#held.length === 0) this.#long.clear();
+    }
+    this.#send();
+  }
+
+  get #hasRoom(): boolean {
+    return this.#transport.backlogBytes(this.peer) + this.#outcomes.length <= BACKLOG_BYTES_MAX;
+  }
+
+  #send(): void {
     const outcomes = this.#outcomes;
     if (outcomes.length === 0) return;
     const taken = this.#transport.frame(this.peer, FrameType.forwardReply, this.#group.shard, (writer) => {
@@ -210,9 +240,24 @@ export class ForwardServer {
   }
 
   #answer(requestId: number, result: Result | null): void {
-    encodeForwardOutcome(requestId, result, this.#outcomes);
-    if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.flush();
+    if (result !== null && hasLongValue(result) && (this.#held.length > 0 || !this.#hasRoom))
+      this.#hold(requestId, result);
+    else this.#encode(requestId, result);
     this.#wake();
+  }
+
+  #hold(requestId: number, found: ValueResult): void {
+    const result = this.#long.keep(found);
+    const values = new Set(this.#held.map((answer) => answer.result.value));
+    const isFull =
+      !values.has(result.value) && values.values().reduce((sum, { length }) => sum + length, 0) > HELD_BYTES_MAX;
+    if (isFull) this.#encode(requestId, OVERLOADED);
+    else this.#held.push({ requestId, result, sinceMs: null });
+  }
+
+  #encode(requestId: number, result: Result | null): void {
+    encodeForwardOutcome(requestId, result, this.#outcomes);
+    if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.#send();
   }
 }
 

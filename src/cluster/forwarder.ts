@@ -21,7 +21,10 @@ import type { PeerTransport } from "./peer-transport.ts";
 import { Write } from "./write.ts";
 
 /** What a forwarder needs of the transport. */
-export type ForwardTransport = Pick<PeerTransport, "connected" | "frame" | "tellsVersions" | "namesConnections">;
+export type ForwardTransport = Pick<
+  PeerTransport,
+  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections"
+>;
 
 /** Bytes of operations that may wait for a leader, per shard; more are refused. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;

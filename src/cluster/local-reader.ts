@@ -13,7 +13,7 @@ import type { MemtableReader } from "../bridge/memtable-reader.ts";
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
-import { logIndex, type NodeId } from "../core/ids.ts";
+import { logIndex, NO_NODE, type NodeId } from "../core/ids.ts";
 import { slabCopy } from "../core/slab-bytes.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -276,7 +276,7 @@ export class LocalReader {
   }
 
   #answer(
-    { metadataOnly, isStamped, waiter, tag }: GatheredRead,
+    { metadataOnly, isStamped, asker, waiter, tag }: GatheredRead,
     found: MemtableReader | null,
     gate: ReadGate | null,
   ): void {
@@ -285,7 +285,13 @@ export class LocalReader {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
       if (gate === null && !metadataOnly && !isStamped)
         return waiter.resolve(tag, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs));
-      const value = metadataOnly ? EMPTY_BYTES : valueBytes.slice(valueStart, valueEnd);
+      // The answer to a peer is encoded or copied at once (forward-server.ts).
+      const isLent = gate === null && asker !== NO_NODE && asker !== this.#raft.id;
+      let value: Uint8Array = EMPTY_BYTES;
+      if (!metadataOnly)
+        value = isLent
+          ? valueBytes.subarray(valueStart, valueEnd)
+          : this.#reads.copyOf(valueBytes, valueStart, valueEnd, gate);
       result = isStamped
         ? stampedResult(found, value)
         : { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
@@ -298,7 +304,8 @@ export class LocalReader {
     const { source, start, end, valueBytes, expiryMs } = row;
     let result: Result = row;
     if (metadataOnly || gate !== null) {
-      result = { kind: "version", valueBytes, expiryMs, value: metadataOnly ? EMPTY_BYTES : source.slice(start, end) };
+      const value = metadataOnly ? EMPTY_BYTES : this.#reads.copyOf(source, start, end, gate);
+      result = { kind: "version", valueBytes, expiryMs, value };
     }
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);

@@ -6,8 +6,9 @@
  * thread only.
  */
 import type { Result } from "../record/result.ts";
-import { errorResult } from "../record/result.ts";
+import { errorResult, NIL } from "../record/result.ts";
 import type { ReadMode, Waiter } from "./coordinator.ts";
+import { hasLongValue, LONG_VALUE_BYTES, LongResults } from "./long-results.ts";
 import { ShardGets } from "./shard-gets.ts";
 
 const LEADER_LOST: Result = errorResult("UNAVAILABLE", "the leader changed during the read; it is safe to retry");
@@ -55,6 +56,7 @@ export class PendingReads {
   /** Reads that wait for the shard, by request id. */
   readonly #asked = new Map<number, PendingRead>();
   readonly #gates = new Map<number, ReadGate>();
+  readonly #long = new LongResults();
   #lastRequest = 0;
   #lastContext = 0;
 
@@ -68,6 +70,12 @@ export class PendingReads {
     const gate: ReadGate = { context: ++this.#lastContext, openedMs: nowMs, state: "waiting", evaluated: [] };
     this.#gates.set(gate.context, gate);
     return gate;
+  }
+
+  /** A copy of a value for a result. Reads that wait for a gate share the copy of a long one. */
+  copyOf(bytes: Uint8Array, start: number, end: number, gate: ReadGate | null): Uint8Array {
+    const isShared = end - start > LONG_VALUE_BYTES && gate?.state === "waiting";
+    return isShared ? this.#long.copyOf(bytes.subarray(start, end)) : bytes.slice(start, end);
   }
 
   /** A read whose value is known and only waits for its gate. `result` must own its bytes. */
@@ -103,7 +111,10 @@ export class PendingReads {
     const gate = read.isOnLease ? gateAfterLease() : read.gate;
     if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
     else if (gate.state === "failed") read.waiter.resolve(read.tag, LEADER_LOST);
-    else {
+    else if (hasLongValue(result)) gate.evaluated.push({ ...read, result: this.#long.keep(result) });
+    else if (read.waiter instanceof ShardGets && result.kind === "bytes" && result.bytes.length > LONG_VALUE_BYTES) {
+      gate.evaluated.push({ ...read, waiter: read.waiter.keep(result.bytes, this.#long), result: NIL });
+    } else {
       // The bytes of a reply `values` are only lent.
       const kept = result.kind === "bytes" ? { ...result, bytes: result.bytes.slice() } : result;
       gate.evaluated.push({ ...read, result: kept });
@@ -161,6 +172,7 @@ export class PendingReads {
     if (gate === undefined) return;
     this.#gates.delete(context);
     gate.state = state;
+    this.#long.clear();
     for (const read of gate.evaluated) {
       const result = failure ?? read.result;
       if (result !== null) read.waiter.resolve(read.tag, result);

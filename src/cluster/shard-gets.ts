@@ -6,6 +6,7 @@ import { decodeAnswer } from "../bridge/gets-format.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import type { Result } from "../record/result.ts";
 import type { Waiter } from "./coordinator.ts";
+import { hasValue, type LongResults } from "./long-results.ts";
 
 export class ShardGets implements Waiter {
   /** Reads without an answer. */
@@ -25,6 +26,23 @@ export class ShardGets implements Waiter {
       const from = new ByteReader("PROTOCOL", "a shard").over(result.bytes);
       for (let i = from.u32(); from.remaining > 0; i++) this.#answer(i, decodeAnswer(from));
     } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
+  }
+
+  /** Copies the answers in the bytes of a reply `values`. The returned waiter passes them on, unless it gets an error. */
+  keep(bytes: Uint8Array, long: LongResults): Waiter {
+    const from = new ByteReader("PROTOCOL", "a shard").over(bytes);
+    const first = from.u32();
+    const answers: Result[] = [];
+    while (from.remaining > 0) {
+      const answer = decodeAnswer(from);
+      answers.push(hasValue(answer) ? long.keep(answer) : answer);
+    }
+    return {
+      resolve: (tag, result) => {
+        if (result.kind === "error") return this.resolve(tag, result);
+        for (const [i, answer] of answers.entries()) this.#answer(first + i, answer);
+      },
+    };
   }
 
   #answer(i: number, result: Result): void {

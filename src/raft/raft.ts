@@ -72,6 +72,10 @@ export class Raft {
     );
   }
 
+  get id(): NodeId {
+    return this.#options.id;
+  }
+
   get role(): Role {
     return this.#elections.role;
   }

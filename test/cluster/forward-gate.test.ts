@@ -68,6 +68,7 @@ test("a value that no memtable can take is answered with an error and does not c
   const frames: Uint8Array[] = [];
   const line = {
     connected: () => true,
+    backlogBytes: () => 0,
     frame(_to: number, _type: number, _shard: number, write: (writer: ByteWriter) => void) {
       const writer = new ByteWriter();
       write(writer);

@@ -3,21 +3,20 @@
  * be not executed, and those of one node in the order in which they came, whatever happens to leadership meanwhile.
  */
 import { expect, test } from "bun:test";
+import type { ReadMode, Waiter } from "../../src/cluster/coordinator.ts";
 import { FENCED } from "../../src/cluster/fence-set.ts";
+import { ForwardServer } from "../../src/cluster/forward-server.ts";
+import { Forwarder, type ForwardTransport } from "../../src/cluster/forwarder.ts";
+import { ConnectionOrdering, type Operation } from "../../src/cluster/operation.ts";
 import { VersionWaiter } from "../../src/cluster/version-waiter.ts";
 import { Write } from "../../src/cluster/write.ts";
 import { ByteWriter } from "../../src/core/byte-writer.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
 import { NO_NODE, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { ForwardServer } from "../../src/cluster/forward-server.ts";
-import { Forwarder, type ForwardTransport } from "../../src/cluster/forwarder.ts";
-import type { Waiter } from "../../src/cluster/coordinator.ts";
-import { ConnectionOrdering, type Operation } from "../../src/cluster/operation.ts";
-import type { ReadMode } from "../../src/cluster/coordinator.ts";
+import type { Role } from "../../src/raft/ready.ts";
 import { CommandType, copyOf } from "../../src/record/command-format.ts";
 import { NIL, OK, type Result } from "../../src/record/result.ts";
-import type { Role } from "../../src/raft/ready.ts";
 import type { FrameType } from "../../src/wire/peer-frame-format.ts";
 import { LeadingGroup } from "./leading-group.ts";
 
@@ -32,6 +31,10 @@ class Line implements ForwardTransport {
   /** Whether every member can tell versions. */
   tellsVersions = true;
   readonly frames: Uint8Array[] = [];
+
+  backlogBytes(): number {
+    return this.frames.reduce((sum, { length }) => sum + length, 0);
+  }
 
   connected(): boolean {
     return this.up;
@@ -205,6 +208,31 @@ test("a forwarded write comes with its version, unless a member runs an older bu
   reply();
   const written = { kind: "written", stampHigh: 7, result: OK };
   expect(results).toEqual([{ ...written, stampLow: 1 }, OK, { ...written, stampLow: 3 }]);
+});
+
+test("long values wait for room on the way back, let short answers pass, and are refused beyond a bound", () => {
+  const { back, group, forwarder, deliver, reply } = setUp();
+  // The leader lends these bytes, as a memtable does.
+  const value = new Uint8Array(8 * 1024 * 1024);
+  const fills = [...Array<number>(20).fill(1), ...Array.from({ length: 13 }, (_, i) => i + 2)];
+  const unread = [...fills];
+  group.read = (_work, _terms, waiter, tag) => {
+    waiter.resolve(tag, { kind: "version", valueBytes: value.length, expiryMs: 0, value: value.fill(unread.shift()!) });
+    return null;
+  };
+  const answers: unknown[] = [];
+  const resolve = (_tag: number, result: Result) =>
+    answers.push(result.kind === "version" ? result.value.at(-1) : result.kind === "error" ? result.code : result.kind);
+  for (const _ of fills) forwarder.hold(read({ resolve }));
+  forwarder.hold(write({ resolve }));
+  forwarder.pump(LEADER, false);
+  deliver();
+  group.answer(1);
+  for (deliver(); back.frames.length > 0; deliver()) {
+    expect(back.backlogBytes()).toBeLessThan(3 * value.length);
+    reply();
+  }
+  expect(answers).toEqual([1, 1, "OVERLOADED", "ok", ...fills.slice(2, -1)]);
 });
 
 test("in any order of events: one answer, one execution, the order of arrival", () => {

@@ -1,9 +1,10 @@
 /** Hundreds of clients that get one long value keep a real process within `clientMemoryBytes` plus 300 MB. */
+
+import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
-import { describe, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { BinaryClient } from "../server/binary-client.ts";
 import { until } from "../server/http/served.ts";
@@ -14,21 +15,28 @@ const CLIENT_MEMORY_BYTES = 128 * MIB;
 const VALUE = Buffer.alloc(8 * MIB, "a long value ");
 
 describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (workers) => {
-  async function started() {
+  /** The clients use node 0, which follows if `leader` is another. The memory of all nodes is measured. */
+  async function started(nodes = 1, leader = 0) {
     const flags = ["--client-memory-bytes", String(CLIENT_MEMORY_BYTES)];
-    const cluster = await TestCluster.start({ nodes: 1, shards: 2, workers, flags });
-    const redis = new Redis(cluster.targets);
+    const cluster = await TestCluster.start({ nodes, shards: nodes === 1 ? 2 : 1, workers, flags });
+    await cluster.handOver(leader);
+    const clientAddress = `127.0.0.1:${cluster.clientPorts[0]}`;
+    const redis = new Redis(clientAddress);
     await redis.call("BUCKET", "CREATE", "b", "HISTORY", "1h", "CHANGES", "1h");
     await redis.call("USE", "b");
     const sockets: { destroy(): void }[] = [];
-    const bytesOf = (field: string): number =>
-      1024 * Number(new RegExp(`${field}:\\s*(\\d+)`).exec(readFileSync(`/proc/${cluster.pid(0)}/status`, "utf8"))![1]);
-    let restingBytes = 0;
+    const bytesOf = (field: string): number[] =>
+      cluster.nodes
+        .map((node) => readFileSync(`/proc/${cluster.pid(node)}/status`, "utf8"))
+        .map((status) => 1024 * Number(new RegExp(`${field}:\\s*(\\d+)`).exec(status)![1]));
+    let restingBytes: number[] = [];
+    const growth = (): number => Math.max(...bytesOf("VmHWM").map((peak, node) => peak - restingBytes[node]));
     return {
       redis,
       sockets,
       httpAddress: cluster.httpAddressOf(0),
-      clientAddress: cluster.targets,
+      clientAddress,
+      caughtUp: () => cluster.caughtUp(leader),
       /** Connections that read nothing until they are resumed. */
       async open(address: string, count: number): Promise<Socket[]> {
         const opened = Array.from({ length: count }, () => connect(Number(address.split(":")[1]), "127.0.0.1"));
@@ -45,13 +53,13 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
       },
       beginMeasuring(): void {
         // Sets the peak back to the present.
-        writeFileSync(`/proc/${cluster.pid(0)}/clear_refs`, "5");
+        for (const node of cluster.nodes) writeFileSync(`/proc/${cluster.pid(node)}/clear_refs`, "5");
         restingBytes = bytesOf("VmRSS");
       },
       /** Waits until the peak has stopped rising. */
       async expectBounded(): Promise<void> {
-        for (let last = 0; last !== bytesOf("VmHWM"); await Bun.sleep(1000)) last = bytesOf("VmHWM");
-        expect(bytesOf("VmHWM") - restingBytes).toBeLessThan(CLIENT_MEMORY_BYTES + 300e6);
+        for (let last = -1; last !== growth(); await Bun.sleep(1000)) last = growth();
+        expect(growth()).toBeLessThan(CLIENT_MEMORY_BYTES + 300e6);
       },
       async [Symbol.asyncDispose](): Promise<void> {
         for (const socket of sockets) socket.destroy();
@@ -127,6 +135,24 @@ describe.skipIf(process.platform !== "linux").each([0, 1])("with %i workers", (w
     const sockets = await node.open(node.clientAddress, 500);
     node.beginMeasuring();
     for (const socket of sockets) socket.write("USE b\r\nGET k\r\n");
+    await node.expectBounded();
+  });
+
+  test.each([
+    ["REST", "the leader", 0],
+    ["REST", "a follower", 1],
+    ["RESP", "the leader", 0],
+    ["RESP", "a follower", 1],
+  ])("a first burst of 500 unread %s GETs at %s of three nodes", async (protocol, _role, leader) => {
+    await using node = await started(3, leader);
+    await node.redis.set("k", VALUE);
+    await node.caughtUp();
+    const sockets = await node.open(protocol === "REST" ? node.httpAddress : node.clientAddress, 500);
+    node.beginMeasuring();
+    for (const socket of sockets) socket.write(protocol === "REST" ? request("keys/k") : "USE b\r\nGET k\r\n");
+    await node.expectBounded();
+    // A short answer is not lost among the long ones.
+    expect(await node.redis.set("other", "v")).toBe("OK");
     await node.expectBounded();
   });
 
