@@ -2,7 +2,8 @@
  * The bytes of the request `gets` and its replies `values`: many reads of single keys without an object for each.
  *
  *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · blob key
- *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result
+ *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result,
+ *            or  u8 2: the same answer as the one before
  */
 import type { ByteReader } from "../core/byte-reader.ts";
 import type { ByteWriter } from "../core/byte-writer.ts";
@@ -58,9 +59,15 @@ export function encodeOtherAnswer(result: Result, into: ByteWriter): void {
   encodeResult(result, into);
 }
 
+export function encodeSameAnswer(into: ByteWriter): void {
+  into.u8(2);
+}
+
 /** As in answers from memtables, a plain value stays in the reader's bytes, and a stamped one is a copy. */
-export function decodeAnswer(from: ByteReader): Result {
-  if (!from.flag()) {
+export function decodeAnswer(from: ByteReader, previous: Result): Result {
+  const form = from.u8();
+  if (form === 2) return previous;
+  if (form === 0) {
     const result = decodeResult(from);
     return result.kind === "stamped" ? { ...result, value: result.value.slice() } : result;
   }

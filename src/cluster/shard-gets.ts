@@ -4,7 +4,7 @@
  */
 import { decodeAnswer } from "../bridge/gets-format.ts";
 import { ByteReader } from "../core/byte-reader.ts";
-import type { Result } from "../record/result.ts";
+import { NIL, type Result } from "../record/result.ts";
 import type { Waiter } from "./coordinator.ts";
 import { hasValue, type LongResults } from "./long-results.ts";
 
@@ -24,7 +24,10 @@ export class ShardGets implements Waiter {
   resolve(_tag: number, result: Result): void {
     if (result.kind === "bytes") {
       const from = new ByteReader("PROTOCOL", "a shard").over(result.bytes);
-      for (let i = from.u32(); from.remaining > 0; i++) this.#answer(i, decodeAnswer(from));
+      for (let i = from.u32(), answer = NIL; from.remaining > 0; i++) {
+        answer = decodeAnswer(from, answer);
+        this.#answer(i, answer);
+      }
     } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
   }
 
@@ -34,8 +37,9 @@ export class ShardGets implements Waiter {
     const first = from.u32();
     const answers: Result[] = [];
     while (from.remaining > 0) {
-      const answer = decodeAnswer(from);
-      answers.push(hasValue(answer) ? long.keep(answer) : answer);
+      const previous = answers.at(-1) ?? NIL;
+      const answer = decodeAnswer(from, previous);
+      answers.push(answer !== previous && hasValue(answer) ? long.keep(answer) : answer);
     }
     return {
       resolve: (tag, result) => {

@@ -3,7 +3,7 @@
  * including damage, takes the path of a single look-up, so an error concerns only its own key. The answers leave in parts of
  * bounded size. Shard thread.
  */
-import { encodeOtherAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
+import { encodeOtherAnswer, encodeSameAnswer, encodeValue, GETS_MAX, WantedKey } from "../bridge/gets-format.ts";
 import { ByteReader } from "../core/byte-reader.ts";
 import { ByteWriter } from "../core/byte-writer.ts";
 import { EMPTY_BYTES } from "../core/bytes.ts";
@@ -56,6 +56,8 @@ export class Gets {
         encodeOtherAnswer(this.#failure(cause), this.#writer);
       }
       if (i < count - 1 && this.#writer.length < PART_BYTES) continue;
+      // Many clients may read one long value at once. It is read and sent only once for them.
+      for (; i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!); i++) encodeSameAnswer(this.#writer);
       send(this.#writer.written(), i === count - 1);
       this.#writer.reset(KEPT_BYTES_MAX);
     }
@@ -96,4 +98,9 @@ export class Gets {
     const valueBytes = found.valueEnd - found.valueStart;
     encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);
   }
+}
+
+function isSame(keys: Uint8Array, a: WantedKey, b: WantedKey): boolean {
+  if (a.bucket !== b.bucket || a.metadataOnly !== b.metadataOnly || a.isStamped !== b.isStamped) return false;
+  return Buffer.compare(keys.subarray(a.start, a.end), keys.subarray(b.start, b.end)) === 0;
 }

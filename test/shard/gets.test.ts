@@ -75,6 +75,16 @@ test("long values leave in several parts, all as of the awaited entry", () => {
   expect(harness.ofType("values").map(({ isLast }) => isLast)).toEqual([false, false, true]);
 });
 
+test("a long value that several reads in a row want is sent once", () => {
+  using harness = new ShardHarness({ memtableBytes: 1024 * KIB });
+  harness.run(put("a", "x".repeat(100 * KIB)), put("b", "y".repeat(100 * KIB)));
+  const stamped = { ...get("b"), type: "stamped" };
+  const reads = [get("a"), get("a"), get("a"), get("b"), stamped, stamped, { ...stamped, metadataOnly: true }];
+  const expected = reads.map((read) => said(harness.read(read)));
+  expect(together(harness, reads)).toEqual(expected);
+  expect(harness.ofType("values").map(({ bytes }) => Math.floor(bytes.length / KIB))).toEqual([100, 100, 100, 0]);
+});
+
 test("a damaged table fails only the keys that need it", () => {
   using harness = new ShardHarness();
   harness.run(put("a", "fragile"));
