@@ -20,14 +20,18 @@ interface Extension {
   hashes: readonly number[];
 }
 
-/** Other commands ignore the old version, or leave the key with its old expiry. */
+/**
+ * Other commands ignore the old version, or leave the key with its old expiry. A lock counts for followers, which must
+ * have applied it to know that they cannot read its keys.
+ */
 export function mayExtend(type: CommandType): boolean {
   return (
     type === CommandType.expire ||
     type === CommandType.persist ||
     type === CommandType.getExpire ||
     type === CommandType.conditionalPut ||
-    type === CommandType.transaction
+    type === CommandType.transaction ||
+    type === CommandType.lockPart
   );
 }
 

@@ -154,7 +154,8 @@ test("a defect while saving is not taken for a disk error", () => {
 
 test("the short status lists a later feature only until it is agreed", () => {
   const isListed = (list) => list.some(({ name }) => name === "commitAtLocks");
-  const alone = start(["n1"]).features;
-  expect([isListed(alone.shortStatus), isListed(alone.status)]).toEqual([false, true]);
-  expect(isListed(start(["n1", "n2", "n3"]).features.shortStatus)).toBe(true);
+  const { features, hears } = start(["n1", "n2"]);
+  expect(isListed(features.shortStatus)).toBe(true);
+  hears(2, OWN_FEATURES);
+  expect([isListed(features.shortStatus), isListed(features.status)]).toEqual([false, true]);
 });
