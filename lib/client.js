@@ -4388,6 +4388,7 @@ async function* scan(calls, values, options) {
 
 // src/client/update.ts
 var PAUSE_DIVISOR = 10;
+var LAST_UPDATES = new WeakMap;
 async function update(bucket, caller, given, change, options) {
   checkOptions("update", options);
   if (typeof change !== "function")
@@ -4397,7 +4398,17 @@ async function update(bucket, caller, given, change, options) {
   const { signal, traceparent } = options;
   const patience = caller.patience(options);
   const left = () => ({ timeoutMs: patience.remainingMs, traceparent, ...signal && { signal } });
+  const lastUpdates = LAST_UPDATES.get(caller) ?? new Map;
+  LAST_UPDATES.set(caller, lastUpdates);
+  const name = `${bucket.name}/${key.join()}`;
+  const earlier = lastUpdates.get(name);
+  const ended = Promise.withResolvers();
+  lastUpdates.set(name, ended.promise);
   try {
+    if (earlier !== undefined)
+      await patience.race(earlier);
+    if (patience.over !== null)
+      throw impatienceError(patience, false, null);
     for (let attempt = 0;; attempt++) {
       const seen = await bucket.getVersioned(key, left());
       const value = await change(seen?.value);
@@ -4416,6 +4427,9 @@ async function update(bucket, caller, given, change, options) {
     }
   } finally {
     patience.release();
+    ended.resolve();
+    if (lastUpdates.get(name) === ended.promise)
+      lastUpdates.delete(name);
   }
 }
 
