@@ -6,9 +6,9 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { rowsIn, sectionOf } from "./docs/pages.ts";
-import { PLANTED_REPAIR_BUGS } from "./shard/repair-planted-bugs.ts";
-import { PLANTED_ENGINE_BUGS } from "./sim/engine-planted-bugs.ts";
-import { PLANTED_BUGS } from "./sim/planted-bugs.ts";
+import { PLANTED_REPAIR_BUGS } from "./shard/repair/repair-planted-bugs.ts";
+import { PLANTED_ENGINE_BUGS } from "./sim/planted/engine-planted-bugs.ts";
+import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const FILE_LINES_MAX = 400;
@@ -61,10 +61,10 @@ const ARROWS: Record<string, readonly string[]> = {
     "node",
   ],
   // The tools that look at files know every format on disk, and nothing that runs.
-  tools: ["core", "log", "storage", "cluster", "env-interfaces"],
+  tools: ["core", "record", "log", "storage", "cluster", "env-interfaces"],
   overview: ["core"],
   console: ["overview", "core"],
-  cli: ["overview", "client", "sim", "node", "tools", "record", "core", "env"],
+  cli: ["overview", "client", "sim", "node", "tools", "wire", "record", "core", "env"],
   // The composition of a node, and its settings.
   node: ["core", "env", "record", "log", "storage", "raft", "bridge", "shard", "wire", "cluster", "server"],
   embedded: ["core", "env", "wire", "server", "client", "node"],

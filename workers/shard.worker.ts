@@ -3,12 +3,12 @@ import { parentPort, workerData } from "node:worker_threads";
 import type { WorkerData } from "../src/bridge/worker-data.ts";
 import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
-import { diskUnder } from "../src/env/held-disk.ts";
-import { THREAD_GARBAGE } from "../src/env/thread-garbage.ts";
+import { diskUnder } from "../src/env/disk/held-disk.ts";
+import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
 import { moduleLogs } from "../src/env/module-log.ts";
-import { Compactors } from "../src/shard/compactors.ts";
+import { Compactors } from "../src/shard/maintenance/compactors.ts";
 import type { ShardOptions } from "../src/shard/shard-options.ts";
-import { BlockCache } from "../src/storage/block-cache.ts";
+import { BlockCache } from "../src/storage/table/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 
 const data = workerData as WorkerData<ShardOptions>;

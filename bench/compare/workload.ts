@@ -1,5 +1,5 @@
 /** The operations that embedded stores and servers get: plain reads and writes, and the core workloads of YCSB. */
-import { zipfianRanks } from "../../src/cli/key-distribution.ts";
+import { zipfianRanks } from "../../src/cli/bench/key-distribution.ts";
 import { Random } from "../../src/core/random.ts";
 
 /** `modify` reads a key and then writes it. */

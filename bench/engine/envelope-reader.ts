@@ -3,14 +3,14 @@
  * walked. It recovers the directory as a shard does and asks the shard's own store of versions.
  */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
-import { compareBytes, EMPTY_BYTES } from "../../src/core/bytes.ts";
-import { copyBytes } from "../../src/core/copy-bytes.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { compareBytes, EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
+import { copyBytes } from "../../src/core/bytes/copy-bytes.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { isVisible, type VersionCursor } from "../../src/record/version.ts";
 import { recover } from "../../src/shard/recovery.ts";
-import { BlockCache } from "../../src/storage/block-cache.ts";
-import type { VersionStore } from "../../src/shard/version-store.ts";
+import { BlockCache } from "../../src/storage/table/block-cache.ts";
+import type { VersionStore } from "../../src/shard/store/version-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
 import type { BenchReader, StoreOptions } from "./bench-store.ts";
 

@@ -6,20 +6,20 @@
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ShardBoot, ShardReply, ShardStats } from "../../src/bridge/shard-protocol.ts";
 import { OS_DECIDES, SYNC } from "../../src/record/durability.ts";
-import { ProposalBatch } from "../../src/cluster/proposal-batch.ts";
+import { ProposalBatch } from "../../src/cluster/writes/proposal-batch.ts";
 import { assert, at } from "../../src/core/assert.ts";
-import { EMPTY_BYTES } from "../../src/core/bytes.ts";
+import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../../src/core/ids.ts";
 import { HybridClock } from "../../src/core/stamp.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { THREAD_GARBAGE } from "../../src/env/thread-garbage.ts";
+import { THREAD_GARBAGE } from "../../src/env/threads/thread-garbage.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { compactorThreads } from "../../src/node/compactor-threads.ts";
-import { CompactorState } from "../../src/shard/compactor-protocol.ts";
-import { Compactors } from "../../src/shard/compactors.ts";
+import { CompactorState } from "../../src/shard/maintenance/compactor-protocol.ts";
+import { Compactors } from "../../src/shard/maintenance/compactors.ts";
 import { Shard } from "../../src/shard/shard.ts";
-import { BlockCache } from "../../src/storage/block-cache.ts";
+import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import type { BenchStore, StoreOptions } from "./bench-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
 

@@ -1,10 +1,10 @@
 /** The memtable, and a ring with both ends on one thread. */
-import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
-import { MemtableWriter } from "../../src/bridge/memtable.ts";
-import { NewVersion } from "../../src/bridge/new-version.ts";
+import { MemtableReader } from "../../src/bridge/memtable/memtable-reader.ts";
+import { MemtableWriter } from "../../src/bridge/memtable/memtable.ts";
+import { NewVersion } from "../../src/bridge/memtable/new-version.ts";
 import { createRing, RingConsumer, RingProducer } from "../../src/bridge/ring.ts";
-import { EMPTY_BYTES } from "../../src/core/bytes.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
 import type { VersionCursor } from "../../src/record/version.ts";
 import { keyNumbers } from "../engine/workload.ts";

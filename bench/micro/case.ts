@@ -1,5 +1,5 @@
 /** One small benchmark, and the data that several of them use. */
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 
 export interface Work {
   /** Does many operations, so that reading the clock costs nothing beside them, and returns their number. */

@@ -1,18 +1,18 @@
 /** Tables in the page cache, without syncs: one run with all keys, and three above it with a tenth of them each. */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
-import { EMPTY_BYTES } from "../../src/core/bytes.ts";
+import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { logIndex, shardId, term } from "../../src/core/ids.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
 import { MAX_STAMP } from "../../src/core/stamp.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { NO_CONFIGURATION } from "../../src/record/logged-configuration.ts";
-import { keyRange } from "../../src/shard/key-range.ts";
-import { ShardIterator } from "../../src/shard/shard-iterator.ts";
-import { VersionStore } from "../../src/shard/version-store.ts";
-import { BlockCache } from "../../src/storage/block-cache.ts";
-import type { Job } from "../../src/storage/job.ts";
+import { keyRange } from "../../src/shard/store/key-range.ts";
+import { ShardIterator } from "../../src/shard/reads/shard-iterator.ts";
+import { VersionStore } from "../../src/shard/store/version-store.ts";
+import { BlockCache } from "../../src/storage/table/block-cache.ts";
+import type { Job } from "../../src/storage/compaction/job.ts";
 import { LookUpBatch } from "../../src/storage/look-up-batch.ts";
 import { Tree } from "../../src/storage/tree.ts";
 import { KEEP_ALL } from "../../test/storage/support/versions.ts";

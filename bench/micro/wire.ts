@@ -1,7 +1,7 @@
 /** The parser of Redis's protocol, the messages of the binary one, and the codecs of values. */
 import { json, text } from "../../src/client/codec.ts";
-import { encodeRequest as encodeResp } from "../../src/client/request.ts";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
+import { encodeRequest as encodeResp } from "../../src/cli/resp/request.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import type { BinaryRequest } from "../../src/wire/binary-messages.ts";
 import { RequestType } from "../../src/wire/binary-format.ts";
 import { encodeReply } from "../../src/wire/binary-reply-format.ts";

@@ -2,9 +2,9 @@
  * Each of 50 connections sends a prepared round of requests, and the next when all its replies have arrived. Replies are counted
  * by their bytes, so the client costs little, and the same for both protocols.
  */
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { crc32Range } from "../../src/core/crc32.ts";
-import { utf8 } from "../../src/core/bytes.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { BINARY_MAGIC, beginBinaryFrame, endBinaryFrame, RequestType } from "../../src/wire/binary-format.ts";
 import type { BinaryRequest, KeyOperation } from "../../src/wire/binary-messages.ts";
 import { encodeRequest } from "../../src/wire/binary-request-format.ts";

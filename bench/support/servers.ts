@@ -1,6 +1,6 @@
 /** Starts nodes and other servers for a benchmark: on free ports of 127.0.0.1, with temporary directories. */
 import { join } from "node:path";
-import { replyText } from "../../src/client/reply.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
 import { freePorts } from "../../test/process/free-ports.ts";
 import { type ClusterShape, TestCluster } from "../../test/process/test-cluster.ts";
 import { cleanedUp, outputOf, scratchDirectory } from "./processes.ts";

@@ -2,9 +2,9 @@
  * The program with a switch before its timers and histograms, for metrics-cost.ts: `ECHO on` and `ECHO off`, while no other request
  * is open. It reaches only shards on the main thread.
  */
-import { ElectionCounts } from "../../src/cluster/election-counts.ts";
-import { PendingWrites } from "../../src/cluster/pending-writes.ts";
-import { Histogram } from "../../src/core/histogram.ts";
+import { ElectionCounts } from "../../src/cluster/group/election-counts.ts";
+import { PendingWrites } from "../../src/cluster/writes/pending-writes.ts";
+import { Histogram } from "../../src/core/reports/histogram.ts";
 import { CommandTimer } from "../../src/server/monitor/command-timer.ts";
 import { RequestTimer } from "../../src/server/monitor/request-timer.ts";
 import { PublishedFigures } from "../../src/shard/published-figures.ts";

@@ -1,11 +1,11 @@
 /**
- * The read of a backup: one page of rows (core/backup-row-format.ts) of a bucket at a pinned moment. Any thread.
+ * The read of a backup: one page of rows (core/reports/backup-row-format.ts) of a bucket at a pinned moment. Any thread.
  *
  *   u32 bucket, stamp, flag and then a stamp since, flag and then a place, u32 bytes max
  */
-import { decodePlace, encodePlace, type RowPlace } from "../core/backup-row-format.ts";
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import { decodePlace, encodePlace, type RowPlace } from "../core/reports/backup-row-format.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { stampField } from "../core/stamp-order.ts";
 import type { Stamp } from "../core/stamp.ts";
 

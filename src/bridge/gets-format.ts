@@ -5,9 +5,9 @@
  *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result,
  *            or  u8 2: the same answer as the one before
  */
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { copyBytes } from "../core/bytes/copy-bytes.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import { type Result, ValueInPlace } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";

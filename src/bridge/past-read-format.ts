@@ -2,8 +2,18 @@
  * Reads of the past (read type 20), and the pages that answer them in a result of the kind `bytes`. docs/peer-protocol.md lists
  * the fields. Any thread.
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { blob, type Field, flag, list, nullable, record, u32, type ValueOf, variants } from "../core/message-fields.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import {
+  blob,
+  type Field,
+  flag,
+  list,
+  nullable,
+  record,
+  u32,
+  type ValueOf,
+  variants,
+} from "../core/bytes/message-fields.ts";
 import { stampField } from "../core/stamp-order.ts";
 import type { ScanEntry } from "../record/result.ts";
 

@@ -14,11 +14,11 @@
  *            40 backup  backup-read-format.ts (Feature.backups)
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { decodeBackupRead, encodeBackupRead } from "./backup-read-format.ts";
 import { PAST_QUERY } from "./past-read-format.ts";
-import { blob, flag, nullable, record, u32, u64 } from "../core/message-fields.ts";
+import { blob, flag, nullable, record, u32, u64 } from "../core/bytes/message-fields.ts";
 import type { KeyBound, ReadRequest, ScanRequest } from "./shard-protocol.ts";
 
 const READ = {

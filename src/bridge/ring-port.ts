@@ -8,7 +8,7 @@
  * rings cannot deadlock.
  */
 import { assert } from "../core/assert.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { createRing, type Receive, RingConsumer, RingProducer } from "./ring.ts";
 
 export interface RingPair {

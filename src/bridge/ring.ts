@@ -25,10 +25,10 @@
  * producer sleeps only while `starved` is still set. If it is cleared, there was room since, and the producer tries again.
  */
 import { assert } from "../core/assert.ts";
-import { ByteWriter } from "../core/byte-writer.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
-import { unclearedBytes } from "../core/slab-bytes.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
 
 const PUBLISHED = 0;
 const CONSUMED = 16;

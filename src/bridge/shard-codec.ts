@@ -10,8 +10,8 @@
  * Here are the frequent messages; the others follow from the tables in shard-messages.ts. Byte fields of a decoded message are
  * views of the reader's bytes.
  */
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { logIndex, nodeId, type ShardId, shardId, term } from "../core/ids.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 import { decodeRead, encodeRead } from "./read-request-format.ts";

@@ -1,5 +1,5 @@
 /**
- * The rare messages between main and a shard, each declared once (core/message-fields.ts). The frequent ones are in
+ * The rare messages between main and a shard, each declared once (core/bytes/message-fields.ts). The frequent ones are in
  * shard-protocol.ts, and encoded by hand in shard-codec.ts. Both ends are threads of one process, so numbers may change between
  * builds.
  */
@@ -18,7 +18,7 @@ import {
   u64,
   variants,
   words,
-} from "../core/message-fields.ts";
+} from "../core/bytes/message-fields.ts";
 import { INTEREST } from "../record/notice-format.ts";
 import type { Result } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";

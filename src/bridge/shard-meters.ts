@@ -7,8 +7,8 @@
  * There are no locks and no Atomics: 64-bit processors store an aligned f64 whole, and no decision depends on these numbers. Two
  * of them may be from different moments.
  */
-import { HISTOGRAM_NUMBERS, Histogram } from "../core/histogram.ts";
-import { type ShardFigures, STORAGE_FIGURES, type StorageFigure } from "../core/node-figures.ts";
+import { HISTOGRAM_NUMBERS, Histogram } from "../core/reports/histogram.ts";
+import { type ShardFigures, STORAGE_FIGURES, type StorageFigure } from "../core/reports/node-figures.ts";
 
 const LEVELS = 7;
 export const METERS_BYTES = 8 * (STORAGE_FIGURES.length + 2 * LEVELS + 2 * HISTOGRAM_NUMBERS);

@@ -3,7 +3,7 @@
  * Requests take effect in the order in which they are sent.
  */
 import type { LogIndex, NodeId, Term } from "../core/ids.ts";
-import type { ValueOf } from "../core/message-fields.ts";
+import type { ValueOf } from "../core/bytes/message-fields.ts";
 import type { Stamp } from "../core/stamp.ts";
 import type { Result } from "../record/result.ts";
 import type { BackupRead } from "./backup-read-format.ts";
@@ -25,7 +25,7 @@ export type ReadRequest =
   | { readonly type: "get"; readonly bucket: number; readonly key: Uint8Array; readonly metadataOnly: boolean }
   /**
    * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer instead
-   * of nil: the mark of the absent key (cluster/watched-keys.ts).
+   * of nil: the mark of the absent key (cluster/writes/watched-keys.ts).
    */
   | {
       readonly type: "stamped";

@@ -5,7 +5,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
 import type { RingPair } from "./ring-port.ts";
-import type { LogLevel } from "../core/log-levels.ts";
+import type { LogLevel } from "../core/text/log-levels.ts";
 import type { ShardMemory } from "./shard-memory.ts";
 
 export interface WorkerShard<Options> {
@@ -20,7 +20,7 @@ export interface CompactorEnd {
   readonly state: SharedArrayBuffer;
 }
 
-/** How the node holds its directory if the kernel does not lock it (env/directory-hold.ts): each thread checks this itself. */
+/** How the node holds its directory if the kernel does not lock it (env/disk/directory-hold.ts): each thread checks this itself. */
 export interface HeldDirectory {
   readonly path: string;
   readonly id: string;

@@ -1,11 +1,11 @@
 /** `config get`, `set` and `unset`: the settings of running nodes. */
 import type { Command } from "commander";
-import { replyText } from "../client/reply.ts";
-import { utf8 } from "../core/bytes.ts";
+import { replyText } from "./resp/reply.ts";
+import { utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { globMatches } from "../core/glob.ts";
-import type { ClusterReport, Reports } from "../core/node-figures.ts";
-import { visibleJson } from "../core/visible-text.ts";
+import { globMatches } from "../core/text/glob.ts";
+import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
+import { visibleJson } from "../core/text/visible-text.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
 import { textTable } from "./text-table.ts";
 
@@ -33,7 +33,7 @@ export function addConfig(program: Command): void {
 }
 
 async function ask(flags: TargetFlags, command: readonly string[]): Promise<string> {
-  const { answer, withClient } = await import("./cluster-admin.ts");
+  const { answer, withClient } = await import("./cluster/cluster-admin.ts");
   return replyText(await withClient(targetsOf(flags), (client) => answer(client, command))) ?? "";
 }
 

@@ -4,9 +4,9 @@
  */
 import { basename, dirname } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
-import type { FilePart } from "../core/file-report.ts";
-import { visibleJson, visibleLines } from "../core/visible-text.ts";
-import { RealDisk } from "../env/real-disk.ts";
+import type { FilePart } from "../core/reports/file-report.ts";
+import { visibleJson, visibleLines } from "../core/text/visible-text.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
 import { inspectFile } from "../tools/inspect.ts";
 import { LineOutput } from "./line-output.ts";
 import { typedCommand } from "./own-command.ts";

@@ -6,19 +6,19 @@
  */
 import { writeSync } from "node:fs";
 import type { Logger } from "../env/environment.ts";
-import { holdProcess } from "../env/hold-process.ts";
+import { holdProcess } from "../env/disk/hold-process.ts";
 import { pinoLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { type RunningNode, startNode } from "../node/start-node.ts";
-import { checkMayRejoin, isLeftOut, joinAgain } from "./cleared-member.ts";
+import { checkMayRejoin, isLeftOut, joinAgain } from "./cluster/cleared-member.ts";
 import {
   establishedOthers,
   type LocalMember,
   memberFlags,
   prepareDirectory,
   refuseBesideMembers,
-} from "./cluster-layout.ts";
+} from "./cluster/cluster-layout.ts";
 import { type GivenSettings, settingsOf } from "./node-settings.ts";
 import { stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";

@@ -1,10 +1,10 @@
 /** Parsers for values on the command line. Each error message names the accepted form. */
 import { InvalidArgumentError } from "commander";
-import { parseDuration } from "../core/duration.ts";
+import { parseDuration } from "../core/text/duration.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { parseTargets, type Target } from "../client/target.ts";
 import { loginFromEnvironment } from "./login.ts";
-import { parseNumbers } from "../sim/shortening.ts";
+import { parseNumbers } from "../sim/faults/shortening.ts";
 
 /** A parser of whole numbers in a range. */
 export function wholeNumber(min: number, max: number): (text: string) => number {

@@ -9,26 +9,26 @@ import { availableParallelism, tmpdir } from "node:os";
 import { Argument, Command, CommanderError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
 import { addBackup, addRestore } from "./backup/command.ts";
-import type { BenchOptions } from "./bench.ts";
+import type { BenchOptions } from "./bench/bench.ts";
 import { addConfig } from "./config-command.ts";
 import { addCompletion } from "./completion.ts";
-import { addClusterChanges } from "./cluster-commands.ts";
-import type { LocalMember } from "./cluster-layout.ts";
+import { addClusterChanges } from "./cluster/cluster-commands.ts";
+import type { LocalMember } from "./cluster/cluster-layout.ts";
 import { addImport } from "./import/command.ts";
-import { ENGINE_PROFILES, type EngineProfile } from "../sim/engine-profiles.ts";
+import { ENGINE_PROFILES, type EngineProfile } from "../sim/engine/engine-profiles.ts";
 import { type Weather, WEATHERS } from "../sim/weathers.ts";
 import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
-import type { PromptOptions } from "./prompt.ts";
-import { addAudit, addCerts } from "./security-commands.ts";
+import type { PromptOptions } from "./prompt/prompt.ts";
+import { addAudit, addCerts } from "./security/security-commands.ts";
 import { byGroup, groupOf } from "./setting-groups.ts";
 import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
-import { addExport } from "./transfer/export-command.ts";
+import { addExport } from "./export/export-command.ts";
 import { addTerminalViews } from "./terminal/commands.ts";
 import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { visibleLines } from "../core/visible-text.ts";
+import { visibleLines } from "../core/text/visible-text.ts";
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
@@ -152,7 +152,7 @@ function addCluster(parent: Command): void {
     .option("--tls", "TLS on all ports, with certificates that are made for it (see certs)", false)
     .option("--verbose", "show all log lines of the nodes, not only warnings and errors", false)
     .action(async ({ shards, workers, config, ...rest }: ClusterFlags) => {
-      const { runCluster } = await import("./cluster.ts");
+      const { runCluster } = await import("./cluster/cluster.ts");
       const nodeFlags = [
         ...(shards === undefined ? [] : ["--shards", String(shards)]),
         ...(workers === undefined ? [] : ["--workers", String(workers)]),
@@ -171,7 +171,7 @@ function addPrompt(parent: Command): void {
     .option("--raw", "print values as they are (default: unless on a terminal)")
     .option("--no-raw", "print values formatted")
     .action(async (flags: TargetFlags & { bucket?: string; command?: string; raw?: boolean }) => {
-      const { runPrompt } = await import("./prompt.ts");
+      const { runPrompt } = await import("./prompt/prompt.ts");
       const options: PromptOptions = {
         targets: targetsOf(flags),
         bucket: flags.bucket ?? null,
@@ -239,7 +239,7 @@ function addBench(parent: Command): void {
     )
     .option("--json", "print the result as one line of JSON", false)
     .action(async ({ bucket, seconds, serverPid, ...rest }: BenchFlags) => {
-      const { runBench } = await import("./bench.ts");
+      const { runBench } = await import("./bench/bench.ts");
       exitCode = await runBench({
         ...rest,
         targets: targetsOf(rest),
@@ -256,7 +256,7 @@ function addBench(parent: Command): void {
       .allowUnknownOption()
       .helpOption(false)
       .action(async (args: string[]) => {
-        const { runBenchProgram } = await import("./bench-programs.ts");
+        const { runBenchProgram } = await import("./bench/bench-programs.ts");
         exitCode = await runBenchProgram(name, args);
       });
   }
@@ -324,11 +324,11 @@ function addSim(parent: Command): void {
   addClusterOptions(sim);
   sim.action(async (subject: "cluster" | "engine", { seed: firstSeed, seeds: seedCount, ...flags }: SimFlags) => {
     if (subject === "engine") {
-      const { runEngine } = await import("./sim-engine.ts");
+      const { runEngine } = await import("./sim/sim-engine.ts");
       exitCode = await runEngine({ ...flags, firstSeed, seedCount });
       return;
     }
-    const { runSim } = await import("./sim-cluster.ts");
+    const { runSim } = await import("./sim/sim-cluster.ts");
     const { weather, parallel = 1, omit, clients, troubleMs, shrink, traces } = flags;
     exitCode = await runSim({
       weather,

@@ -1,5 +1,5 @@
 /** Progress of a long command: one updated line on a terminal, otherwise a line every few seconds. On stderr. */
-import { visibleLines } from "../core/visible-text.ts";
+import { visibleLines } from "../core/text/visible-text.ts";
 
 const TERMINAL_EVERY_MS = 100;
 const PLAIN_EVERY_MS = 5_000;

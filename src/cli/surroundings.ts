@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { visibleLines } from "../core/visible-text.ts";
+import { visibleLines } from "../core/text/visible-text.ts";
 import { settingDocs } from "../node/config.ts";
 
 const PREFIX = "ENVELOPEDB_";

@@ -1,5 +1,5 @@
 /** Formats rows of words as lines with aligned columns. */
-import { visibleText } from "../core/visible-text.ts";
+import { visibleText } from "../core/text/visible-text.ts";
 
 export function textTable(given: readonly (readonly string[])[]): string {
   const rows = given.map((row) => row.map(visibleText));

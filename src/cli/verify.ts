@@ -4,9 +4,9 @@
  */
 import { dirname, resolve } from "node:path";
 import { EnvelopeError } from "../core/errors.ts";
-import type { Finding } from "../core/file-report.ts";
-import { lockForReading } from "../env/directory-lock.ts";
-import { RealDisk } from "../env/real-disk.ts";
+import type { Finding } from "../core/reports/file-report.ts";
+import { lockForReading } from "../env/disk/directory-lock.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
 import { isShardDirectory, verifyDirectory } from "../tools/verify.ts";
 import { LineOutput } from "./line-output.ts";
 

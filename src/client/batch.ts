@@ -12,7 +12,7 @@ import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { integer, keyBytes, sumLike, wireCondition, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { errorFrom } from "./retry-policy.ts";
+import { errorFrom } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
 
 interface Step {

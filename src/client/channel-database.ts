@@ -2,7 +2,7 @@
 import { invalidKeep, keepFields, parseKeep } from "../core/bucket-keeps.ts";
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
-import type { Caller, CallKind, ReplyOf } from "./caller.ts";
+import type { Caller, CallKind, ReplyOf } from "./transport/caller.ts";
 import { checkedText } from "./codec.ts";
 import type {
   AlterOptions,

@@ -2,7 +2,7 @@
  * Converts values to bytes and back. A codec is lossless: `decode` returns what `encode` got, or one of them throws. Runs on Bun,
  * Node and Deno.
  */
-import { utf8 } from "../core/bytes.ts";
+import { utf8 } from "../core/bytes/bytes.ts";
 import { InvalidArgumentError, NotJsonError } from "./errors.ts";
 import { findLoss } from "./lost-values.ts";
 

@@ -2,7 +2,7 @@
  * Finds the key and the step of a batch whose condition failed. The node reports only that a condition does not hold. If only one
  * step has a condition, it is that one; otherwise the client checks the conditions again.
  */
-import { compareBytes } from "../core/bytes.ts";
+import { compareBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Condition, KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { CallOptions, ReadOptions } from "./database.ts";

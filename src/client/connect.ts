@@ -1,12 +1,12 @@
 /** Opens a database over the network. Runs on Bun, Node and Deno. */
 import { isAddress } from "../core/address.ts";
-import { Caller } from "./caller.ts";
+import { Caller } from "./transport/caller.ts";
 import { ChannelDatabase } from "./channel-database.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { checkedList } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { openSocketChannel } from "./open-socket.ts";
+import { openSocketChannel } from "./transport/open-socket.ts";
 import { type ConnectOptions, settingsOf } from "./settings.ts";
 
 /**

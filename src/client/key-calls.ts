@@ -1,6 +1,6 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
-import type { Call, Caller, ReplyOf } from "./caller.ts";
+import type { Call, Caller, ReplyOf } from "./transport/caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type { CallOptions, ReadMode, ReadOptions } from "./database.ts";

@@ -1,5 +1,5 @@
 /** Converts keys, names, times and conditions of a caller to their form on the wire. */
-import { text } from "../core/bytes.ts";
+import { text } from "../core/bytes/bytes.ts";
 import type { BinaryReadMode, Condition as WireCondition, Expiry as WireExpiry } from "../wire/binary-messages.ts";
 import { checkedBytes, encodeText } from "./codec.ts";
 import type { Condition, Expiry, Key, ReadMode, Version } from "./database.ts";

@@ -4,7 +4,7 @@ import type { ReadOptions } from "./database.ts";
 import { ProtocolError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
-import { errorFrom } from "./retry-policy.ts";
+import { errorFrom } from "./transport/retry-policy.ts";
 
 /** Keys of one request. */
 export const KEYS_OF_REQUEST_MAX = 64;

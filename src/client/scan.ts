@@ -2,17 +2,17 @@
  * Scans a bucket: the node sends pages as long as it has credits, and gets one more for each consumed page. If the connection is
  * lost, another node continues after the last returned entry.
  */
-import { EMPTY_BYTES } from "../core/bytes.ts";
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { BinaryReply, ScanAtRequest, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
-import type { Caller } from "./caller.ts";
-import type { Channel } from "./channel.ts";
+import type { Caller } from "./transport/caller.ts";
+import type { Channel } from "./transport/channel.ts";
 import type { ScanOptions } from "./database.ts";
 import { InvalidArgumentError, OverloadedError, ProtocolError } from "./errors.ts";
 import { copiedKey } from "./keys.ts";
-import type { Patience } from "./patience.ts";
-import { impatienceError, judge, type Outcome } from "./retry-policy.ts";
+import type { Patience } from "./transport/patience.ts";
+import { impatienceError, judge, type Outcome } from "./transport/retry-policy.ts";
 
 /** Pages in flight or waiting to be consumed. */
 const PAGES_AHEAD = 2;

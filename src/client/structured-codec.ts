@@ -9,7 +9,7 @@
  * These numbers are stored: never reuse one.
  */
 import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
-import { text, utf8 } from "../core/bytes.ts";
+import { text, utf8 } from "../core/bytes/bytes.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { findLoss } from "./lost-values.ts";

@@ -2,12 +2,12 @@
  * Reads a key, computes its next value and writes it on condition of its version, until no other write comes between.
  */
 import { EnvelopeError } from "../core/errors.ts";
-import type { Caller } from "./caller.ts";
+import type { Caller } from "./transport/caller.ts";
 import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { copiedKey, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { impatienceError } from "./retry-policy.ts";
+import { impatienceError } from "./transport/retry-policy.ts";
 
 /** A conflict is over much sooner than the outage for which the client's pauses are made. */
 const PAUSE_DIVISOR = 10;

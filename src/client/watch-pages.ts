@@ -4,12 +4,12 @@
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { ChangesReply, WatchRequest } from "../wire/binary-messages.ts";
-import type { Caller } from "./caller.ts";
-import type { Channel } from "./channel.ts";
+import type { Caller } from "./transport/caller.ts";
+import type { Channel } from "./transport/channel.ts";
 import type { CallOptions } from "./database.ts";
 import { ProtocolError, ShuttingDownError } from "./errors.ts";
-import type { Patience } from "./patience.ts";
-import { impatienceError, judge, type Outcome } from "./retry-policy.ts";
+import type { Patience } from "./transport/patience.ts";
+import { impatienceError, judge, type Outcome } from "./transport/retry-policy.ts";
 
 /** Pages in flight or waiting to be consumed. */
 const PAGES_AHEAD = 32;

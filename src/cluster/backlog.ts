@@ -3,7 +3,7 @@
  * noted when something happens that may fill it, and dropped when it is found empty. So no command and no turn looks at all
  * shards. Main thread only.
  */
-import type { Lane } from "./lane.ts";
+import type { Lane } from "./routing/lane.ts";
 
 type WatchedLane = Pick<Lane, "congested" | "isWaiting" | "pump">;
 

@@ -6,8 +6,8 @@
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
-import type { ForwardServers } from "./forward-servers.ts";
-import type { ShardGroup } from "./shard-group.ts";
+import type { ForwardServers } from "./routing/forward-servers.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 
 /** Time for the transfer, a second attempt, and the answers: limited in election timeouts and in absolute time. */
 const ELECTIONS_MAX = 5;

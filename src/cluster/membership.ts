@@ -4,21 +4,21 @@
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
-import { decodeMemberList, encodeMemberList, type MemberRecord } from "../record/member-format.ts";
+import { decodeMemberList, encodeMemberList, type MemberRecord } from "../record/system/member-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
 import { FrameType, NO_SHARD } from "../wire/peer-frame-format.ts";
-import type { SystemAccess } from "./bucket-admin.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
-import type { FeatureAgreement } from "./feature-agreement.ts";
-import type { Identity } from "./identity.ts";
-import { JoinServer } from "./join-server.ts";
-import { MemberAdmin } from "./member-admin.ts";
-import type { Members } from "./members.ts";
-import type { NodeHealth } from "./node-health.ts";
-import type { PeerTransport } from "./peer-transport.ts";
-import { removalObjection } from "./removal.ts";
-import { ReplicationAdmin } from "./replication-admin.ts";
-import type { Transfers } from "./transfers.ts";
+import type { SystemAccess } from "./catalog/bucket-admin.ts";
+import type { ClusterSettings } from "./api/cluster-settings.ts";
+import type { FeatureAgreement } from "./members/feature-agreement.ts";
+import type { Identity } from "./members/identity.ts";
+import { JoinServer } from "./members/join-server.ts";
+import { MemberAdmin } from "./members/member-admin.ts";
+import type { Members } from "./members/members.ts";
+import type { NodeHealth } from "./health/node-health.ts";
+import type { PeerTransport } from "./peers/peer-transport.ts";
+import { removalObjection } from "./members/removal.ts";
+import { ReplicationAdmin } from "./members/replication-admin.ts";
+import type { Transfers } from "./routing/transfers.ts";
 
 type Done = (result: Result) => void;
 

@@ -5,20 +5,20 @@
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import { NodeChanges } from "./changes/node-changes.ts";
 import { collectLocks } from "./commit/lock-calls.ts";
-import type { LockReport } from "./commit/lock-report-format.ts";
+import type { LockReport } from "./locks/lock-report-format.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
 import { OK, type Result } from "../record/result.ts";
-import { BackupAdmin } from "./backup-admin.ts";
-import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./coordinator.ts";
+import { BackupAdmin } from "./catalog/backup-admin.ts";
+import type { BucketChanges, BucketInfo, Coordinator, MemberStatus, ShardStatus, Waiter } from "./api/coordinator.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
-import { Feature, type Features } from "./features.ts";
-import type { Retirement } from "../record/retirement-format.ts";
+import { Feature, type Features } from "./api/features.ts";
+import type { Retirement } from "../record/system/retirement-format.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { KeyUse } from "./key-use/key-use.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
-import { SessionAdmin } from "./session-admin.ts";
+import { SessionAdmin } from "./catalog/session-admin.ts";
 
 export class NodeCoordinator extends Router implements Coordinator {
   readonly shardCount: number;

@@ -1,23 +1,23 @@
 /** The parts of a node, for the classes that work across them. cluster-node.ts makes them. Main thread only. */
 import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
-import type { RoutingParts } from "./dispatcher.ts";
-import type { FeatureAgreement } from "./feature-agreement.ts";
-import type { ForwardServers } from "./forward-servers.ts";
-import type { Founding } from "./founding.ts";
-import type { Heartbeats } from "./heartbeats.ts";
-import type { Identity } from "./identity.ts";
-import type { LeaderCalls } from "./leader-calls.ts";
+import type { ClusterSettings } from "./api/cluster-settings.ts";
+import type { RoutingParts } from "./routing/dispatcher.ts";
+import type { FeatureAgreement } from "./members/feature-agreement.ts";
+import type { ForwardServers } from "./routing/forward-servers.ts";
+import type { Founding } from "./members/founding.ts";
+import type { Heartbeats } from "./peers/heartbeats.ts";
+import type { Identity } from "./members/identity.ts";
+import type { LeaderCalls } from "./group/leader-calls.ts";
 import type { Membership } from "./membership.ts";
-import type { NodeQuestions } from "./node-questions.ts";
-import type { LogLimits } from "./log-limits.ts";
-import type { Members } from "./members.ts";
+import type { NodeQuestions } from "./peers/node-questions.ts";
+import type { LogLimits } from "./members/log-limits.ts";
+import type { Members } from "./members/members.ts";
 import type { LeaderRounds } from "./moments/leader-rounds.ts";
-import type { NodeHealth } from "./node-health.ts";
-import type { PeerTransport } from "./peer-transport.ts";
-import type { RaftTimes } from "./raft-times.ts";
-import type { Transfers } from "./transfers.ts";
+import type { NodeHealth } from "./health/node-health.ts";
+import type { PeerTransport } from "./peers/peer-transport.ts";
+import type { RaftTimes } from "./group/raft-times.ts";
+import type { Transfers } from "./routing/transfers.ts";
 import type { Turns } from "./turns.ts";
 
 export interface NodeParts extends RoutingParts {

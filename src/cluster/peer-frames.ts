@@ -1,15 +1,15 @@
 /** Passes each frame from a peer to the node or to one of its groups. Main thread only. */
 import { unreachable } from "../core/assert.ts";
-import { ByteReader } from "../core/byte-reader.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { NodeId } from "../core/ids.ts";
 import { type Frame, FrameType } from "../wire/peer-frame-format.ts";
-import { decodeFarewell } from "./farewell-format.ts";
-import type { Lane } from "./lane.ts";
-import { beginAnswers, endAnswers } from "./answer-times.ts";
+import { decodeFarewell } from "./group/farewell-format.ts";
+import type { Lane } from "./routing/lane.ts";
+import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { decodeRaftMessage } from "./raft-message-format.ts";
-import { REPAIR_ASK, REPAIR_GIVEN } from "./repair-frame-format.ts";
-import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "./snapshot-frame-format.ts";
+import { decodeRaftMessage } from "./peers/raft-message-format.ts";
+import { REPAIR_ASK, REPAIR_GIVEN } from "./catch-up/repair-frame-format.ts";
+import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "./catch-up/snapshot-frame-format.ts";
 
 /** The frames that concern one shard. */
 type ShardFrameType = Exclude<

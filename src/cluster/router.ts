@@ -18,20 +18,20 @@ import {
   ownedTransaction,
   transactionJob,
 } from "./commit/job.ts";
-import { inKeyOrder } from "./commit/key-order.ts";
+import { inKeyOrder } from "./api/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
-import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./coordinator.ts";
-import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./dispatcher.ts";
-import { Feature } from "./features.ts";
-import { FENCED } from "./fence-set.ts";
+import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./api/coordinator.ts";
+import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./routing/dispatcher.ts";
+import { Feature } from "./api/features.ts";
+import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
-import type { Lane } from "./lane.ts";
-import { ConnectionOrdering } from "./operation.ts";
-import { expiryBy, transactionBy, waiterBy } from "./own-times.ts";
-import { PROOF_OF } from "./pending-reads.ts";
-import type { KeyRead, ReadTerms } from "./read-batch.ts";
-import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./transaction-command.ts";
-import { NO_BYTES, Write, type WriteOptions } from "./write.ts";
+import type { Lane } from "./routing/lane.ts";
+import { ConnectionOrdering } from "./api/operation.ts";
+import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
+import { PROOF_OF } from "./reads/pending-reads.ts";
+import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
+import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
+import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 
 type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 

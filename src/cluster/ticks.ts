@@ -1,14 +1,14 @@
 /** The periodic work of a node: Raft's timers, deadlines, gossip, the balance of leaders, unfinished catalog work. Main thread only. */
 import type { NodeId } from "../core/ids.ts";
-import { beginAnswers, endAnswers } from "./answer-times.ts";
+import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
-import type { Dispatcher } from "./dispatcher.ts";
-import { GOSSIP_MS } from "./gossip.ts";
-import { GroupAims } from "./group-aims.ts";
-import type { Neighbours } from "./group-members.ts";
-import { BALANCE_MS } from "./leader-balance.ts";
+import type { Dispatcher } from "./routing/dispatcher.ts";
+import { GOSSIP_MS } from "./health/gossip.ts";
+import { GroupAims } from "./members/group-aims.ts";
+import type { Neighbours } from "./group/group-members.ts";
+import { BALANCE_MS } from "./members/leader-balance.ts";
 import type { NodeParts } from "./node-parts.ts";
-import type { ShardGroup } from "./shard-group.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 
 /** How often the leader of shard 0 looks for unfinished work in the catalog, in ticks. */
 const RESUME_TICKS = 20;

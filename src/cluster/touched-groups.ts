@@ -3,7 +3,7 @@
  * by every event that concerns it, including the heartbeats that it sends or receives. Shards without a thread of their own are
  * asked for their background steps after a turn, one at a time, and then for the time of their next turn. Main thread only.
  */
-import type { ShardGroup } from "./shard-group.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 
 /** The used part of a group. */
 export type ServedGroup = Pick<

@@ -12,9 +12,9 @@
  */
 import type { Timer } from "../env/clock.ts";
 import { Backlog } from "./backlog.ts";
-import type { ClusterTime } from "./cluster-time.ts";
-import type { GroupEvents } from "./group-events.ts";
-import type { Lane } from "./lane.ts";
+import type { ClusterTime } from "./peers/cluster-time.ts";
+import type { GroupEvents } from "./group/group-events.ts";
+import type { Lane } from "./routing/lane.ts";
 import { TouchedGroups } from "./touched-groups.ts";
 
 /** A turn waits for at most this many more polls of the sockets while requests keep arriving: a larger entry, a sync less. */

@@ -1,5 +1,5 @@
-/** Requests on keys. The console holds a key as its shown text (core/shown-bytes.ts) and sends it as base64url. */
-import { showKey, typedKey } from "../core/shown-bytes.ts";
+/** Requests on keys. The console holds a key as its shown text (core/text/shown-bytes.ts) and sends it as base64url. */
+import { showKey, typedKey } from "../core/text/shown-bytes.ts";
 import { ApiError, bucketPath, request, textOfAnswer } from "./api.ts";
 
 const PAGE_KEYS = 50;

@@ -1,5 +1,5 @@
 /** The settings `history` and `changes` of a bucket: how long it keeps replaced versions and events. Any thread. */
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "./text/duration.ts";
 
 /** 0: not at all. */
 export interface BucketKeeps {

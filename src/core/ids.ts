@@ -28,7 +28,7 @@ export const NO_NODE = 0 as NodeId;
 export const SYSTEM_BUCKET = 0 as BucketId;
 /** Never has a key. A session's command on it only records or finds an outcome. */
 export const EMPTY_BUCKET = 0xffff_ff00 as BucketId;
-/** Holds the client sessions of a shard (record/session-format.ts). */
+/** Holds the client sessions of a shard (record/system/session-format.ts). */
 export const SESSION_BUCKET = 0xffff_ffff as BucketId;
 /** Ids from here on are hidden buckets with change feeds (record/feed-format.ts). */
 const FEED_BUCKETS = 0x4000_0000;

@@ -1,5 +1,5 @@
 /** Converts a prefix and bounds of any kind to one range of keys: from `low` on, below `high`. Any thread. */
-import { compareBytes, concatBytes } from "./bytes.ts";
+import { compareBytes, concatBytes } from "./bytes/bytes.ts";
 
 interface Bound {
   readonly key: Uint8Array;

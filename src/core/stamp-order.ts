@@ -1,5 +1,5 @@
 /** Comparisons and conversions of whole stamps (stamp.ts), for code that is not on a hot path. Any thread. */
-import { type Field, record, u32 } from "./message-fields.ts";
+import { type Field, record, u32 } from "./bytes/message-fields.ts";
 import { compareStamps, type Stamp, stampMilliseconds } from "./stamp.ts";
 
 export const stampField: Field<Stamp> = record({ high: u32, low: u32 });

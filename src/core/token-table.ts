@@ -8,8 +8,8 @@
  * Any thread, and the portable client; the look-up is on the hot path.
  */
 import { assert } from "./assert.ts";
-import { utf8 } from "./bytes.ts";
-import { murmur3 } from "./murmur3.ts";
+import { utf8 } from "./bytes/bytes.ts";
+import { murmur3 } from "./bytes/murmur3.ts";
 
 /**
  * For a new cluster. More points make the shares more even: with 64 the largest shard is about a quarter above the mean.

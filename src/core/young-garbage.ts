@@ -14,7 +14,7 @@ export class YoungGarbage {
   readonly #collect: () => void;
   #workBytes = 0;
 
-  /** `collect` asks for a collection (env/thread-garbage.ts). */
+  /** `collect` asks for a collection (env/threads/thread-garbage.ts). */
   constructor(collect: () => void) {
     this.#collect = collect;
   }

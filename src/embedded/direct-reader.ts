@@ -6,7 +6,7 @@
  * failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A synchronous call uses
  * `insist`, which does the same by blocking.
  */
-import type { Caller } from "../client/caller.ts";
+import type { Caller } from "../client/transport/caller.ts";
 import {
   DeadlineExceededError,
   DiskFullError,
@@ -16,9 +16,9 @@ import {
   ShuttingDownError,
   UnavailableError,
 } from "../client/errors.ts";
-import { errorFrom } from "../client/retry-policy.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
-import type { NodeGate } from "../env/node-gate.ts";
+import { errorFrom } from "../client/transport/retry-policy.ts";
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realSetImmediate } from "../env/unfaked-timer.ts";
 import { type BucketRef, type DirectMoment, type DirectPage, NOT_NOW, type PageQuery } from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";

@@ -3,12 +3,12 @@
  * same limits as other calls and use the channel's session, so they keep their order with requests. A write that is invalid, has
  * to wait or has to be repeated becomes an ordinary request. Main thread.
  */
-import type { Caller, ReplyOf } from "../client/caller.ts";
+import type { Caller, ReplyOf } from "../client/transport/caller.ts";
 import type { CallOptions, ReadMode } from "../client/database.ts";
 import { bytesOf, isConditional, KeyCalls } from "../client/key-calls.ts";
-import type { Patience } from "../client/patience.ts";
-import { impatienceError, judge, lostError } from "../client/retry-policy.ts";
-import type { NodeGate } from "../env/node-gate.ts";
+import type { Patience } from "../client/transport/patience.ts";
+import { impatienceError, judge, lostError } from "../client/transport/retry-policy.ts";
+import type { NodeGate } from "../env/disk/node-gate.ts";
 import type { BucketRef } from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";
 import { isReadOperation, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";

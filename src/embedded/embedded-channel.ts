@@ -8,10 +8,10 @@
  * Reads that are started in the same turn are looked up together at its end. A program that only reads would then block timers
  * and sockets for ever, so after a number of such rounds the next one waits for the event loop.
  */
-import type { Channel, ChannelEvents, ReplySink } from "../client/channel.ts";
+import type { Channel, ChannelEvents, ReplySink } from "../client/transport/channel.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { NodeGate } from "../env/node-gate.ts";
+import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 import type { BinaryServices } from "../server/binary/binary-session.ts";
 import type { ReplySink as SessionSink } from "../server/binary/reply-sink.ts";

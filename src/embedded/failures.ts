@@ -1,7 +1,7 @@
 /** How errors of the node reach the program. Main thread. */
 import { errorOf } from "../client/errors.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { NodeGate } from "../env/node-gate.ts";
+import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 
 export const GATE_CLOSED = "the database may not answer any more";

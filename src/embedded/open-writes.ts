@@ -2,7 +2,7 @@
  * The program's writes that have no answer yet. An asynchronous read may bypass the node's queues only if it cannot overtake one
  * of them. Writes of one key are counted by a hash of the key; a collision only makes a read slower. Main thread.
  */
-import { murmur3 } from "../core/murmur3.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
 import { actOf, isWrite } from "../server/binary/rights.ts";
 import type { BinaryRequest } from "../wire/binary-messages.ts";
 

@@ -5,9 +5,9 @@
  * The shards are on the caller's thread unless `workers` is set. Only open calls and open ports keep the process alive, and no
  * signals are handled. The process may end at any moment; acknowledged writes are as durable as their bucket requires.
  * A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun does during a top-level
- * await, the database does not answer any more (env/node-gate.ts).
+ * await, the database does not answer any more (env/disk/node-gate.ts).
  */
-import { Caller } from "../client/caller.ts";
+import { Caller } from "../client/transport/caller.ts";
 import { ChannelDatabase } from "../client/channel-database.ts";
 import { bytes, type Codec } from "../client/codec.ts";
 import type { BucketOptions } from "../client/database.ts";
@@ -27,11 +27,11 @@ import { OpenWrites } from "./open-writes.ts";
 import { closeOpenHere, enterOpen, isOpenHere } from "./open-directories.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
-import { descriptorsMax } from "../env/descriptors.ts";
-import { holdProcess } from "../env/hold-process.ts";
+import { descriptorsMax } from "../env/disk/descriptors.ts";
+import { holdProcess } from "../env/disk/hold-process.ts";
 import type { Environment } from "../env/environment.ts";
-import { MemoryDisk } from "../env/memory-disk.ts";
-import type { NodeGate } from "../env/node-gate.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
+import type { NodeGate } from "../env/disk/node-gate.ts";
 import { pinoLog, unfailingLog } from "../env/pino-log.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/node-core.ts";

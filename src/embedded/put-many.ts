@@ -7,9 +7,9 @@ import type { CallOptions, Key, PutOptions } from "../client/database.ts";
 import type { KeyCalls } from "../client/key-calls.ts";
 import { checkedEntries, checkedEntry, keyBytes, wireCondition, wireExpiry } from "../client/keys.ts";
 import { checkOptions } from "../client/known-options.ts";
-import { judge } from "../client/retry-policy.ts";
+import { judge } from "../client/transport/retry-policy.ts";
 import type { Values } from "../client/values.ts";
-import { equalBytes } from "../core/bytes.ts";
+import { equalBytes } from "../core/bytes/bytes.ts";
 import type { KeyOperation } from "../wire/binary-messages.ts";
 
 const PART_ENTRIES_MAX = 2048;

@@ -5,7 +5,7 @@
  * renamed, removed) only after `syncDirectory`.
  */
 import type { EnvelopeError } from "../core/errors.ts";
-import type { DirectoryHold } from "./directory-hold.ts";
+import type { DirectoryHold } from "./disk/directory-hold.ts";
 
 /**
  * `create` fails if the file exists; the others fail with MISSING_FILE if it does not. `writeDirect` writes past the page cache,

@@ -3,9 +3,9 @@
  */
 import { isatty } from "node:tty";
 import pino from "pino";
-import { readableLine } from "../core/log-line.ts";
-import { visibleJson } from "../core/visible-text.ts";
-import { type LogLevel, LogLevels, type LogModule } from "../core/log-levels.ts";
+import { readableLine } from "../core/text/log-line.ts";
+import { visibleJson } from "../core/text/visible-text.ts";
+import { type LogLevel, LogLevels, type LogModule } from "../core/text/log-levels.ts";
 import type { Logger } from "./environment.ts";
 import { standardError } from "./log-output.ts";
 

@@ -1,9 +1,9 @@
 /** The environment of a real node. Its caller makes the logger (`pino-log.ts`). */
 import type { Environment, Logger } from "./environment.ts";
 import { RealClock } from "./real-clock.ts";
-import { RealDisk } from "./real-disk.ts";
-import { RealNetwork } from "./real-network.ts";
-import { THREAD_GARBAGE } from "./thread-garbage.ts";
+import { RealDisk } from "./disk/real-disk.ts";
+import { RealNetwork } from "./network/real-network.ts";
+import { THREAD_GARBAGE } from "./threads/thread-garbage.ts";
 
 export function realEnvironment(log: Logger): Environment {
   const clock = new RealClock();

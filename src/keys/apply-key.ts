@@ -2,12 +2,12 @@
 import { unreachable } from "../core/assert.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, OK, type Result } from "../record/result.ts";
-import { applyBitFields } from "./apply-bit-fields.ts";
-import { applyExpire, applyGetExpire, applyPersist } from "./apply-expiry.ts";
-import { applyIncrement } from "./apply-increment.ts";
-import { applyIncrementFloat } from "./apply-increment-float.ts";
-import { applySetBit, applySetRange } from "./apply-parts.ts";
-import { applyAppend, applyConditionalPut, applyDelete, applyGetDelete } from "./apply-strings.ts";
+import { applyBitFields } from "./strings/apply-bit-fields.ts";
+import { applyExpire, applyGetExpire, applyPersist } from "./strings/apply-expiry.ts";
+import { applyIncrement } from "./strings/apply-increment.ts";
+import { applyIncrementFloat } from "./strings/apply-increment-float.ts";
+import { applySetBit, applySetRange } from "./strings/apply-parts.ts";
+import { applyAppend, applyConditionalPut, applyDelete, applyGetDelete } from "./strings/apply-strings.ts";
 import type { KeyContext } from "./key-context.ts";
 
 const OUT_OF_PLACE = errorResult("INVALID_ARGUMENT", "a command of this type does not belong here");

@@ -7,9 +7,9 @@
  * compaction may have dropped the tombstone on one replica and not on another. Any thread.
  */
 import { unreachable } from "../core/assert.ts";
-import { compareBytes, EMPTY_BYTES } from "../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { combinedBits, decodeCombinedBits } from "../record/bit-combination-format.ts";
+import { combinedBits, decodeCombinedBits } from "../record/strings/bit-combination-format.ts";
 import { CommandType, KEY_BYTES_LIMIT, MODIFIER_NX } from "../record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../record/result.ts";
 import {

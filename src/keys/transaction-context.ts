@@ -4,7 +4,7 @@
  * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable has room
  * for it. Any thread.
  */
-import { byteString } from "../core/bytes.ts";
+import { byteString } from "../core/bytes/bytes.ts";
 import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";

@@ -3,8 +3,8 @@
  * shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed key. Any thread.
  */
 import { assert } from "../core/assert.ts";
-import { byteString, EMPTY_BYTES } from "../core/bytes.ts";
-import { slabBytes } from "../core/slab-bytes.ts";
+import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { slabBytes } from "../core/bytes/slab-bytes.ts";
 import { type CommandReader, CommandType, encodeCommand, encodedBytes, rangeOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";

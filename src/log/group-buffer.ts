@@ -3,7 +3,7 @@
  * Columns hold the fields of each entry for the index. The shard's thread only.
  */
 import { assert } from "../core/assert.ts";
-import { crc32, crc32Range } from "../core/crc32.ts";
+import { crc32, crc32Range } from "../core/bytes/crc32.ts";
 import { ENTRY_HEADER_BYTES, entryIndex, entryTerm } from "../record/entry-format.ts";
 import {
   encodeGroupHeader,

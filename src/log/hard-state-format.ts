@@ -16,8 +16,8 @@
  *
  * Version 1 can still be read. It has zeros at 56.
  */
-import { equalBytes, getU64, setU64, viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { equalBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId, shardId, type Term, term } from "../core/ids.ts";
 import type { LogIdentity } from "./log-options.ts";

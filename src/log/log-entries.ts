@@ -4,7 +4,7 @@
  */
 import { assert, at } from "../core/assert.ts";
 import { type LogIndex, logIndex, type Term, term } from "../core/ids.ts";
-import type { SegmentEntries } from "./segment-entries.ts";
+import type { SegmentEntries } from "./segments/segment-entries.ts";
 
 /** A term and the first index that has it. */
 export interface TermRun {

@@ -1,5 +1,5 @@
 /** Statistics of a log. */
-import type { Histogram } from "../core/histogram.ts";
+import type { Histogram } from "../core/reports/histogram.ts";
 import type { Clock } from "../env/clock.ts";
 
 /** Where a log counts how long its writes and syncs take. */

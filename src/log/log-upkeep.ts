@@ -7,21 +7,21 @@ import { isDiskFull } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
 import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "../record/segment-format.ts";
 import { DiskRoom } from "./disk-room.ts";
-import { HintWriter } from "./hint-writer.ts";
+import { HintWriter } from "./segments/hint-writer.ts";
 import type { LogEntries } from "./log-entries.ts";
 import { hintPath, keptSegmentPath } from "./log-files.ts";
 import type { LogOptions } from "./log-options.ts";
-import type { Segment } from "./segment.ts";
-import type { SegmentClaims } from "./segment-claims.ts";
+import type { Segment } from "./segments/segment.ts";
+import type { SegmentClaims } from "./segments/segment-claims.ts";
 import {
   grownSegmentBytes,
   type MadeSegment,
   SegmentPreparation,
   segmentBytesFor,
   shortSegmentBytes,
-} from "./segment-preparation.ts";
-import type { SegmentReader } from "./segment-reader.ts";
-import { SpareSegments } from "./spare-segments.ts";
+} from "./segments/segment-preparation.ts";
+import type { SegmentReader } from "./segments/segment-reader.ts";
+import { SpareSegments } from "./segments/spare-segments.ts";
 
 /** The next segment is made when this part of the active one is used. So a log that is hardly used does not make one. */
 const PREPARE_AT_FRACTION = 1 / 16;

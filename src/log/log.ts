@@ -25,11 +25,11 @@ import type { LogEntries, TermRun } from "./log-entries.ts";
 import type { LogOptions } from "./log-options.ts";
 import type { LogStats, LogTimes } from "./log-stats.ts";
 import { LogUpkeep } from "./log-upkeep.ts";
-import { type RecoveredLog, type RecoveryReport, recoverLog } from "./recovery.ts";
-import { Segment } from "./segment.ts";
-import { NO_CLAIMS, type SegmentClaims } from "./segment-claims.ts";
-import { SegmentEntries } from "./segment-entries.ts";
-import { SegmentReader } from "./segment-reader.ts";
+import { type RecoveredLog, type RecoveryReport, recoverLog } from "./recovery/recovery.ts";
+import { Segment } from "./segments/segment.ts";
+import { NO_CLAIMS, type SegmentClaims } from "./segments/segment-claims.ts";
+import { SegmentEntries } from "./segments/segment-entries.ts";
+import { SegmentReader } from "./segments/segment-reader.ts";
 import { type SyncedCallback, SyncQueue, type SyncTicket } from "./sync-queue.ts";
 
 /** The place of an entry, in a reused object. */

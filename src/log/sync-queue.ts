@@ -5,7 +5,7 @@
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, LogPosition, Term } from "../core/ids.ts";
-import type { Segment } from "./segment.ts";
+import type { Segment } from "./segments/segment.ts";
 
 export type SyncedCallback = (failure: EnvelopeError | null, lastIndex: LogIndex, lastTerm: Term) => void;
 

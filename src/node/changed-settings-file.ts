@@ -7,7 +7,7 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
-import { text, utf8 } from "../core/bytes.ts";
+import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
 import { replaceFile } from "../log/replace-file.ts";

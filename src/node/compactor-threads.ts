@@ -7,7 +7,7 @@ import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { CompactorEnd } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import type { Logger } from "../env/environment.ts";
-import { type CompactorData, CompactorState, WORD_BYTES } from "../shard/compactor-protocol.ts";
+import { type CompactorData, CompactorState, WORD_BYTES } from "../shard/maintenance/compactor-protocol.ts";
 
 export interface CompactorThreads {
   /** For each thread with shards, its ends of all compactors. */

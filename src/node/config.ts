@@ -16,9 +16,9 @@
 import { z } from "zod";
 import { isAddress } from "../core/address.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
-import { parseByteSize } from "../core/byte-size.ts";
-import { LOG_MODULES, parseModuleLevels } from "../core/log-levels.ts";
-import type { SettingScope } from "../core/node-figures.ts";
+import { parseByteSize } from "../core/text/byte-size.ts";
+import { LOG_MODULES, parseModuleLevels } from "../core/text/log-levels.ts";
+import type { SettingScope } from "../core/reports/node-figures.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { KEYSPACE_FLAGS } from "../server/messages/keyspace-flags.ts";
 import { HTTP_SHAPE } from "./config-http.ts";

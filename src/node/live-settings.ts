@@ -9,13 +9,13 @@
  * While some member's release cannot store the cluster's changes, they are this node's; `publish` hands them over later. Main
  * thread.
  */
-import { Feature, type Features } from "../cluster/features.ts";
-import type { SettingsCatalog } from "../cluster/settings-catalog.ts";
+import { Feature, type Features } from "../cluster/api/features.ts";
+import type { SettingsCatalog } from "../cluster/catalog/settings-catalog.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { SettingState } from "../core/node-figures.ts";
+import type { SettingState } from "../core/reports/node-figures.ts";
 import type { Environment } from "../env/environment.ts";
-import type { SettingChanges } from "../record/cluster-settings-format.ts";
-import type { SettingsControl } from "../server/node-control.ts";
+import type { SettingChanges } from "../record/system/cluster-settings-format.ts";
+import type { SettingsControl } from "../server/admin/node-control.ts";
 import { type ChangedSettings, readChangedSettings, writeChangedSettings } from "./changed-settings-file.ts";
 import { isSetting, type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";
 

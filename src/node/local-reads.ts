@@ -8,10 +8,10 @@
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { recoverCommits } from "../cluster/commit/recovery.ts";
-import type { BucketRef } from "../cluster/coordinator.ts";
-import { expiryBy } from "../cluster/own-times.ts";
+import type { BucketRef } from "../cluster/api/coordinator.ts";
+import { expiryBy } from "../cluster/routing/own-times.ts";
 import { TokenTable } from "../core/token-table.ts";
-import { DirectMoment } from "../shard/direct-moment.ts";
+import { DirectMoment } from "../shard/reads/direct-moment.ts";
 import {
   type DirectPage,
   type PageQuery,
@@ -19,7 +19,7 @@ import {
   type ReadableShard,
   readPage,
   readValue,
-} from "../shard/direct-reads.ts";
+} from "../shard/reads/direct-reads.ts";
 
 export type { BucketRef, DirectPage, PageQuery };
 

@@ -4,26 +4,26 @@
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { splitAddress } from "../env/real-connection.ts";
+import { splitAddress } from "../env/network/real-connection.ts";
 import type { NodeSettings } from "./config.ts";
-import { text, utf8 } from "../core/bytes.ts";
+import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { type AppendFile, type FoundLines, NOTHING_FOUND } from "../env/append-file.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Environment } from "../env/environment.ts";
-import { MemoryAppendFile } from "../env/memory-append-file.ts";
-import { MemoryDisk } from "../env/memory-disk.ts";
-import { openAppendFile } from "../env/real-append-file.ts";
-import { RealDisk } from "../env/real-disk.ts";
+import { MemoryAppendFile } from "../env/disk/memory-append-file.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
+import { openAppendFile } from "../env/disk/real-append-file.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
 import { realPasswords } from "../env/real-passwords.ts";
 import { replaceFile } from "../log/replace-file.ts";
-import type { UserRecord } from "../record/access-format.ts";
+import type { UserRecord } from "../record/system/access-format.ts";
 import { Access } from "../server/access/access.ts";
 import { AuditLog } from "../server/access/audit-log.ts";
 import { FormerRights } from "../server/access/former-rights.ts";
 import { RecordedAct } from "../server/access/recorded-act.ts";
 import { passwordOf } from "../server/access/user-options.ts";
-import { errorOf } from "../server/error-reply.ts";
+import { errorOf } from "../server/command/error-reply.ts";
 
 const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";

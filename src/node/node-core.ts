@@ -3,11 +3,11 @@
  * Shared by a server and a database inside a process. Part of the composition root; main thread.
  */
 import { ClusterNode } from "../cluster/cluster-node.ts";
-import { Identity } from "../cluster/identity.ts";
-import type { Membership } from "../cluster/join-format.ts";
-import { Joiner } from "../cluster/joiner.ts";
-import type { OpenShard } from "../cluster/shard-port.ts";
-import { splitAddress } from "../env/real-connection.ts";
+import { Identity } from "../cluster/members/identity.ts";
+import type { Membership } from "../cluster/members/join-format.ts";
+import { Joiner } from "../cluster/members/joiner.ts";
+import type { OpenShard } from "../cluster/link/shard-port.ts";
+import { splitAddress } from "../env/network/real-connection.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
 import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
@@ -16,11 +16,11 @@ import type { Clock } from "../env/clock.ts";
 import type { DirectoryLock } from "../env/disk.ts";
 import { NodeLogs } from "./node-logs.ts";
 import type { Environment } from "../env/environment.ts";
-import { HeldDisk } from "../env/held-disk.ts";
+import { HeldDisk } from "../env/disk/held-disk.ts";
 import type { Network } from "../env/network.ts";
-import { RealDisk } from "../env/real-disk.ts";
-import { closeToOthers } from "../env/private-files.ts";
-import { NodeGate } from "../env/node-gate.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
+import { closeToOthers } from "../env/disk/private-files.ts";
+import { NodeGate } from "../env/disk/node-gate.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";

@@ -1,6 +1,6 @@
 /** The settings of a node as its HTTP port needs them. */
 import { hostname } from "node:os";
-import { splitAddress } from "../env/real-connection.ts";
+import { splitAddress } from "../env/network/real-connection.ts";
 import type { HttpSettings } from "../server/http/http-node.ts";
 import type { NodeSettings } from "./config.ts";
 import { itemsOf } from "./config-http.ts";

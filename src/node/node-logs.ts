@@ -1,6 +1,6 @@
 /** The logs of a node's modules, their levels, and the recent events of all its threads. Main thread. */
-import { LogLevels } from "../core/log-levels.ts";
-import type { NodeEvent } from "../core/node-figures.ts";
+import { LogLevels } from "../core/text/log-levels.ts";
+import type { NodeEvent } from "../core/reports/node-figures.ts";
 import type { Logger } from "../env/environment.ts";
 import { type LoggedEvent, type ModuleLogs, moduleLogs } from "../env/module-log.ts";
 import { PinoLog } from "../env/pino-log.ts";

@@ -3,12 +3,12 @@
  * composition root; main thread.
  */
 import { assert } from "../core/assert.ts";
-import type { ClusterReport, Reports } from "../core/node-figures.ts";
+import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
 import type { Timer } from "../env/clock.ts";
-import { postJson } from "../env/post-json.ts";
+import { postJson } from "../env/network/post-json.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import { SpanExport } from "../server/monitor/span-export.ts";
-import type { NodeReports } from "../server/node-control.ts";
+import type { NodeReports } from "../server/admin/node-control.ts";
 import type { NodeSettings } from "./config.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";

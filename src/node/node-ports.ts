@@ -5,11 +5,11 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RealClock } from "../env/real-clock.ts";
-import { splitAddress } from "../env/real-connection.ts";
+import { splitAddress } from "../env/network/real-connection.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
-import { descriptorsMax } from "../env/descriptors.ts";
+import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
 import { NodeAccess } from "./node-access.ts";
 import { NodeMonitor } from "./node-monitor.ts";
@@ -21,8 +21,8 @@ import { ClientPort } from "../server/client-port.ts";
 import type { NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http/http-port.ts";
 import { httpSettings } from "./node-http.ts";
-import type { NodeControl } from "../server/node-control.ts";
-import { DIRECT_FILES_MAX } from "../storage/direct-files.ts";
+import type { NodeControl } from "../server/admin/node-control.ts";
+import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
 
 /**
  * File descriptors that are not available to clients: for the runtime, ports and HTTP; for the log, tables and jobs of a shard;

@@ -8,9 +8,9 @@
  *      majority had. One of these may be an acknowledged write
  *   4  the catalog: the other members are removed, so that their names are free
  */
-import { raftBoot } from "../cluster/group-core.ts";
-import { Identity } from "../cluster/identity.ts";
-import type { ShardPort } from "../cluster/shard-port.ts";
+import { raftBoot } from "../cluster/group/group-core.ts";
+import { Identity } from "../cluster/members/identity.ts";
+import type { ShardPort } from "../cluster/link/shard-port.ts";
 import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
 import { assert } from "../core/assert.ts";

@@ -2,28 +2,28 @@
  * Runs a node's shards: on this thread with a direct link, or in workers with rings. Both open the same shard on the same
  * directory, so a node may change between them at any restart.
  */
-import { MemtableSet } from "../bridge/memtable-set.ts";
+import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
 import type { HeldDirectory } from "../bridge/worker-data.ts";
 import { createShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { SharedState } from "../bridge/shared-state.ts";
-import type { Identity } from "../cluster/identity.ts";
-import { DirectLink } from "../cluster/direct-link.ts";
-import { ShardWorker } from "../cluster/ring-link.ts";
-import type { OpenShard, ShardPort } from "../cluster/shard-port.ts";
+import type { Identity } from "../cluster/members/identity.ts";
+import { DirectLink } from "../cluster/link/direct-link.ts";
+import { ShardWorker } from "../cluster/link/ring-link.ts";
+import type { OpenShard, ShardPort } from "../cluster/link/shard-port.ts";
 import { compactorThreads } from "./compactor-threads.ts";
 import type { NodeSettings } from "./config.ts";
 import { ShardMeters } from "../bridge/shard-meters.ts";
-import type { RingFigures } from "../core/node-figures.ts";
+import type { RingFigures } from "../core/reports/node-figures.ts";
 import type { NodeLogs } from "./node-logs.ts";
 import { assert, at } from "../core/assert.ts";
 import { shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
-import { Compactors } from "../shard/compactors.ts";
+import { Compactors } from "../shard/maintenance/compactors.ts";
 import { Shard } from "../shard/shard.ts";
-import { BlockCache } from "../storage/block-cache.ts";
-import type { ValueOptions } from "../storage/value-options.ts";
+import { BlockCache } from "../storage/table/block-cache.ts";
+import type { ValueOptions } from "../storage/values/value-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
 import type { ThreadCode } from "./thread-code.ts";
 

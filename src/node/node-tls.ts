@@ -2,14 +2,14 @@
  * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new one as soon
  * as its files have changed. Main thread.
  */
-import { RefusalLog } from "../cluster/refusal-log.ts";
+import { RefusalLog } from "../cluster/members/refusal-log.ts";
 import type { NodeSettings } from "./config.ts";
 import { namesNode, nodeHost } from "../core/node-host.ts";
 import type { CertificateNames, CertificateStatus } from "../env/credentials.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Network } from "../env/network.ts";
-import { FileCredentials } from "../env/tls-files.ts";
-import { TlsNetwork, type TlsNetworkOptions } from "../env/tls-network.ts";
+import { FileCredentials } from "../env/network/tls-files.ts";
+import { TlsNetwork, type TlsNetworkOptions } from "../env/network/tls-network.ts";
 
 const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 /** Limit of simultaneous handshakes of a port; it is lower if there are few file descriptors. */

@@ -1,9 +1,9 @@
 /** Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread. */
 import { at } from "../core/assert.ts";
-import type { ConnectionFigures, NodeFigures, ShardFigures, ThreadFigures } from "../core/node-figures.ts";
+import type { ConnectionFigures, NodeFigures, ShardFigures, ThreadFigures } from "../core/reports/node-figures.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
-import { descriptorsMax } from "../env/descriptors.ts";
-import { MemoryDisk } from "../env/memory-disk.ts";
+import { descriptorsMax } from "../env/disk/descriptors.ts";
+import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { diskSpace, openDescriptorCount } from "../env/system-figures.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";

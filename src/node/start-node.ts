@@ -2,9 +2,9 @@
  * The composition root of a server: locks the data directory, opens its shards, joins the cluster (node-core.ts), and then opens
  * the ports for clients (node-ports.ts). Main thread.
  */
-import type { Identity } from "../cluster/identity.ts";
+import type { Identity } from "../cluster/members/identity.ts";
 import type { NodeSettings } from "./config.ts";
-import { descriptorsMax } from "../env/descriptors.ts";
+import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
 import { NodeLogs } from "./node-logs.ts";

@@ -1,5 +1,5 @@
 /** Reads what a data directory has fixed, without locking or changing it, so that its node may be running. */
-import { Identity } from "../cluster/identity.ts";
+import { Identity } from "../cluster/members/identity.ts";
 import type { Disk } from "../env/disk.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
 

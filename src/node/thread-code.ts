@@ -1,5 +1,5 @@
 /** The code of the threads that a node starts. A part of the composition root. */
-import { threadFile } from "../env/thread-file.ts";
+import { threadFile } from "../env/threads/thread-file.ts";
 import type { ThreadPlan } from "./resource-plan.ts";
 
 /** Null if the node has no such threads. */

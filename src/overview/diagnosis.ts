@@ -1,6 +1,6 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
-import type { NodeFigures } from "../core/node-figures.ts";
-import { showBytes, showCount, showMs } from "../core/quantities.ts";
+import type { NodeFigures } from "../core/reports/node-figures.ts";
+import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
 import { sumOf } from "./latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";

@@ -1,5 +1,5 @@
 /** Arithmetic on the histograms that nodes report. */
-import { LATENCY_BOUNDS_MS, type Latencies } from "../core/node-figures.ts";
+import { LATENCY_BOUNDS_MS, type Latencies } from "../core/reports/node-figures.ts";
 
 export function sumOf<Item>(items: readonly Item[], of: (item: Item) => number): number {
   return items.reduce((sum, item) => sum + of(item), 0);

@@ -2,7 +2,7 @@
  * What `top` and the console show: the state of a cluster, and its rates between two reports. Each node's rates are taken by its
  * own uptime. A node that has restarted or missed a report has none, so counters that begin anew cause no spike.
  */
-import type { MemberReport, NodeFigures, OperationFigures } from "../core/node-figures.ts";
+import type { MemberReport, NodeFigures, OperationFigures } from "../core/reports/node-figures.ts";
 import { perSecond, quantileMs, sumOf } from "./latencies.ts";
 import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "./shard-rows.ts";
 

@@ -20,11 +20,11 @@
  *
  * Length: every type of command is described here.
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
-import { crc32Range } from "../core/crc32.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
-import { getU64, setU64, viewOf } from "../core/bytes.ts";
+import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 
 export const COMMAND_HEADER_BYTES = 28;
 export const KEY_BYTES_LIMIT = 0xff_ffff;
@@ -93,7 +93,7 @@ export const CommandType = {
   /** Only in a transaction: copies the key to the name in the value, with its expiry; MODIFIER_NX. Result: 1 if copied. */
   copy: 28,
   /**
-   * Catalog (shard 0): sets the user, role, token key or revocation named by the key to the value (record/access-format.ts).
+   * Catalog (shard 0): sets the user, role, token key or revocation named by the key to the value (record/system/access-format.ts).
    * Result: integer, its revision, or CONFLICT if its old revision is not the one that the value expects.
    */
   changeAccess: 29,

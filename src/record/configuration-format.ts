@@ -12,8 +12,8 @@
  *                    role         integer: 1 voter, 2 learner
  */
 import { encode } from "@msgpack/msgpack";
-import { viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import type { NodeId } from "../core/ids.ts";
 import { decodePack } from "./decode-pack.ts";

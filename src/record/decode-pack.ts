@@ -4,7 +4,7 @@
  * decodes. So decoding takes a small multiple of the message's bytes. Any thread.
  */
 import { decode } from "@msgpack/msgpack";
-import { viewOf } from "../core/bytes.ts";
+import { viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 /** Far deeper than any message between nodes. */

@@ -15,8 +15,8 @@
  *
  * Commands and members have their own checksums, so the header's covers only the header.
  */
-import { getU64, setU64, viewOf } from "../core/bytes.ts";
-import { crc32Range } from "../core/crc32.ts";
+import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../core/ids.ts";
 import { verifyCommands } from "./command-format.ts";

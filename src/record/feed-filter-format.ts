@@ -4,8 +4,8 @@
  *
  *   u32 bucket, u32 length of the shortest prefix, blob bits
  */
-import { blob, type Field, record, u32, type ValueOf } from "../core/message-fields.ts";
-import { murmur3 } from "../core/murmur3.ts";
+import { blob, type Field, record, u32, type ValueOf } from "../core/bytes/message-fields.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
 
 const BYTES_PER_PREFIX = 4;
 const BYTES_MAX = 8192;

@@ -12,9 +12,9 @@
  *            optional blob previous value; values that are stored apart are empty here
  *   page     u32 bucket, u32 epoch, u64 head, u64 last sequence examined, u32 count, then u64 sequence and change for each
  */
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { type Field, list, record, u32, u64, type ValueOf } from "../core/message-fields.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { type Field, list, record, u32, u64, type ValueOf } from "../core/bytes/message-fields.ts";
 
 const KeyKind = { head: 1, change: 2, timer: 3, due: 4 } as const;
 export const ChangePart = { record: 1, value: 2, previous: 3 } as const;

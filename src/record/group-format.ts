@@ -20,8 +20,8 @@
  * The checksum covers segment id and group number and starts from the seed. So bytes of another segment or shard, or of an
  * earlier use of the file, are never taken for a group of this segment. Neither is a client's value that contains such bytes.
  */
-import { getU64, setU64 } from "../core/bytes.ts";
-import { crc32Range } from "../core/crc32.ts";
+import { getU64, setU64 } from "../core/bytes/bytes.ts";
+import { crc32Range } from "../core/bytes/crc32.ts";
 
 export const GROUP_HEADER_BYTES = 64;
 /** Groups begin at multiples of this. */

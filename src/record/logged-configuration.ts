@@ -2,7 +2,7 @@
  * A configuration as the log holds it: the body of the entry, which only Raft's driver decodes, and the entry's index. Any
  * thread.
  */
-import { EMPTY_BYTES, viewOf } from "../core/bytes.ts";
+import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
 import { type LogIndex, logIndex } from "../core/ids.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, entryKind } from "./entry-format.ts";
 

@@ -7,9 +7,9 @@
  *     2 change      u32 epoch, u64 sequence, blob change (feed-format.ts); empty if it has to be read from the feed
  *     3 emptied     nothing; the key is empty
  */
-import { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { list, record, u32, type ValueOf } from "../core/message-fields.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { list, record, u32, type ValueOf } from "../core/bytes/message-fields.ts";
 import { FEED_FILTER } from "./feed-filter-format.ts";
 import { type Change, decodeChange } from "./feed-format.ts";
 

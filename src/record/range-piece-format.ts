@@ -19,10 +19,10 @@
  *
  * Any thread.
  */
-import { ByteReader } from "../core/byte-reader.ts";
-import { ByteWriter } from "../core/byte-writer.ts";
-import { viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 const MAGIC = 0x5050_5645;

@@ -20,8 +20,8 @@
  * Little-endian. An error's code is sent as text: nodes of different versions agree on names, not on numbers.
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteReader } from "../core/byte-reader.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteReader } from "../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode } from "../core/errors.ts";
 import {
   type EntriesResult,

@@ -24,8 +24,8 @@
  * A recovery writes the last two groups of fields: it copies entries of unproven durability to a new segment, whose header tells
  * where the old bytes end.
  */
-import { getU64, setU64, viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import { type ShardId, shardId } from "../core/ids.ts";
 

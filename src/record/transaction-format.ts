@@ -7,7 +7,7 @@
  *                   3 stamp                blob key, u32 high, u32 low: the present version has this stamp
  *                   4 value                blob key, blob value: the key has this value
  *                   5 untouched            blob key, i64 mark: absent, and by the check of the shard's leader not created
- *                                          since it gave this mark (cluster/watched-keys.ts)
+ *                                          since it gave this mark (cluster/writes/watched-keys.ts)
  *   u32 operation count, operations
  *         u8 kind   1 read                 blob key
  *                   2 read of the metadata blob key
@@ -18,11 +18,11 @@
  * transaction, whose conditions apply only to its own operations. An inner transaction cannot contain another.
  */
 import { unreachable } from "../core/assert.ts";
-import { ByteReader } from "../core/byte-reader.ts";
-import { ByteWriter } from "../core/byte-writer.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { slabCopy } from "../core/slab-bytes.ts";
-import { decodeCombinedBits } from "./bit-combination-format.ts";
+import { slabCopy } from "../core/bytes/slab-bytes.ts";
+import { decodeCombinedBits } from "./strings/bit-combination-format.ts";
 import { type ByteRange, CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
 /** The limit applies to the conditions and to the operations of one encoded transaction, each. */

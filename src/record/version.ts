@@ -5,10 +5,10 @@
  *
  * so the newest version of a key comes first and older ones are its neighbours.
  */
-import { compareBytes } from "../core/bytes.ts";
+import { compareBytes } from "../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
-/** A `pointer` occurs only in tables: its value is the place of the real value (storage/value-pointer-format.ts). */
+/** A `pointer` occurs only in tables: its value is the place of the real value (storage/values/value-pointer-format.ts). */
 export const VersionKind = { value: 1, tombstone: 2, pointer: 3 } as const;
 export type VersionKind = (typeof VersionKind)[keyof typeof VersionKind];
 
@@ -32,7 +32,7 @@ export interface VersionCursor {
   next(): void;
   /**
    * Skips forward over many versions of the current key. It skips only to a version above the stamp, and never over a
-   * cut mark (storage/retention.ts). The caller takes the last steps with `next`. See `leapAtTimes`.
+   * cut mark (storage/table/retention.ts). The caller takes the last steps with `next`. See `leapAtTimes`.
    */
   leap?(stamp: Stamp): void;
 }

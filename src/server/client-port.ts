@@ -3,11 +3,11 @@
  * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes those that
  * leave a request incomplete. Main thread only.
  */
-import type { Coordinator } from "../cluster/coordinator.ts";
+import type { Coordinator } from "../cluster/api/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
-import { RefusalLog } from "../cluster/refusal-log.ts";
+import { RefusalLog } from "../cluster/members/refusal-log.ts";
 import { BufferPool } from "../wire/buffer-pool.ts";
 import type { RespLimits } from "../wire/resp-frame.ts";
 import { RespWriter } from "../wire/resp-writer.ts";
@@ -21,18 +21,18 @@ import { KeyspaceNotifications } from "./messages/keyspace-notifications.ts";
 import { Tracking } from "./messages/tracking.ts";
 import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
-import { ClientMemory } from "./client-memory.ts";
-import type { CommandTable } from "./command-table.ts";
+import { ClientMemory } from "./port/client-memory.ts";
+import type { CommandTable } from "./command/command-table.ts";
 import { commandTable } from "./commands.ts";
-import { NO_CONTROL, type NodeControl } from "./node-control.ts";
-import type { PortClient } from "./connection-port.ts";
-import type { PortConnection } from "./port-connection.ts";
+import { NO_CONTROL, type NodeControl } from "./admin/node-control.ts";
+import type { PortClient } from "./port/connection-port.ts";
+import type { PortConnection } from "./port/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
-import { ScanCursors } from "./scan-cursors.ts";
+import { ScanCursors } from "./scan/scan-cursors.ts";
 import { Scripts } from "./scripts/scripts.ts";
-import { Traffic } from "./traffic.ts";
-import { parseTenant, TurnShares } from "./turn-shares.ts";
-import { type ClientPortSettings, outputPauseBytes, respLimits } from "./settings.ts";
+import { Traffic } from "./port/traffic.ts";
+import { parseTenant, TurnShares } from "./port/turn-shares.ts";
+import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
 const SWEEP_MS_MIN = 5;

@@ -7,22 +7,22 @@
  * staged (changes/feed-writer.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
-import { copyBytes } from "../core/copy-bytes.ts";
+import { copyBytes } from "../core/bytes/copy-bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
-import { murmur3 } from "../core/murmur3.ts";
+import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
-import { NewVersion } from "../bridge/new-version.ts";
+import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader } from "../record/command-format.ts";
-import type { PartWrite } from "../record/commit-format.ts";
+import type { PartWrite } from "../record/system/commit-format.ts";
 import { FOREIGN_ORIGIN, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
-import type { Fences } from "./fences.ts";
+import type { Fences } from "./store/fences.ts";
 import type { KeyContext } from "../keys/key-context.ts";
-import type { ShardVersion } from "./open-versions.ts";
-import { SessionCount } from "./session-count.ts";
-import type { VersionStore } from "./version-store.ts";
+import type { ShardVersion } from "./store/open-versions.ts";
+import { SessionCount } from "./apply/session-count.ts";
+import type { VersionStore } from "./store/version-store.ts";
 
 export class CommandContext implements KeyContext {
   readonly command = new CommandReader();

@@ -10,19 +10,19 @@ import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { entryIndex } from "../record/entry-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import { dataDirectory } from "../storage/shard-directories.ts";
-import type { FileClearing } from "./file-clearing.ts";
+import type { FileClearing } from "./maintenance/file-clearing.ts";
 import { GroupCommit } from "./group-commit.ts";
-import type { Segment } from "../log/segment.ts";
+import type { Segment } from "../log/segments/segment.ts";
 import type { ShardMeters } from "../bridge/shard-meters.ts";
 import { PublishedFigures } from "./published-figures.ts";
-import { setAsideNames } from "../log/set-aside.ts";
-import { Maintenance } from "./maintenance.ts";
+import { setAsideNames } from "../log/recovery/set-aside.ts";
+import { Maintenance } from "./maintenance/maintenance.ts";
 import { damageCount, type Recovered } from "./recovery.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";
 import type { ShardOptions } from "./shard-options.ts";
-import { Scrubber } from "./scrubber.ts";
-import { StateMachine } from "./state-machine.ts";
-import type { ReadRequests } from "./read-requests.ts";
+import { Scrubber } from "./repair/scrubber.ts";
+import { StateMachine } from "./apply/state-machine.ts";
+import type { ReadRequests } from "./reads/read-requests.ts";
 
 /** Time without a write after which a burst of writes has ended. */
 const PAUSE_MS = 1000;

@@ -7,7 +7,7 @@
 import { at } from "../core/assert.ts";
 import { type EnvelopeError, isDiskFull } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
-import { RepeatedLine } from "../core/repeated-line.ts";
+import { RepeatedLine } from "../core/text/repeated-line.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Log } from "../log/log.ts";

@@ -1,15 +1,15 @@
 /**
  * Opens the log after a shard's tables. If the log is damaged and no other member has its content, the start is refused.
  * Otherwise the shard continues with the entries before the damage, or, if these end before the tables do, with a new log after
- * the tables. It is not a full member until the loss has been replaced (log/log-loss.ts). Shard thread.
+ * the tables. It is not a full member until the loss has been replaced (log/recovery/log-loss.ts). Shard thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { Log } from "../log/log.ts";
-import type { LogLoss } from "../log/log-loss.ts";
+import type { LogLoss } from "../log/recovery/log-loss.ts";
 import type { LogOptions } from "../log/log-options.ts";
-import { beginLogBehind } from "../log/log-origin.ts";
-import { provenEnd } from "../log/proven-end.ts";
-import { setLogAside } from "../log/set-aside.ts";
+import { beginLogBehind } from "../log/recovery/log-origin.ts";
+import { provenEnd } from "../log/recovery/proven-end.ts";
+import { setLogAside } from "../log/recovery/set-aside.ts";
 import { decodeConfiguration } from "../record/configuration-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import type { UnstartedTree } from "../storage/tree.ts";

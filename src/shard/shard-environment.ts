@@ -3,8 +3,8 @@ import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
-import type { BlockCache } from "../storage/block-cache.ts";
-import type { Compactors } from "./compactors.ts";
+import type { BlockCache } from "../storage/table/block-cache.ts";
+import type { Compactors } from "./maintenance/compactors.ts";
 
 export interface ShardEnvironment {
   readonly disk: Disk;

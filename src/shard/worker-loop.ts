@@ -7,7 +7,7 @@ import { WorkerRingPort } from "../bridge/ring-port.ts";
 import { decodeRequest, decodeShard, encodeReply } from "../bridge/shard-codec.ts";
 import type { WorkerData } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
-import { ByteReader } from "../core/byte-reader.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
 import { type HostedShard, openShard } from "./open-shard.ts";
 import type { ShardEnvironment } from "./shard-environment.ts";

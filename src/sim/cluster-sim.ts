@@ -18,20 +18,20 @@
  */
 
 import { Bank } from "./bank/bank.ts";
-import { Audience } from "./changes/audience.ts";
-import { ExpiringKeys } from "./expiring-keys.ts";
-import { FullDisks } from "./full-disks.ts";
-import { History } from "./history.ts";
-import { Hunt } from "./hunt.ts";
-import { judgeLifetimes } from "./lifetimes.ts";
-import { Loader } from "./loader.ts";
-import { Misfortunes } from "./misfortunes.ts";
-import { Nemesis } from "./nemesis.ts";
-import { Chronicle } from "./past/chronicle.ts";
-import { RaftRules } from "./raft-rules.ts";
-import { isAtRest } from "./rest.ts";
-import { Scheduler } from "./scheduler.ts";
-import { Schism } from "./schism.ts";
+import { Audience } from "./faults/audience.ts";
+import { ExpiringKeys } from "./clients/expiring-keys.ts";
+import { FullDisks } from "./faults/full-disks.ts";
+import { History } from "./checks/history.ts";
+import { Hunt } from "./faults/hunt.ts";
+import { judgeLifetimes } from "./checks/lifetimes.ts";
+import { Loader } from "./clients/loader.ts";
+import { Misfortunes } from "./faults/misfortunes.ts";
+import { Nemesis } from "./faults/nemesis.ts";
+import { Chronicle } from "./clients/chronicle.ts";
+import { RaftRules } from "./checks/raft-rules.ts";
+import { isAtRest } from "./faults/rest.ts";
+import { Scheduler } from "./world/scheduler.ts";
+import { Schism } from "./faults/schism.ts";
 import {
   clientOf,
   isHunted,
@@ -43,18 +43,18 @@ import {
   tellerCountOf,
   wireOf,
   workloadOf,
-} from "./season.ts";
-import { type Shortening, WHOLE } from "./shortening.ts";
-import { SimClient } from "./sim-client.ts";
-import { Wire } from "./sim-network.ts";
+} from "./faults/season.ts";
+import { type Shortening, WHOLE } from "./faults/shortening.ts";
+import { SimClient } from "./clients/sim-client.ts";
+import { Wire } from "./world/sim-network.ts";
 import { SimNode } from "./sim-node.ts";
-import { StateWatch } from "./state-watch.ts";
-import { Tasks } from "./tasks.ts";
-import { Trace } from "./trace.ts";
-import { judge } from "./verdict.ts";
-import { Watch } from "./watch.ts";
+import { StateWatch } from "./checks/state-watch.ts";
+import { Tasks } from "./clients/tasks.ts";
+import { Trace } from "./world/trace.ts";
+import { judge } from "./checks/verdict.ts";
+import { Watch } from "./checks/watch.ts";
 import type { SimClusterShape, Weather } from "./weathers.ts";
-import { finalRead, KeySpace, Workload } from "./workload.ts";
+import { finalRead, KeySpace, Workload } from "./clients/workload.ts";
 
 /** Limit of election timeouts until the cluster is at rest after the last fault. */
 const REST_ELECTIONS_MAX = 400;

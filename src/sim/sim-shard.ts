@@ -1,17 +1,17 @@
 /** The production shard of a simulated node, on the node's own thread, with small limits. */
 import { createShardMemory } from "../bridge/shard-memory.ts";
-import { MemtableSet } from "../bridge/memtable-set.ts";
+import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { SharedState } from "../bridge/shared-state.ts";
-import { DirectLink } from "../cluster/direct-link.ts";
-import type { Identity } from "../cluster/identity.ts";
-import type { ShardPort } from "../cluster/shard-port.ts";
+import { DirectLink } from "../cluster/link/direct-link.ts";
+import type { Identity } from "../cluster/members/identity.ts";
+import type { ShardPort } from "../cluster/link/shard-port.ts";
 import { shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
-import { BlockCache } from "../storage/block-cache.ts";
-import { type NodeLog, WatchedLink } from "./node-log.ts";
+import { BlockCache } from "../storage/table/block-cache.ts";
+import { type NodeLog, WatchedLink } from "./checks/node-log.ts";
 
 const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;

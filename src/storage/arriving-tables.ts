@@ -7,9 +7,9 @@ import type { GivenVersion } from "../record/range-piece-format.ts";
 import { VersionKind } from "../record/version.ts";
 import type { TableRecord } from "./manifest-format.ts";
 import { removeGarbage } from "./remove-garbage.ts";
-import type { JobHome } from "./rewrite-job.ts";
-import { tableName } from "./table-format.ts";
-import { TableWriter } from "./table-writer.ts";
+import type { JobHome } from "./compaction/rewrite-job.ts";
+import { tableName } from "./table/table-format.ts";
+import { TableWriter } from "./table/table-writer.ts";
 
 export class ArrivingTables {
   readonly #home: JobHome;

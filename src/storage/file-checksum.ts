@@ -1,5 +1,5 @@
 /** Computes the CRC-32 of a whole file, in bounded pieces. The thread that has created it. */
-import { crc32 } from "../core/crc32.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 
 const PIECE_BYTES = 256 * 1024;

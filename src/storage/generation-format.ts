@@ -13,8 +13,8 @@
  *
  * Any thread.
  */
-import { equalBytes, getU64, setU64, viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { equalBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import { shardId } from "../core/ids.ts";
 import type { TreeIdentity } from "./tree-options.ts";

@@ -8,14 +8,14 @@
  * One thread.
  */
 import { assert, at } from "../core/assert.ts";
-import { compareBytes } from "../core/bytes.ts";
+import { compareBytes } from "../core/bytes/bytes.ts";
 import type { FileNumber } from "../core/ids.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
-import { tableKeyBucket } from "./block-format.ts";
+import { tableKeyBucket } from "./table/block-format.ts";
 import type { TableRecord } from "./manifest-format.ts";
-import type { KeyRange } from "./key-ranges.ts";
+import type { KeyRange } from "./table/key-ranges.ts";
 import { RunSearch } from "./run-search.ts";
-import { firstTableEndingAt, type Table } from "./table.ts";
+import { firstTableEndingAt, type Table } from "./table/table.ts";
 
 /** Levels 0 to 6. */
 const LEVEL_COUNT = 7;

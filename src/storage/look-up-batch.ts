@@ -7,11 +7,11 @@
  * look-up. After its largest keys a batch allocates nothing. One thread.
  */
 import { MAX_STAMP } from "../core/stamp.ts";
-import { findFromRestart, lastRestartBefore, warmRestart } from "./block-cursor.ts";
-import { restartCount, restartOffset } from "./block-format.ts";
+import { findFromRestart, lastRestartBefore, warmRestart } from "./table/block-cursor.ts";
+import { restartCount, restartOffset } from "./table/block-format.ts";
 import type { Layout } from "./layout.ts";
 import { LookUp } from "./look-up.ts";
-import type { Table } from "./table.ts";
+import type { Table } from "./table/table.ts";
 
 /** The state of one key. */
 export class BatchedKey {

@@ -4,9 +4,9 @@
  */
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 import type { FoundVersion } from "../record/version.ts";
-import { BUCKET_BYTES, writeTableKey } from "./block-format.ts";
+import { BUCKET_BYTES, writeTableKey } from "./table/block-format.ts";
 import type { Layout } from "./layout.ts";
-import { FoundEntry, type Table } from "./table.ts";
+import { FoundEntry, type Table } from "./table/table.ts";
 
 export class LookUp {
   /** The table key, at the start of these bytes. */

@@ -36,10 +36,10 @@
  * have version 3; older ones have no value files (1) or no configuration (1, 2). Numbers here are persisted: never reuse one. Any
  * thread.
  */
-import { ByteReader } from "../core/byte-reader.ts";
-import { ByteWriter } from "../core/byte-writer.ts";
-import { equalBytes, getU64, setU64, viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { equalBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import {
   type FileNumber,

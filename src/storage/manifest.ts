@@ -37,7 +37,7 @@ import {
 } from "./manifest-format.ts";
 import { removeGarbage } from "./remove-garbage.ts";
 import type { TreeIdentity } from "./tree-options.ts";
-import { valueSegmentNumbers } from "./value-file-names.ts";
+import { valueSegmentNumbers } from "./values/value-file-names.ts";
 
 /** A new manifest is begun when the edits have this size or that of four snapshots, whichever is more. */
 const EDIT_BYTES_MAX = 64 * 1024;

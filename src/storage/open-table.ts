@@ -1,11 +1,11 @@
 /** Opens a live table and the value files to which it points. One thread. */
 import type { Disk } from "../env/disk.ts";
 import type { TableRecord } from "./manifest-format.ts";
-import { Table } from "./table.ts";
-import type { TableReading } from "./table-blocks.ts";
-import { tableName } from "./table-format.ts";
+import { Table } from "./table/table.ts";
+import type { TableReading } from "./table/table-blocks.ts";
+import { tableName } from "./table/table-format.ts";
 import type { TreeIdentity } from "./tree-options.ts";
-import type { ValueFiles } from "./value-files.ts";
+import type { ValueFiles } from "./values/value-files.ts";
 
 /** Throws like `Table.open`, and MISSING_FILE or CORRUPTION if a file to which it points is missing. */
 export function openTable(

@@ -10,18 +10,18 @@
  * the same edit records that position, so a restart applies nothing again that the new tables contain. One thread.
  */
 import { assert } from "../core/assert.ts";
-import type { DropRule, Job } from "./job.ts";
-import { coversRange } from "./key-ranges.ts";
+import type { DropRule, Job } from "./compaction/job.ts";
+import { coversRange } from "./table/key-ranges.ts";
 import type { Layout } from "./layout.ts";
 import type { FlushedPosition, TableRecord } from "./manifest-format.ts";
-import type { KeyRange } from "./key-ranges.ts";
-import { olderRanges, rangesOverlap } from "./older-ranges.ts";
-import { OutsideCursor } from "./outside-cursor.ts";
+import type { KeyRange } from "./table/key-ranges.ts";
+import { olderRanges, rangesOverlap } from "./compaction/older-ranges.ts";
+import { OutsideCursor } from "./cursors/outside-cursor.ts";
 import { removeGarbage } from "./remove-garbage.ts";
-import { type JobHome, type JobPorts, RewriteJob } from "./rewrite-job.ts";
-import { RunCursor } from "./run-cursor.ts";
-import { tableName } from "./table-format.ts";
-import type { Table } from "./table.ts";
+import { type JobHome, type JobPorts, RewriteJob } from "./compaction/rewrite-job.ts";
+import { RunCursor } from "./cursors/run-cursor.ts";
+import { tableName } from "./table/table-format.ts";
+import type { Table } from "./table/table.ts";
 
 /** The tables of a layout that a replacement of these ranges affects. */
 export function concernedBy(layout: Layout, ranges: readonly KeyRange[]): readonly Table[] {

@@ -3,11 +3,11 @@
  * look-up does not touch the tables or their keys before it has found the table. Created with the run's layout; one thread.
  */
 import { at } from "../core/assert.ts";
-import { compareToTarget } from "./block-cursor.ts";
-import { sharedBytes, tableKeyBucket } from "./block-format.ts";
-import { firstHeadFrom, headOf } from "./key-head.ts";
-import type { TableFooter } from "./table-format.ts";
-import { firstTableEndingAt, type Table } from "./table.ts";
+import { compareToTarget } from "./table/block-cursor.ts";
+import { sharedBytes, tableKeyBucket } from "./table/block-format.ts";
+import { firstHeadFrom, headOf } from "./table/key-head.ts";
+import type { TableFooter } from "./table/table-format.ts";
+import { firstTableEndingAt, type Table } from "./table/table.ts";
 
 export class RunSearch {
   readonly #run: readonly Table[];

@@ -22,10 +22,10 @@
  * Names are those of tables, of one manifest, and of value files outside the log. Other names are refused, because the receiver
  * creates files with these names. Any thread.
  */
-import { ByteReader } from "../core/byte-reader.ts";
-import { ByteWriter } from "../core/byte-writer.ts";
-import { equalBytes, viewOf } from "../core/bytes.ts";
-import { crc32 } from "../core/crc32.ts";
+import { ByteReader } from "../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { equalBytes, viewOf } from "../core/bytes/bytes.ts";
+import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import { logIndex, shardId, term } from "../core/ids.ts";
 import type { FlushedPosition } from "./manifest-format.ts";

@@ -5,14 +5,14 @@
  * (DamagedRunCursor). A version whose value is in a quarantined file can be skipped but not read. One thread.
  */
 import { type TwoWayCursor, VersionKind } from "../record/version.ts";
-import { DamagedRunCursor } from "./damaged-run-cursor.ts";
-import { type KeyPrefix, runsWithin } from "./key-prefix.ts";
+import { DamagedRunCursor } from "./cursors/damaged-run-cursor.ts";
+import { type KeyPrefix, runsWithin } from "./table/key-prefix.ts";
 import type { Layout, Run } from "./layout.ts";
-import { TwoWayMergeCursor } from "./merge-cursor.ts";
-import { RunCursor } from "./run-cursor.ts";
-import type { Table } from "./table.ts";
-import type { ValueFiles } from "./value-files.ts";
-import { ValuePointer } from "./value-pointer-format.ts";
+import { TwoWayMergeCursor } from "./cursors/merge-cursor.ts";
+import { RunCursor } from "./cursors/run-cursor.ts";
+import type { Table } from "./table/table.ts";
+import type { ValueFiles } from "./values/value-files.ts";
+import { ValuePointer } from "./values/value-pointer-format.ts";
 
 export class TreeCursor extends TwoWayMergeCursor implements Disposable {
   #layout: Layout | null;

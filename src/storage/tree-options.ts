@@ -2,7 +2,7 @@
  * Options of a tree: sizes, and the owner of its data. Their defaults are in the configuration only.
  */
 import type { ShardId } from "../core/ids.ts";
-import type { ValueOptions } from "./value-options.ts";
+import type { ValueOptions } from "./values/value-options.ts";
 
 export interface TreeOptions {
   /** A block ends when it has reached this size. A larger entry gets its own block. */

@@ -4,17 +4,17 @@
  * thread.
  */
 import type { FoundVersion, VersionCursor } from "../record/version.ts";
-import { type CollectionPick, pickCollection } from "./collection-pick.ts";
-import type { Claims } from "./compaction-claims.ts";
-import { HotReads, KeyHashes } from "./hot-reads.ts";
+import { type CollectionPick, pickCollection } from "./compaction/collection-pick.ts";
+import type { Claims } from "./compaction/compaction-claims.ts";
+import { HotReads, KeyHashes } from "./values/hot-reads.ts";
 import type { Layout } from "./layout.ts";
 import type { Manifest, StateChange } from "./manifest.ts";
 import type { TableRecord } from "./manifest-format.ts";
-import { NO_PLACES, SeparatingCursor, type ValueLocator } from "./separating-cursor.ts";
-import { SeparateValue } from "./separate-value.ts";
-import type { ValueFiles } from "./value-files.ts";
-import { ValueLiveness } from "./value-liveness.ts";
-import type { ValueOptions } from "./value-options.ts";
+import { NO_PLACES, SeparatingCursor, type ValueLocator } from "./compaction/separating-cursor.ts";
+import { SeparateValue } from "./values/separate-value.ts";
+import type { ValueFiles } from "./values/value-files.ts";
+import { ValueLiveness } from "./values/value-liveness.ts";
+import type { ValueOptions } from "./values/value-options.ts";
 
 export interface ValueStats {
   /** Files with values outside the tables, their bytes, and the bytes to which tables point. */

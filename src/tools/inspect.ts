@@ -2,14 +2,14 @@
  * Describes one file of a data directory. The type is recognized by content, then by name, and the owner of the format describes
  * the parts. Reads only. Composition: it knows every format. Any thread.
  */
-import { decodeIdentity } from "../cluster/identity-format.ts";
-import { viewOf } from "../core/bytes.ts";
+import { decodeIdentity } from "../cluster/members/identity-format.ts";
+import { viewOf } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { PartVisitor } from "../core/file-report.ts";
+import type { PartVisitor } from "../core/reports/file-report.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
-import { describeHardState, describeHint, describeQuarantine, describeSegment } from "../log/describe-log.ts";
-import { describePointer, describeSnapshot } from "../storage/describe-snapshot.ts";
-import { describeManifest, describeTable, describeValueSegment } from "../storage/describe-tables.ts";
+import { describeHardState, describeHint, describeQuarantine, describeSegment } from "./describe-log.ts";
+import { describePointer, describeSnapshot } from "./describe-snapshot.ts";
+import { describeManifest, describeTable, describeValueSegment } from "./describe-tables.ts";
 
 type FileKind =
   | "segment"

@@ -3,20 +3,20 @@
  * continues after each finding, so that one run shows all damage, and changes nothing. The caller locks the directory.
  * Composition: each part checks its own files, and this file checks them together. Any thread.
  */
-import { decodeIdentity, type NodeIdentity } from "../cluster/identity-format.ts";
+import { decodeIdentity, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { attempt, type Finding, type FindingVisitor } from "../core/file-report.ts";
+import { attempt, type Finding, type FindingVisitor } from "../core/reports/file-report.ts";
 import { shardId } from "../core/ids.ts";
 import type { Disk } from "../env/disk.ts";
 import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
 import { hardStatePaths } from "../log/hard-state-file.ts";
 import { sortLogFiles } from "../log/log-files.ts";
 import type { LogIdentity } from "../log/log-options.ts";
-import { decodeQuarantine, quarantinedName } from "../log/quarantine-format.ts";
-import { verifyLog } from "../log/verify-log.ts";
+import { decodeQuarantine, quarantinedName } from "../log/recovery/quarantine-format.ts";
+import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
-import { verifyTables } from "../storage/verify-tables.ts";
+import { verifyTables } from "./verify-tables.ts";
 
 export interface VerifySummary {
   readonly shardCount: number;

@@ -20,8 +20,8 @@
  *
  * This file uses no part of Bun: each side passes its own checksum function.
  */
-import { EMPTY_BYTES, plainBytes } from "../core/bytes.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import { EMPTY_BYTES, plainBytes } from "../core/bytes/bytes.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 

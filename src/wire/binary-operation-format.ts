@@ -22,7 +22,7 @@
  * Unknown items at the end are ignored, so that later versions may add some.
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import type { Condition, ExpireOnly, Expiry, KeyOperation, Once, ScanBound } from "./binary-messages.ts";
 import {
   type PackReader,

@@ -12,7 +12,7 @@
  *   point            [place in POINTS from 1, uint]
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { RequestType } from "./binary-format.ts";
 import type { PastPoint, PastRequest, ScanAtRequest } from "./binary-messages.ts";
 import {

@@ -27,7 +27,7 @@
  * Length: the encoder and the decoder of each basic reply stand side by side.
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode, type Retry, retryOf } from "../core/errors.ts";
 import { ReplyType } from "./binary-format.ts";
 import type {

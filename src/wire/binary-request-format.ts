@@ -24,7 +24,7 @@
  *   topology        [deadlineMs]
  *   status          [deadlineMs]
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { RequestType } from "./binary-format.ts";
 import type {
   BatchRequest,

@@ -6,7 +6,7 @@
  *             change: [type: place in TYPES from 1, key bin, value bin or nil, previous bin or nil, expiryMs, version uint,
  *                      token str]
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import type { ChangesReply, WatchReplyChange, WatchRequest } from "./binary-messages.ts";
 import { closeFields, openFields, placeIn } from "./binary-operation-format.ts";
 import {

@@ -4,7 +4,7 @@
  * against the limits.
  */
 import * as zlib from "node:zlib";
-import { plainBytes } from "../core/bytes.ts";
+import { plainBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { COMPRESSED_BODY_BYTES_MIN, EXPANSION_MAX } from "./binary-format.ts";
 import type { CompressionName } from "./binary-messages.ts";

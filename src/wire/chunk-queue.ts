@@ -5,7 +5,7 @@
  *   ├ chunk ┤├ chunk ┤├ chunk ┤├ small, small, small …      ┤
  *    first                      joined, with room for more
  */
-import { EMPTY_BYTES } from "../core/bytes.ts";
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 
 const SMALL_BYTES_MAX = 4096;
 const JOINED_BYTES = 32 * 1024;

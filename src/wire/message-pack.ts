@@ -3,8 +3,8 @@
  * between fields and bytes. There are no intermediate objects whose keys, depth and size a client could choose. The writer uses
  * the shortest form; the reader accepts every form. Any runtime, any thread, one at a time.
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { EMPTY_BYTES, viewOf } from "../core/bytes.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
 import { asciiText, isAsciiAt } from "./ascii-text.ts";
 import { EnvelopeError } from "../core/errors.ts";
 

@@ -12,9 +12,9 @@
  * A connection carries frames in one direction: the node that dialed sends, and receives only one `welcome` or `refused`. Both
  * sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
-import type { ByteWriter } from "../core/byte-writer.ts";
-import { plainBytes } from "../core/bytes.ts";
-import { crc32Range } from "../core/crc32.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { plainBytes } from "../core/bytes/bytes.ts";
+import { crc32Range } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
 const FRAME_HEADER_BYTES = 12;

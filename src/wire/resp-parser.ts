@@ -14,8 +14,8 @@
  * Unusual lengths are parsed again by `parseI64`, which is strict.
  */
 import { assert } from "../core/assert.ts";
-import { EMPTY_BYTES } from "../core/bytes.ts";
-import { freeBytes, grownBytes } from "../core/owned-bytes.ts";
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { freeBytes, grownBytes } from "../core/bytes/owned-bytes.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { splitInline } from "./inline.ts";
 import { RequestArguments } from "./request-arguments.ts";

@@ -10,7 +10,7 @@
  *   settle    [deadlineMs, once]
  */
 import { unreachable } from "../core/assert.ts";
-import type { ByteWriter } from "../core/byte-writer.ts";
+import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { RequestType } from "./binary-format.ts";
 import type { TransactionRequest } from "./binary-messages.ts";
 import {

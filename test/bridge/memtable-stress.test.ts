@@ -4,7 +4,7 @@
  */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { Worker } from "node:worker_threads";
-import { MemtableSet } from "../../src/bridge/memtable-set.ts";
+import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import { createRingPair, MainRingPort } from "../../src/bridge/ring-port.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";

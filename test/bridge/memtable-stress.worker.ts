@@ -4,8 +4,8 @@
  * retired arena beside its number.
  */
 import { workerData } from "node:worker_threads";
-import { ArenaPool } from "../../src/bridge/arena-pool.ts";
-import { NewVersion } from "../../src/bridge/new-version.ts";
+import { ArenaPool } from "../../src/bridge/memtable/arena-pool.ts";
+import { NewVersion } from "../../src/bridge/memtable/new-version.ts";
 import { WorkerRingPort } from "../../src/bridge/ring-port.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { logIndex } from "../../src/core/ids.ts";

@@ -2,11 +2,11 @@
  * A memtable holds what a sorted Map would hold: every version, in internal-key order, the newest found first.
  */
 import { describe, expect, test } from "bun:test";
-import { MemtableReader } from "../../src/bridge/memtable-reader.ts";
-import { NewVersion } from "../../src/bridge/new-version.ts";
-import { MemtableWriter } from "../../src/bridge/memtable.ts";
-import { utf8 } from "../../src/core/bytes.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { MemtableReader } from "../../src/bridge/memtable/memtable-reader.ts";
+import { NewVersion } from "../../src/bridge/memtable/new-version.ts";
+import { MemtableWriter } from "../../src/bridge/memtable/memtable.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../src/record/version.ts";
 

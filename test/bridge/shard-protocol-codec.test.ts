@@ -13,10 +13,10 @@ import type {
   ShardRequest,
   ShardStats,
 } from "../../src/bridge/shard-protocol.ts";
-import { ByteReader } from "../../src/core/byte-reader.ts";
+import { ByteReader } from "../../src/core/bytes/byte-reader.ts";
 import { encodeRead } from "../../src/bridge/read-request-format.ts";
 import { encodeResult } from "../../src/record/result-format.ts";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { EnvelopeError, type ErrorCode } from "../../src/core/errors.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId, shardId, type Term, term } from "../../src/core/ids.ts";
 import type { Result } from "../../src/record/result.ts";

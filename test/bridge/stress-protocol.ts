@@ -1,10 +1,10 @@
 /** Constants and messages shared by both threads of the stress tests. */
 import type { RingPair } from "../../src/bridge/ring-port.ts";
 import type { ShardMemory } from "../../src/bridge/shard-memory.ts";
-import type { ByteWriter } from "../../src/core/byte-writer.ts";
-import { utf8 } from "../../src/core/bytes.ts";
-import { crc32 } from "../../src/core/crc32.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import type { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { crc32 } from "../../src/core/bytes/crc32.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import type { Random } from "../../src/core/random.ts";
 
 export interface RingStress {

@@ -1,8 +1,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { settingDocs } from "../../src/node/config.ts";
 import { byGroup, groupOf } from "../../src/cli/setting-groups.ts";
-import { readableLine } from "../../src/core/log-line.ts";
-import { formatReply } from "../../src/cli/reply-text.ts";
+import { readableLine } from "../../src/core/text/log-line.ts";
+import { formatReply } from "../../src/cli/prompt/reply-text.ts";
 import { runMain } from "./run-main.ts";
 
 setDefaultTimeout(60_000);

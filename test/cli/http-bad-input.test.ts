@@ -1,6 +1,6 @@
 /** Requests that are none at the HTTP port: one short refusal, then closed; never read as two. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { NodeStatus } from "../../src/server/http/http-node.ts";
 import { type StartedHttp, startHttp } from "../server/started-http.ts";
 import { fakeAccess } from "../server/fake-access.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { type Certificate, createAuthority } from "../../src/cli/certificate-authority.ts";
+import { type Certificate, createAuthority } from "../../src/cli/security/certificate-authority.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { TlsNetwork } from "../../src/env/tls-network.ts";
+import { TlsNetwork } from "../../src/env/network/tls-network.ts";
 import { fakeAccess } from "../server/fake-access.ts";
 import type { NodeStatus } from "../../src/server/http/http-node.ts";
 import { startHttp } from "../server/started-http.ts";

@@ -1,10 +1,10 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { encodeIdentity } from "../../src/cluster/identity-format.ts";
-import { escapeBytes, type FilePart } from "../../src/core/file-report.ts";
+import { encodeIdentity } from "../../src/cluster/members/identity-format.ts";
+import { escapeBytes, type FilePart } from "../../src/core/reports/file-report.ts";
 import { nodeId } from "../../src/core/ids.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { type Damage, inspectFile } from "../../src/tools/inspect.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";

@@ -1,8 +1,8 @@
 /** Crashes leave no damage: at most torn tails and incomplete files, however often the shard restarts. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { Finding } from "../../src/core/file-report.ts";
+import type { Finding } from "../../src/core/reports/file-report.ts";
 import { Random } from "../../src/core/random.ts";
-import { SimDisk } from "../../src/sim/sim-disk.ts";
+import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
 import { newSeed } from "../seed.ts";

@@ -1,13 +1,13 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { encodeIdentity, NO_FEATURES } from "../../src/cluster/identity-format.ts";
-import { crc32 } from "../../src/core/crc32.ts";
-import type { Finding, FilePart } from "../../src/core/file-report.ts";
+import { encodeIdentity, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
+import { crc32 } from "../../src/core/bytes/crc32.ts";
+import type { Finding, FilePart } from "../../src/core/reports/file-report.ts";
 import { fileNumber, shardId } from "../../src/core/ids.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { inspectFile } from "../../src/tools/inspect.ts";
-import { encodeQuarantine, QuarantineKind, quarantinePath } from "../../src/log/quarantine-format.ts";
+import { encodeQuarantine, QuarantineKind, quarantinePath } from "../../src/log/recovery/quarantine-format.ts";
 import { Manifest } from "../../src/storage/manifest.ts";
 import { encodeFrame, encodeSnapshot, FrameKind, NO_VALUE_FILE_CHANGE } from "../../src/storage/manifest-format.ts";
 import { verifyDirectory, type VerifySummary } from "../../src/tools/verify.ts";

@@ -3,9 +3,9 @@
  * tests of the client need that. `intercept` gets each request first and may handle it itself.
  */
 import { createServer, type Server, type Socket } from "node:net";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { compareBytes } from "../../src/core/bytes.ts";
-import { crc32Range } from "../../src/core/crc32.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { compareBytes } from "../../src/core/bytes/bytes.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { retryOf } from "../../src/core/errors.ts";
 import {
   BINARY_MAGIC,

@@ -2,8 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { createServer, type Server, type Socket } from "node:net";
 import { connect } from "../../src/client.ts";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { crc32Range } from "../../src/core/crc32.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
 import { beginBinaryFrame, endBinaryFrame, ReplyType } from "../../src/wire/binary-format.ts";

@@ -1,7 +1,7 @@
 /** A channel that ends behind a refusal that was safe to repeat: nothing more is sent on it. */
 import { expect, test } from "bun:test";
-import type { Channel, ChannelEvents } from "../../src/client/channel.ts";
-import { Caller } from "../../src/client/caller.ts";
+import type { Channel, ChannelEvents } from "../../src/client/transport/channel.ts";
+import { Caller } from "../../src/client/transport/caller.ts";
 import { ChannelDatabase } from "../../src/client/channel-database.ts";
 import { CorruptionError } from "../../src/client/errors.ts";
 import { settingsOf } from "../../src/client/settings.ts";

@@ -1,18 +1,18 @@
 /** A group of three voters or one, made to lead, over a shard that says what a test lets it say; and a router over such groups. */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
-import { MemtableSet } from "../../src/bridge/memtable-set.ts";
+import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { Backlog } from "../../src/cluster/backlog.ts";
-import { Catalog } from "../../src/cluster/catalog.ts";
-import { ClusterTime } from "../../src/cluster/cluster-time.ts";
-import { ALL_FEATURES } from "../../src/cluster/features.ts";
-import type { GroupOptions } from "../../src/cluster/group-events.ts";
-import { Lane } from "../../src/cluster/lane.ts";
+import { Catalog } from "../../src/cluster/catalog/catalog.ts";
+import { ClusterTime } from "../../src/cluster/peers/cluster-time.ts";
+import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
+import type { GroupOptions } from "../../src/cluster/group/group-events.ts";
+import { Lane } from "../../src/cluster/routing/lane.ts";
 import { KeyUse } from "../../src/cluster/key-use/key-use.ts";
 import { Router } from "../../src/cluster/router.ts";
-import { ShardGroup } from "../../src/cluster/shard-group.ts";
-import { Write } from "../../src/cluster/write.ts";
+import { ShardGroup } from "../../src/cluster/group/shard-group.ts";
+import { Write } from "../../src/cluster/api/write.ts";
 import { TokenTable } from "../../src/core/token-table.ts";
 import { logIndex, type NodeId, NO_NODE, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";

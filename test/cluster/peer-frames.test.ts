@@ -1,10 +1,10 @@
 /** Frames survive any cutting of the stream, and damage never passes for a frame. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { ByteReader } from "../../src/core/byte-reader.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { ByteReader } from "../../src/core/bytes/byte-reader.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { decodeRaftMessage, encodeRaftMessage } from "../../src/cluster/raft-message-format.ts";
+import { decodeRaftMessage, encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
 import { beginFrame, endFrame, FrameReader, FrameType } from "../../src/wire/peer-frame-format.ts";
 
 function frames(random: Random, count: number): { stream: Uint8Array; bodies: string[] } {

@@ -1,6 +1,6 @@
 /** A turn serves the groups that something came for, and nobody who waits for a time is forgotten. */
 import { expect, test } from "bun:test";
-import { DirectLink } from "../../src/cluster/direct-link.ts";
+import { DirectLink } from "../../src/cluster/link/direct-link.ts";
 import { type ServedGroup, TouchedGroups } from "../../src/cluster/touched-groups.ts";
 
 class FakeGroup implements ServedGroup {

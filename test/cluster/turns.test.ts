@@ -1,6 +1,6 @@
 /** Which events of a group cause a turn of the node. */
 import { expect, spyOn, test } from "bun:test";
-import { ClusterTime } from "../../src/cluster/cluster-time.ts";
+import { ClusterTime } from "../../src/cluster/peers/cluster-time.ts";
 import { Turns } from "../../src/cluster/turns.ts";
 import { LeadingGroup, QUIET, routerOver } from "./leading-group.ts";
 

@@ -1,7 +1,7 @@
 /** The smallest promises: hashing, stamps, chance. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
 import { compareStamps, HybridClock, stampMilliseconds } from "../../src/core/stamp.ts";
 

@@ -1,6 +1,6 @@
 /** The index finds what a comparison with every prefix finds. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { PrefixIndex } from "../../src/core/prefix-index.ts";
 import { Random } from "../../src/core/random.ts";
 import { newSeed } from "../seed.ts";

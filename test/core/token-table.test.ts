@@ -1,6 +1,6 @@
 /** Keys find their shard, the same one on every node and in every client, and shards get fair shares. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { TokenTable } from "../../src/core/token-table.ts";
 

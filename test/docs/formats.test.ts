@@ -5,17 +5,17 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { viewOf } from "../../src/core/bytes.ts";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
+import { viewOf } from "../../src/core/bytes/bytes.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { fileNumber, logIndex, shardId, term } from "../../src/core/ids.ts";
 import { encodeRead } from "../../src/bridge/read-request-format.ts";
-import { Feature } from "../../src/cluster/features.ts";
-import { encodeIdentity, NO_FEATURES } from "../../src/cluster/identity-format.ts";
-import { encodeRaftMessage } from "../../src/cluster/raft-message-format.ts";
+import { Feature } from "../../src/cluster/api/features.ts";
+import { encodeIdentity, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
+import { encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
 import { encodeHardState } from "../../src/log/hard-state-format.ts";
-import { encodeHintHeader } from "../../src/log/hint-format.ts";
-import { encodeLogLoss } from "../../src/log/log-loss-format.ts";
-import { encodeQuarantine, QuarantineKind } from "../../src/log/quarantine-format.ts";
+import { encodeHintHeader } from "../../src/log/segments/hint-format.ts";
+import { encodeLogLoss } from "../../src/log/recovery/log-loss-format.ts";
+import { encodeQuarantine, QuarantineKind } from "../../src/log/recovery/quarantine-format.ts";
 import {
   CommandType,
   MODIFIER_GET,
@@ -38,8 +38,8 @@ import {
   encodeTableHeader,
   FOOTER_FIXED_BYTES,
   PROLOGUE_BYTES,
-} from "../../src/storage/table-format.ts";
-import { encodeValueSegmentHeader } from "../../src/storage/value-segment-format.ts";
+} from "../../src/storage/table/table-format.ts";
+import { encodeValueSegmentHeader } from "../../src/storage/values/value-segment-format.ts";
 import { beginFrame, FrameType } from "../../src/wire/peer-frame-format.ts";
 import { codeIn, ROOT, rowsIn, sectionOf, textOf } from "./pages.ts";
 
@@ -248,16 +248,16 @@ function offsetsIn(text) {
 }
 
 test.each([
-  [DISK, "node.meta", ["cluster/identity"]],
+  [DISK, "node.meta", ["cluster/members/identity"]],
   [DISK, "Command", ["record/command"]],
   [DISK, "Entry", ["record/entry"]],
   [DISK, "Group", ["record/group"]],
   [DISK, "Segment", ["record/segment"]],
-  [DISK, "Hint", ["log/hint"]],
-  [DISK, "Hard state", ["log/hard-state", "log/log-loss"]],
-  [DISK, "Quarantine", ["log/quarantine"]],
-  [DISK, "Table", ["storage/table"]],
-  [DISK, "Value files", ["storage/value-pointer", "storage/value-segment"]],
+  [DISK, "Hint", ["log/segments/hint"]],
+  [DISK, "Hard state", ["log/hard-state", "log/recovery/log-loss"]],
+  [DISK, "Quarantine", ["log/recovery/quarantine"]],
+  [DISK, "Table", ["storage/table/table"]],
+  [DISK, "Value files", ["storage/values/value-pointer", "storage/values/value-segment"]],
   [DISK, "Snapshot and generation", ["storage/snapshot", "storage/generation"]],
   [PEER, "Frames", ["wire/peer-frame"]],
   [PEER, "Repairs", ["record/range-piece"]],

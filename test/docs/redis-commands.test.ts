@@ -1,11 +1,11 @@
 /**
  * The tables of commands in redis.md: each command and subcommand of Redis 7.0 has one place there, and it is the right one.
- * redis-7.0-commands.json has their names by group, as COMMAND LIST and COMMAND DOCS tell them; test/process/redis-commands.test.ts
+ * redis-7.0-commands.json has their names by group, as COMMAND LIST and COMMAND DOCS tell them; test/process/ports/redis-commands.test.ts
  * compares it with a real server.
  */
 import { expect, test } from "bun:test";
 import { commandTable } from "../../src/server/commands.ts";
-import { detailsOf } from "../../src/server/commands/kit/command-details.ts";
+import { detailsOf } from "../../src/server/command/command-details.ts";
 import { rowsUnder } from "./pages.ts";
 import groups from "./redis-7.0-commands.json" with { type: "json" };
 

@@ -11,7 +11,7 @@ import { type ErrorCode, isErrorCode, retryOf } from "../../src/core/errors.ts";
 import { open } from "../../src/embedded.ts";
 import { isSetting, parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
-import { errorReply } from "../../src/server/error-reply.ts";
+import { errorReply } from "../../src/server/command/error-reply.ts";
 import { STATUSES } from "../../src/server/http/http-error.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
 

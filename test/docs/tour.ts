@@ -8,8 +8,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { follow, freeBasePort } from "../cli/followed-cluster.ts";
-import { HAS_TMUX, openTerminal } from "../cli/tmux.ts";
+import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
+import { HAS_TMUX, openTerminal } from "../cli/terminal/tmux.ts";
 import { CHROMIUM, launchBrowser } from "../console/browser.ts";
 import { blocksIn, textOf } from "./pages.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";

@@ -3,9 +3,9 @@
  * the database fails. It prints the results of its calls. Arguments: the directory, and the number of workers.
  */
 import { assert } from "../../src/core/assert.ts";
-import { PendingWrites } from "../../src/cluster/pending-writes.ts";
+import { PendingWrites } from "../../src/cluster/writes/pending-writes.ts";
 import { open } from "../../src/embedded.ts";
-import { RespClient } from "../../src/client/resp-client.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 
 const [path = "", workers = "0"] = process.argv.slice(2);

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { BucketUsage } from "../../src/cluster/bucket-usage.ts";
+import { BucketUsage } from "../../src/cluster/writes/bucket-usage.ts";
 import { Router } from "../../src/cluster/router.ts";
 import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";

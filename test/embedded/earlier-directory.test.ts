@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { cli, contents, serve } from "../transfer/served-database.ts";
+import { cli, contents, serve } from "../cli/import/served-database.ts";
 
 const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
   ["count=7", "expiring=e@7258118400000", `long=${"v".repeat(5000)}`, "renamed=ab"].map((line) => tag + line),

@@ -1,10 +1,10 @@
 /** The channel inside the process, with a Map as coordinator: the order of calls, copies, and delayed requests. */
 import { beforeEach, expect, test } from "bun:test";
-import type { BucketRef, Ordering, Waiter } from "../../src/cluster/coordinator.ts";
-import { utf8 } from "../../src/core/bytes.ts";
+import type { BucketRef, Ordering, Waiter } from "../../src/cluster/api/coordinator.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
 import { OpenWrites } from "../../src/embedded/open-writes.ts";
-import { NodeGate } from "../../src/env/node-gate.ts";
+import { NodeGate } from "../../src/env/disk/node-gate.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import type { ByteRange } from "../../src/record/command-format.ts";
 import { binaryServices } from "../../src/server/binary/binary-services.ts";

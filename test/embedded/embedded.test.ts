@@ -17,8 +17,8 @@ import {
   ShuttingDownError,
   text,
 } from "../../src/embedded.ts";
-import { RespClient } from "../../src/client/resp-client.ts";
-import { replyText } from "../../src/client/reply.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { isSetting, parseSetting } from "../../src/node/config.ts";
 import { TestCluster } from "../process/test-cluster.ts";

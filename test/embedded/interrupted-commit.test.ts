@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { serve } from "../transfer/served-database.ts";
+import { serve } from "../cli/import/served-database.ts";
 
 /** The lease of a lock follows from `requestTimeoutMs`, and is much longer than a read may wait. */
 const OPTIONS = { shards: 2, workers: 0, segmentBytes: 1 << 20, requestTimeoutMs: 60_000, timeoutMs: 5_000 };

@@ -1,6 +1,6 @@
 /** A command that does not fit into an empty memtable would stop its shard, also after every restart. */
 import { expect, test } from "bun:test";
-import { plain, respClient, serve } from "../transfer/served-database.ts";
+import { plain, respClient, serve } from "../cli/import/served-database.ts";
 
 const KIB = 1024;
 

@@ -1,5 +1,5 @@
 /** Locks a directory and keeps it: prints `held` or the error, and for each line of input whether it still holds it. */
-import { lockDirectory } from "../../src/env/directory-lock.ts";
+import { lockDirectory } from "../../src/env/disk/directory-lock.ts";
 
 try {
   const lock = lockDirectory(process.argv[2] ?? "");

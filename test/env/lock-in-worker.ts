@@ -1,6 +1,6 @@
 /** A Worker locks the directory and is terminated; then the main thread tries, and prints `held` or the error. */
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { lockDirectory } from "../../src/env/directory-lock.ts";
+import { lockDirectory } from "../../src/env/disk/directory-lock.ts";
 
 if (isMainThread) {
   const directory = process.argv[2] ?? "";

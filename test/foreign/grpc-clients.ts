@@ -7,7 +7,7 @@
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { createAuthority } from "../../src/cli/certificate-authority.ts";
+import { createAuthority } from "../../src/cli/security/certificate-authority.ts";
 import protoFile from "../../src/server/grpc/envelopedb.proto" with { type: "text" };
 import { serve } from "../server/http/served.ts";
 

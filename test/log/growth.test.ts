@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { RealDisk } from "../../src/env/real-disk.ts";
-import { grownSegmentBytes } from "../../src/log/segment-preparation.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
+import { grownSegmentBytes } from "../../src/log/segments/segment-preparation.ts";
 import { open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 

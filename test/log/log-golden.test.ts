@@ -3,11 +3,11 @@
  * decoder for the old one.
  */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { utf8 } from "../../src/core/bytes.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, shardId, term } from "../../src/core/ids.ts";
 import { decodeHardState, encodeHardState } from "../../src/log/hard-state-format.ts";
-import { decodeQuarantine, encodeQuarantine, QuarantineKind } from "../../src/log/quarantine-format.ts";
+import { decodeQuarantine, encodeQuarantine, QuarantineKind } from "../../src/log/recovery/quarantine-format.ts";
 import {
   decodeHintEntries,
   decodeHintHeader,
@@ -17,7 +17,7 @@ import {
   encodeHintHeader,
   encodeHintKey,
   encodeHintTermRuns,
-} from "../../src/log/hint-format.ts";
+} from "../../src/log/segments/hint-format.ts";
 
 const GOLDEN = {
   hintHeader:

@@ -1,5 +1,5 @@
 /** Entries, and the calls every test of the log makes. */
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { type LogIndex, logIndex, shardId, term } from "../../src/core/ids.ts";
 import type { Disk } from "../../src/env/disk.ts";
 import { Log } from "../../src/log/log.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import type { LogIndex, Term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { Log } from "../../src/log/log.ts";
 import {
   append,
@@ -19,7 +19,7 @@ import {
   optionsOf,
   segmentFile,
 } from "./log-kit.ts";
-import { SimDisk } from "../../src/sim/sim-disk.ts";
+import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 
 setDefaultTimeout(60_000);

@@ -1,12 +1,12 @@
 /** Groups without a sync: their places, what survives a power cut, and segments of the older format. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { crc32 } from "../../src/core/crc32.ts";
-import { viewOf } from "../../src/core/bytes.ts";
+import { crc32 } from "../../src/core/bytes/crc32.ts";
+import { viewOf } from "../../src/core/bytes/bytes.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import type { Log } from "../../src/log/log.ts";
-import { walkSegment } from "../../src/log/segment-walk.ts";
-import { verifyLog } from "../../src/log/verify-log.ts";
+import { walkSegment } from "../../src/log/segments/segment-walk.ts";
+import { verifyLog } from "../../src/tools/verify-log.ts";
 import { decodeGroupHeader, encodeGroupHeader, GroupHeader } from "../../src/record/group-format.ts";
 import { decodeSegmentHeader, segmentChecksum } from "../../src/record/segment-format.ts";
 import { append, contents, DIRECTORY, entriesOf, entryOf, openLog, optionsOf, segmentFile } from "./log-kit.ts";

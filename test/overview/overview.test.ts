@@ -1,7 +1,7 @@
 /** Rates and findings, from the figures of a healthy cluster into which one fault at a time is put. */
 import { expect, test } from "bun:test";
 import { withSample } from "../../src/console/live.ts";
-import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../src/core/node-figures.ts";
+import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../src/core/reports/node-figures.ts";
 import { diagnose } from "../../src/overview/diagnosis.ts";
 import { overviewOf } from "../../src/overview/overview.ts";
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { follow, freeBasePort } from "../cli/followed-cluster.ts";
+import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
 
 const ENVIRONMENT = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };

@@ -1,7 +1,7 @@
 /** Members that come back at other addresses are found there: one alone, and all at once; and a copy of a cluster keeps to itself. */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync } from "node:fs";
-import { replyText } from "../../src/client/reply.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
 import { runMain } from "../cli/run-main.ts";
 import { TestCluster } from "./test-cluster.ts";
 

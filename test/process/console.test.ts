@@ -2,8 +2,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { replyText } from "../../src/client/reply.ts";
-import type { RespClient } from "../../src/client/resp-client.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { runMain } from "../cli/run-main.ts";
 import {
   CHROMIUM,

@@ -9,7 +9,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { resolveSettings, settingDocs } from "../../src/node/config.ts";
 import { metricsOf } from "../../src/server/monitor/metrics.ts";
 import { ROOT, textOf } from "../docs/pages.ts";
-import { type ServedNode, serveNode } from "../monitor/served-node.ts";
+import { type ServedNode, serveNode } from "../server/monitor/served-node.ts";
 
 const TOOL_MS_MAX = 60_000;
 const COMPOSE = "deploy/docker/compose.yaml";

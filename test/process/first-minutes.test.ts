@@ -2,10 +2,10 @@
 import { afterEach, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { follow, freeBasePort } from "../cli/followed-cluster.ts";
+import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
-import { serve } from "../transfer/served-database.ts";
-import { until } from "./backup-kit.ts";
+import { serve } from "../cli/import/served-database.ts";
+import { until } from "./backup/backup-kit.ts";
 
 setDefaultTimeout(90_000);
 

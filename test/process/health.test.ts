@@ -1,6 +1,6 @@
 /** Health, status and log of a node that is cut off, or whose peers are gone. */
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
-import { replyText } from "../../src/client/reply.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 setDefaultTimeout(90_000);

@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { replyText } from "../../src/client/reply.ts";
-import type { RespClient } from "../../src/client/resp-client.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { RawClient } from "../server/started-port.ts";
 import { TestCluster } from "./test-cluster.ts";
 

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replyText } from "../../src/client/reply.ts";
-import type { ClusterReport, Reports } from "../../src/core/node-figures.ts";
-import { until } from "../monitor/served-node.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import type { ClusterReport, Reports } from "../../src/core/reports/node-figures.ts";
+import { until } from "../server/monitor/served-node.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
 
 setDefaultTimeout(60_000);

@@ -1,6 +1,6 @@
 /** Quotas hold in shards whose leaders have no replica of the catalog, and have never been asked for the bucket. */
 import { expect, test } from "bun:test";
-import { replyText } from "../../src/client/reply.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 test("a leader without the catalog learns of a quota", async () => {

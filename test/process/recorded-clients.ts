@@ -4,7 +4,7 @@
  * reads in every mode there is.
  *
  * Every value is written once, and every increment adds a bit of its own to a counter, so the checker can tell what took
- * effect (sim/key-model.ts). All clients run in this thread, so the order in which calls and returns are noted is the
+ * effect (sim/checks/key-model.ts). All clients run in this thread, so the order in which calls and returns are noted is the
  * order in which they happened.
  *
  * Errors are interpreted as in the manual (docs/errors.md): UNKNOWN, IOERR and a connection that ends
@@ -12,11 +12,11 @@
  */
 import { Random } from "../../src/core/random.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
-import { type Reply, replyText } from "../../src/client/reply.ts";
-import type { RespClient } from "../../src/client/resp-client.ts";
-import { type Call, History } from "../../src/sim/history.ts";
-import type { KeyInput } from "../../src/sim/key-model.ts";
-import { judge, type Verdict } from "../../src/sim/verdict.ts";
+import { type Reply, replyText } from "../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { type Call, History } from "../../src/sim/checks/history.ts";
+import type { KeyInput } from "../../src/sim/checks/key-model.ts";
+import { judge, type Verdict } from "../../src/sim/checks/verdict.ts";
 import type { TestCluster } from "./test-cluster.ts";
 
 /** Bits of a counter: it must stay a positive 64-bit integer. */

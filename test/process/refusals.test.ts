@@ -15,8 +15,8 @@ import {
 } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { replyText } from "../../src/client/reply.ts";
-import { crc32 } from "../../src/core/crc32.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import { crc32 } from "../../src/core/bytes/crc32.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 setDefaultTimeout(60_000);

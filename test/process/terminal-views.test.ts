@@ -1,9 +1,9 @@
 /** `top`, `explore` and `doctor`, in tmux and in pipes, on a cluster with a wrong clock and a low limit of open files. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { replyText } from "../../src/client/reply.ts";
-import type { RespClient } from "../../src/client/resp-client.ts";
+import { replyText } from "../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { runMain } from "../cli/run-main.ts";
-import { HAS_TMUX, openTerminal } from "../cli/tmux.ts";
+import { HAS_TMUX, openTerminal } from "../cli/terminal/tmux.ts";
 import { MAIN, TestCluster } from "./test-cluster.ts";
 
 const CONTROLS = "a\x1b]2;title\x07\x1b[2J\u202e";

@@ -5,10 +5,10 @@
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RespClient } from "../../src/client/resp-client.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets, type TargetTls } from "../../src/client/target.ts";
 import { freePorts } from "./free-ports.ts";
-import { PeerLinks } from "./peer-links.ts";
+import { PeerLinks } from "./members/peer-links.ts";
 
 export const MAIN = join(import.meta.dir, "../../src/main.ts");
 const SKEWED_CLOCK = join(import.meta.dir, "skewed-clock.ts");

@@ -1,7 +1,7 @@
 /** WATCH of an absent key: what other clients did to it until EXEC counts, whichever node each of them is connected to. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
-import { RespClient } from "../../src/client/resp-client.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { REDIS_SERVER, startRedis } from "./differential/redis-process.ts";
 import { ELECTION_MS, TestCluster } from "./test-cluster.ts";

@@ -1,7 +1,7 @@
 /** Records written through one connection that know what was acknowledged, for tests of full disks. */
 import { expect } from "bun:test";
-import { type Reply, replyText } from "../../src/client/reply.ts";
-import type { RespClient } from "../../src/client/resp-client.ts";
+import { type Reply, replyText } from "../../src/cli/resp/reply.ts";
+import type { RespClient } from "../../src/cli/resp/resp-client.ts";
 
 export const VALUE_BYTES = 32 * 1024;
 const WRITES_TOGETHER = 8;

@@ -1,8 +1,8 @@
 /** The members of a group as golden bytes; invalid bytes are refused. */
 import { describe, expect, test } from "bun:test";
 import { encode } from "@msgpack/msgpack";
-import { viewOf } from "../../src/core/bytes.ts";
-import { crc32 } from "../../src/core/crc32.ts";
+import { viewOf } from "../../src/core/bytes/bytes.ts";
+import { crc32 } from "../../src/core/bytes/crc32.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import {
   type ConfigurationMember,

@@ -3,7 +3,7 @@
  * version and a decoder for the old one.
  */
 import { describe, expect, test } from "bun:test";
-import { utf8, viewOf } from "../../src/core/bytes.ts";
+import { utf8, viewOf } from "../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { logIndex, shardId, term } from "../../src/core/ids.ts";
 import {
@@ -31,7 +31,7 @@ import {
   sealEntry,
 } from "../../src/record/entry-format.ts";
 import { decodeGroupHeader, encodeGroupHeader, GroupHeader, groupBytesAt } from "../../src/record/group-format.ts";
-import { bitOffset, bitValue, encodeBit, encodeRange, rangeOffset } from "../../src/record/part-format.ts";
+import { bitOffset, bitValue, encodeBit, encodeRange, rangeOffset } from "../../src/record/strings/part-format.ts";
 import { integerResult } from "../../src/record/result.ts";
 import {
   decodeKeptResult,
@@ -39,7 +39,7 @@ import {
   encodeSessionTtl,
   resultKey,
   sessionKey,
-} from "../../src/record/session-format.ts";
+} from "../../src/record/system/session-format.ts";
 import { decodeTransaction, encodeTransaction, transactionKeys } from "../../src/record/transaction-format.ts";
 import { decodeSegmentHeader, encodeSegmentHeader, segmentChecksum } from "../../src/record/segment-format.ts";
 

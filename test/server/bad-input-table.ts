@@ -2,7 +2,7 @@
  * What clients say wrongly, and what they see then. The words are Redis's own, byte for byte, but for the rows that say what
  * Redis does instead. The same table is put to a node and, where one is installed, to a real Redis.
  */
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { command } from "./started-port.ts";
 
 export interface BadInput {

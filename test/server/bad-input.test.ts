@@ -1,6 +1,6 @@
 /** Bad input at the client port: the table, and what belongs to a node alone. */
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { ANSWERED, CLOSED } from "./bad-input-table.ts";
 import { command, exchange, RawClient, startPort } from "./started-port.ts";
 

@@ -1,9 +1,9 @@
 /** Users, roles and tokens without a cluster: a catalog in a Map that decides as the shard does, and passwords that cost nothing. */
-import { text, utf8, viewOf } from "../../src/core/bytes.ts";
-import { AccessAdmin } from "../../src/cluster/access-admin.ts";
-import { AccessCatalog } from "../../src/cluster/access-catalog.ts";
-import { ALL_FEATURES, type Features } from "../../src/cluster/features.ts";
-import type { SystemAccess } from "../../src/cluster/bucket-admin.ts";
+import { text, utf8, viewOf } from "../../src/core/bytes/bytes.ts";
+import { AccessAdmin } from "../../src/cluster/catalog/access-admin.ts";
+import { AccessCatalog } from "../../src/cluster/catalog/access-catalog.ts";
+import { ALL_FEATURES, type Features } from "../../src/cluster/api/features.ts";
+import type { SystemAccess } from "../../src/cluster/catalog/bucket-admin.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { Passwords } from "../../src/env/passwords.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
@@ -18,7 +18,7 @@ import {
   revisionOf,
   type UserRecord,
   withRevision,
-} from "../../src/record/access-format.ts";
+} from "../../src/record/system/access-format.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../src/record/result.ts";
 import { Access } from "../../src/server/access/access.ts";

@@ -2,8 +2,8 @@
  * A coordinator whose state is a Map. Effects happen in the order of calls; answers come at once, or, with a random
  * generator, later and in any order, as they do from several shards.
  */
-import { ALL_FEATURES } from "../../src/cluster/features.ts";
-import { NO_QUOTA } from "../../src/cluster/bucket-quota.ts";
+import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
+import { NO_QUOTA } from "../../src/cluster/catalog/bucket-quota.ts";
 import type {
   BucketChanges,
   BucketInfo,
@@ -16,11 +16,11 @@ import type {
   ShardScan,
   ShardStatus,
   Waiter,
-} from "../../src/cluster/coordinator.ts";
+} from "../../src/cluster/api/coordinator.ts";
 import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
-import { compareBytes, concatBytes, equalBytes } from "../../src/core/bytes.ts";
-import { globMatches } from "../../src/core/glob.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { compareBytes, concatBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
+import { globMatches } from "../../src/core/text/glob.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import type { Random } from "../../src/core/random.ts";
 import {
   type ByteRange,
@@ -58,7 +58,7 @@ export class FakeCoordinator implements Coordinator {
   readonly shardCount: number;
   readonly nodeName = "n1";
   readonly features = ALL_FEATURES;
-  /** Reports nothing: test/changes uses real nodes. */
+  /** Reports nothing: test/cluster/changes uses real nodes. */
   readonly changes = { listen() {}, publish() {} };
   congested = false;
   isTurnAhead = false;

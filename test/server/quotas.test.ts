@@ -1,7 +1,7 @@
 /** A bucket stays within 1.25 times its quota, however it is written. */
 import { expect, test } from "bun:test";
 import { open } from "../../src/embedded.ts";
-import { RespPeer } from "../changes/resp-peer.ts";
+import { RespPeer } from "../cluster/changes/resp-peer.ts";
 
 const QUOTA_BYTES = 400_000;
 const VALUE = "x".repeat(10_000);

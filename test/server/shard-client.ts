@@ -1,13 +1,13 @@
 /** Runs commands on keys on a shard of the same thread, one after the other, as a script inside the shard does. */
-import type { Waiter } from "../../src/cluster/coordinator.ts";
-import { Write } from "../../src/cluster/write.ts";
-import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes.ts";
+import type { Waiter } from "../../src/cluster/api/coordinator.ts";
+import { Write } from "../../src/cluster/api/write.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../../src/record/command-format.ts";
 import { OK, type Result } from "../../src/record/result.ts";
 import { encodeTransaction, type Transaction } from "../../src/record/transaction-format.ts";
-import type { CommandClient, Portions, WriteReply } from "../../src/server/command-client.ts";
+import type { CommandClient, Portions, WriteReply } from "../../src/server/command/command-client.ts";
 import { COMMANDS_ON_KEYS } from "../../src/server/commands.ts";
-import { ReplyShape, writeResult } from "../../src/server/reply-shape.ts";
+import { ReplyShape, writeResult } from "../../src/server/command/reply-shape.ts";
 import { BufferPool } from "../../src/wire/buffer-pool.ts";
 import { RequestArguments } from "../../src/wire/request-arguments.ts";
 import { RespWriter } from "../../src/wire/resp-writer.ts";

@@ -1,5 +1,5 @@
 /** A worker that holds a shard and runs the commands that it is sent on it. */
-import { MemoryDisk } from "../../src/env/memory-disk.ts";
+import { MemoryDisk } from "../../src/env/disk/memory-disk.ts";
 import { ShardHarness } from "../shard/shard-harness.ts";
 import { ShardClient } from "./shard-client.ts";
 

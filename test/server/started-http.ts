@@ -1,7 +1,7 @@
 /** An HTTP port over the fake coordinator, on a free local port. */
 import type { Network } from "../../src/env/network.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { RealNetwork } from "../../src/env/real-network.ts";
+import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
 import type { HttpNode, NodeStatus } from "../../src/server/http/http-node.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";

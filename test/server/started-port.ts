@@ -1,14 +1,14 @@
 /** A client port over the fake coordinator on a free local port, and raw sockets to talk to it. */
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { Random } from "../../src/core/random.ts";
 import type { Logger } from "../../src/env/environment.ts";
 import type { Network } from "../../src/env/network.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { RealNetwork } from "../../src/env/real-network.ts";
+import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
 import { ClientPort } from "../../src/server/client-port.ts";
-import { NO_CONTROL, type NodeControl } from "../../src/server/node-control.ts";
-import type { ClientPortSettings } from "../../src/server/settings.ts";
+import { NO_CONTROL, type NodeControl } from "../../src/server/admin/node-control.ts";
+import type { ClientPortSettings } from "../../src/server/port/settings.ts";
 import { fakeAccess } from "./fake-access.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 

@@ -2,12 +2,12 @@
  * A client that writes all its requests before it reads a reply, as pipelines of many libraries do: until it is told to read,
  * it leaves everything in the buffers of the system.
  */
-import { type Certificate, createAuthority } from "../../src/cli/certificate-authority.ts";
+import { type Certificate, createAuthority } from "../../src/cli/security/certificate-authority.ts";
 import { fixedCredentials } from "../../src/env/credentials.ts";
 import type { Network } from "../../src/env/network.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
-import { RealNetwork } from "../../src/env/real-network.ts";
-import { TlsNetwork } from "../../src/env/tls-network.ts";
+import { RealNetwork } from "../../src/env/network/real-network.ts";
+import { TlsNetwork } from "../../src/env/network/tls-network.ts";
 
 /** A network for a port, and how a client reaches it. */
 export interface Wire {

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { shardId } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { durabilityText, OS_DECIDES, parseDurability, SYNC } from "../../src/record/durability.ts";
-import { SimDisk } from "../../src/sim/sim-disk.ts";
+import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { command, KIB, put, ShardHarness } from "./shard-harness.ts";
 import { CommandType } from "../../src/record/command-format.ts";

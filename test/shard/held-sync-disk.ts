@@ -4,7 +4,7 @@
  */
 import { EnvelopeError } from "../../src/core/errors.ts";
 import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../../src/env/disk.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 
 type Done = (failure: EnvelopeError | null) => void;
 

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { logIndex } from "../../src/core/ids.ts";
 import type { Log } from "../../src/log/log.ts";
-import { PendingEntries } from "../../src/shard/pending-entries.ts";
-import { ValuePlaces } from "../../src/shard/value-places.ts";
-import { Replica } from "./replicas.ts";
+import { PendingEntries } from "../../src/shard/apply/pending-entries.ts";
+import { ValuePlaces } from "../../src/shard/store/value-places.ts";
+import { Replica } from "./repair/replicas.ts";
 import { KIB, put } from "./shard-harness.ts";
 
 test("pending entries beyond the limit are read back from the log", () => {

@@ -1,16 +1,16 @@
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MemtableSet } from "../../src/bridge/memtable-set.ts";
+import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import type { CompactorEnd } from "../../src/bridge/worker-data.ts";
-import { type RingLink, ShardWorker } from "../../src/cluster/ring-link.ts";
+import { type RingLink, ShardWorker } from "../../src/cluster/link/ring-link.ts";
 import { compactorThreads } from "../../src/node/compactor-threads.ts";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { logIndex, shardId } from "../../src/core/ids.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import {
   BUCKET,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
-import { SimDisk } from "../../src/sim/sim-disk.ts";
+import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { encodeEntry, KIB, put, ShardHarness, SILENT, type TestCommand, testOptions } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";

@@ -5,23 +5,23 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MemtableSet } from "../../src/bridge/memtable-set.ts";
+import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import { SharedState, STATE_BYTES } from "../../src/bridge/shared-state.ts";
 import { createShardMemory, type ShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ReadRequest, ShardBoot, ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
-import { EMPTY_BYTES, text, utf8, viewOf } from "../../src/core/bytes.ts";
+import { EMPTY_BYTES, text, utf8, viewOf } from "../../src/core/bytes/bytes.ts";
 import { type LogIndex, logIndex, shardId, term } from "../../src/core/ids.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import type { Disk } from "../../src/env/disk.ts";
 import type { Logger } from "../../src/env/environment.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { CommandType, encodeCommand, encodedBytes, rangeOf, sealCommand } from "../../src/record/command-format.ts";
 import { SYNC } from "../../src/record/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
-import type { Compactors } from "../../src/shard/compactors.ts";
-import { BlockCache } from "../../src/storage/block-cache.ts";
+import type { Compactors } from "../../src/shard/maintenance/compactors.ts";
+import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import { Shard } from "../../src/shard/shard.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
 

@@ -1,14 +1,14 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { text, utf8 } from "../../src/core/bytes.ts";
-import { addExtendedFloats, formatExtendedFloat, parseExtendedFloat } from "../../src/core/extended-float.ts";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { text, utf8 } from "../../src/core/bytes/bytes.ts";
+import { addExtendedFloats, formatExtendedFloat, parseExtendedFloat } from "../../src/core/text/extended-float.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { MemtableSet } from "../../src/bridge/memtable-set.ts";
+import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import { CommandType } from "../../src/record/command-format.ts";
-import { encodeBit, encodeRange } from "../../src/record/part-format.ts";
-import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./separation-kit.ts";
+import { encodeBit, encodeRange } from "../../src/record/strings/part-format.ts";
+import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./store/separation-kit.ts";
 import {
   BUCKET,
   command,

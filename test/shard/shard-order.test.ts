@@ -1,10 +1,10 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import type { ReadRequest } from "../../src/bridge/shard-protocol.ts";
 import { SharedState } from "../../src/bridge/shared-state.ts";
 import type { DiskFile, OpenMode } from "../../src/env/disk.ts";
-import { RealDisk } from "../../src/env/real-disk.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { BUCKET, command, encodeEntry, i64, KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";

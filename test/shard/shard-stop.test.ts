@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Log } from "../../src/log/log.ts";
-import { SimDisk } from "../../src/sim/sim-disk.ts";
+import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { KIB, put, ShardHarness } from "./shard-harness.ts";
 
 setDefaultTimeout(60_000);

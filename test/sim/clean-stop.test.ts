@@ -1,10 +1,10 @@
 /** A node that is stopped transfers its leadership first, so that clients do not wait for an election timeout. */
 import { expect, test } from "bun:test";
-import { RaftRules } from "../../src/sim/raft-rules.ts";
-import { Scheduler } from "../../src/sim/scheduler.ts";
-import { Wire } from "../../src/sim/sim-network.ts";
+import { RaftRules } from "../../src/sim/checks/raft-rules.ts";
+import { Scheduler } from "../../src/sim/world/scheduler.ts";
+import { Wire } from "../../src/sim/world/sim-network.ts";
 import { SimNode } from "../../src/sim/sim-node.ts";
-import { Trace } from "../../src/sim/trace.ts";
+import { Trace } from "../../src/sim/world/trace.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 const SHAPE = {

@@ -1,8 +1,8 @@
 /** A read with a bound may return values that were current within it, and no others: valid and invalid histories. */
 import { expect, test } from "bun:test";
-import { History } from "../../src/sim/history.ts";
-import type { KeyInput } from "../../src/sim/key-model.ts";
-import { judge } from "../../src/sim/verdict.ts";
+import { History } from "../../src/sim/checks/history.ts";
+import type { KeyInput } from "../../src/sim/checks/key-model.ts";
+import { judge } from "../../src/sim/checks/verdict.ts";
 
 const get: KeyInput = { kind: "get" };
 const set = (value: string): KeyInput => ({ kind: "set", value });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { murmur3 } from "../../src/core/murmur3.ts";
+import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";
-import { BlockCache } from "../../src/storage/block-cache.ts";
+import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import { LookUpBatch } from "../../src/storage/look-up-batch.ts";
 import { Tree } from "../../src/storage/tree.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";

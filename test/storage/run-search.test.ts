@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { compareBytes } from "../../src/core/bytes.ts";
+import { compareBytes } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { RunSearch } from "../../src/storage/run-search.ts";
-import type { Table } from "../../src/storage/table.ts";
+import type { Table } from "../../src/storage/table/table.ts";
 
 /** The part of a table that a search uses. */
 function tableOf(smallest: Uint8Array, largest: Uint8Array): Table {

@@ -1,7 +1,7 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
-import type { DropRule, Job } from "../../src/storage/job.ts";
+import type { DropRule, Job } from "../../src/storage/compaction/job.ts";
 import { Tree } from "../../src/storage/tree.ts";
 import type { TreeOptions } from "../../src/storage/tree-options.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { VersionKind } from "../../src/record/version.ts";
-import type { DropRule } from "../../src/storage/job.ts";
+import type { DropRule } from "../../src/storage/compaction/job.ts";
 import { Tree } from "../../src/storage/tree.ts";
 import { MemoryDisk } from "./support/memory-disk.ts";
 import {

@@ -1,7 +1,7 @@
 /** The bodies of the binary protocol are decoded to equal messages, and other bytes are refused. */
 import { expect, test } from "bun:test";
 import { decode as foreignDecode, encode as foreignEncode } from "@msgpack/msgpack";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
 import { ReplyType, RequestType } from "../../src/wire/binary-format.ts";

@@ -1,8 +1,8 @@
 /** Frames of the binary protocol: cut anywhere, turned bit by bit, announced and never sent. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { utf8 } from "../../src/core/bytes.ts";
-import { crc32Range } from "../../src/core/crc32.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
 import {

@@ -1,5 +1,5 @@
 /** Messages of every type with every form of their fields, for tests of the binary protocol. */
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { BinaryReply, BinaryRequest, KeyOperation, Topology } from "../../src/wire/binary-messages.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { crc32Range } from "../../src/core/crc32.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { BinaryFrameReader, ReplyType, RequestType } from "../../src/wire/binary-format.ts";
 import type { BinaryReply, BinaryRequest } from "../../src/wire/binary-messages.ts";

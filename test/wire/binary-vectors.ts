@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ByteWriter } from "../../src/core/byte-writer.ts";
-import { crc32Range } from "../../src/core/crc32.ts";
+import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
+import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { beginBinaryFrame, endBinaryFrame, ReplyType, RequestType } from "../../src/wire/binary-format.ts";
 import type { BinaryReply, BinaryRequest } from "../../src/wire/binary-messages.ts";
 import { encodeReply } from "../../src/wire/binary-reply-format.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { splitInline } from "../../src/wire/inline.ts";
 import { RequestArguments } from "../../src/wire/request-arguments.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes.ts";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import type { RespLimits } from "../../src/wire/resp-frame.ts";
 import { ParseStatus, RespParser } from "../../src/wire/resp-parser.ts";

@@ -1,13 +1,13 @@
 /** What the subcommands of `backup`, and `restore`, do and print. Each returns its exit code. */
 import { EnvelopeError } from "../../core/errors.ts";
-import { visibleJson, visibleLines } from "../../core/visible-text.ts";
+import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import { Progress } from "../progress.ts";
 import { homePath } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
 import { Archive } from "./archive.ts";
-import { DirectoryLocation } from "./directory-location.ts";
-import type { Location } from "./location.ts";
+import { DirectoryLocation } from "./locations/directory-location.ts";
+import type { Location } from "./locations/location.ts";
 import {
   type Backup,
   filesOf,
@@ -23,10 +23,10 @@ import { prune, type Pruned, type Retention } from "./prune.ts";
 import { chainFrom, orDamage, Repository } from "./repository.ts";
 import { RestorePoint } from "./restore-point.ts";
 import { restore, type RestoreWish } from "./restore.ts";
-import type { RetryOptions } from "./retries.ts";
+import type { RetryOptions } from "../resp/retries.ts";
 import { Run, type Task } from "./run.ts";
-import { S3Location } from "./s3-location.ts";
-import { exportedVariables, s3Settings } from "./s3-settings.ts";
+import { S3Location } from "./locations/s3-location.ts";
+import { exportedVariables, s3Settings } from "./locations/s3-settings.ts";
 import { repeat, type Schedule } from "./schedule.ts";
 import { takeBackup } from "./take-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";

@@ -5,10 +5,10 @@
  *
  * The shards keep every version since the pin of the last segment. That pin is released only after the next segment is stored.
  */
-import type { Row } from "../../core/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { LocationLock } from "./location-lock.ts";
+import { LocationLock } from "./locations/location-lock.ts";
 import {
   type Backup,
   encodeManifest,
@@ -24,7 +24,7 @@ import { overlapped } from "./overlapped.ts";
 import { joinRows, packRows, splitIntoParts } from "./parts.ts";
 import { Pin } from "./pin.ts";
 import { orDamage } from "./repository.ts";
-import { outcomeOf } from "./retries.ts";
+import { outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn } from "./saved-catalog.ts";
 import { readCatalog, takeBackup } from "./take-backup.ts";

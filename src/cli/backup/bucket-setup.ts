@@ -1,6 +1,6 @@
 /** Prepares a bucket for a restore, and gives it its settings afterwards: quotas and rates must not hinder the load. */
 import { durabilityText } from "../../record/durability.ts";
-import { type ClusterLink, textsOf } from "./cluster-link.ts";
+import { type ClusterLink, textsOf } from "../resp/cluster-link.ts";
 import { isNumbered, type SavedBucket } from "./saved-catalog.ts";
 
 const NO_LIMITS = ["0", "KEYS", "0", "RATE", "0"];

@@ -3,7 +3,7 @@
  * segment exist.
  *
  *   backups/<id>.json                        manifest of a backup
- *   files/<SHA-256>.zst                      rows (core/backup-row-format.ts), shared by all backups
+ *   files/<SHA-256>.zst                      rows (core/reports/backup-row-format.ts), shared by all backups
  *   log/<database>-<from>-<to>.json          manifest of a segment: the writes with stamps after `from`, up to `to`
  *   log/<database>-<from>-<to>.<SHA-256>.zst its rows
  *
@@ -11,7 +11,7 @@
  * hexadecimal digits, so they compare as text.
  */
 import { z } from "zod";
-import { equalBytes, text, utf8 } from "../../core/bytes.ts";
+import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 
 const FORMAT = 1;

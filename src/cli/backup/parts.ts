@@ -2,10 +2,10 @@
  * Divides sorted rows into parts, and computes the patch between two states of a part. The keys decide where a part ends
  * (content-defined chunking, as in LBFS: Muthitacharoen et al., 2001), so a change affects only the part in which it lies.
  */
-import { encodeRow, type Row } from "../../core/backup-row-format.ts";
-import { ByteWriter } from "../../core/byte-writer.ts";
-import { compareBytes, concatBytes } from "../../core/bytes.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { encodeRow, type Row } from "../../core/reports/backup-row-format.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { compareBytes, concatBytes } from "../../core/bytes/bytes.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { sha256Of, type StoredFile } from "./manifest-format.ts";
 
 const PART_BYTES_MEAN = 1024 * 1024;

@@ -1,10 +1,10 @@
 /** A moment that is pinned in the log of every shard, and the rows as of it. Any node and any later leader can serve it. */
-import { type Reply, replyText } from "../../client/reply.ts";
-import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/backup-row-format.ts";
-import { plainBytes } from "../../core/bytes.ts";
+import { type Reply, replyText } from "../resp/reply.ts";
+import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import { plainBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { ClusterLink } from "./cluster-link.ts";
-import { outcomeOf } from "./retries.ts";
+import type { ClusterLink } from "../resp/cluster-link.ts";
+import { outcomeOf } from "../resp/retries.ts";
 
 /** The pin of a killed process ends after this time. */
 const LEASE_MS = 300_000;

@@ -4,8 +4,8 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { KeepFor } from "./keep-for.ts";
-import { LocationLock } from "./location-lock.ts";
-import type { ListedFile } from "./location.ts";
+import { LocationLock } from "./locations/location-lock.ts";
+import type { ListedFile } from "./locations/location.ts";
 import {
   type Backup,
   backupName,
@@ -19,7 +19,7 @@ import {
 } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { orDamage, type Repository } from "./repository.ts";
-import { checkInterrupt } from "./retries.ts";
+import { checkInterrupt } from "../resp/retries.ts";
 import type { Task } from "./run.ts";
 import { seriesOf } from "./take-backup.ts";
 

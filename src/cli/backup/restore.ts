@@ -2,17 +2,17 @@
  * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing is changed
  * before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings. Users come last.
  */
-import type { Row } from "../../core/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { Progress } from "../progress.ts";
-import { shownKey } from "../transfer/escaped-bytes.ts";
-import { KeyLink } from "../transfer/key-link.ts";
-import { Rounds } from "../transfer/rounds.ts";
+import { shownKey } from "../export/escaped-bytes.ts";
+import { KeyLink } from "../import/sources/key-link.ts";
+import { Rounds } from "../import/sources/rounds.ts";
 import { applySettings, hasKeys, makeEmpty } from "./bucket-setup.ts";
-import { LINK_TIMES, textsOf } from "./cluster-link.ts";
+import { LINK_TIMES, textsOf } from "../resp/cluster-link.ts";
 import { joinRows } from "./parts.ts";
 import type { PointWish, RestorePoint } from "./restore-point.ts";
-import { checkInterrupt } from "./retries.ts";
+import { checkInterrupt } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, isNumbered, type SavedBucket } from "./saved-catalog.ts";
 

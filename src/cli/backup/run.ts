@@ -1,12 +1,12 @@
 /** One run of a backup, an archive or a restore: its connection, its figures, and its reports to the terminal and the cluster. */
-import { replyText } from "../../client/reply.ts";
+import { replyText } from "../resp/reply.ts";
 import type { Target } from "../../client/target.ts";
-import type { Row } from "../../core/backup-row-format.ts";
-import { type BackupRun, RUN_TEXT_MAX } from "../../core/backup-run.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
+import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
 import type { Progress } from "../progress.ts";
-import { ClusterLink } from "./cluster-link.ts";
+import { ClusterLink } from "../resp/cluster-link.ts";
 import type { Repository } from "./repository.ts";
-import { checkInterrupt, outcomeOf, type RetryOptions } from "./retries.ts";
+import { checkInterrupt, outcomeOf, type RetryOptions } from "../resp/retries.ts";
 
 const REPORT_MS = 5_000;
 

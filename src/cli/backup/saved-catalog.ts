@@ -1,8 +1,8 @@
-/** The buckets, users and roles among the rows of the system bucket (shard/apply-catalog.ts, record/access-format.ts). */
+/** The buckets, users and roles among the rows of the system bucket (shard/apply/apply-catalog.ts, record/system/access-format.ts). */
 import { decode } from "@msgpack/msgpack";
 import { z } from "zod";
-import type { Row } from "../../core/backup-row-format.ts";
-import { text } from "../../core/bytes.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 
 const BUCKET_PREFIX = "bucket/";

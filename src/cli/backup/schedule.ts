@@ -1,8 +1,8 @@
 /** Repeats a backup or an archive until a signal arrives. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { EnvelopeError } from "../../core/errors.ts";
-import { visibleLines } from "../../core/visible-text.ts";
-import { outcomeOf } from "./retries.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
+import { outcomeOf } from "../resp/retries.ts";
 
 const RETRY_MS = 60_000;
 /** The wall clock is read this often, because it may jump and a machine may be suspended. */

@@ -1,14 +1,14 @@
 /** Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. */
-import type { Row } from "../../core/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { connectTo, textsOf } from "./cluster-link.ts";
-import { LocationLock } from "./location-lock.ts";
-import { writeListed } from "./location.ts";
+import { connectTo, textsOf } from "../resp/cluster-link.ts";
+import { LocationLock } from "./locations/location-lock.ts";
+import { writeListed } from "./locations/location.ts";
 import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-format.ts";
 import { PartWriter } from "./part-writer.ts";
 import { splitIntoParts } from "./parts.ts";
 import type { Pin } from "./pin.ts";
-import { checkInterrupt, outcomeOf } from "./retries.ts";
+import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
 import type { Schedule } from "./schedule.ts";

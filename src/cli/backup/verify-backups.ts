@@ -1,10 +1,10 @@
 /** `backup verify`: reads and decodes every file of the backups and of the archived log. It changes nothing. */
-import type { Row } from "../../core/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { fileName, filesOf, partsOf, segmentName } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { orDamage } from "./repository.ts";
-import { checkInterrupt } from "./retries.ts";
+import { checkInterrupt } from "../resp/retries.ts";
 import type { Task } from "./run.ts";
 
 export interface Verdict {

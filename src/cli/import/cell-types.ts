@@ -3,7 +3,7 @@
  * number needs an option, because "1,234" means different numbers in different countries.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { isJson } from "../../core/exact-json.ts";
+import { isJson } from "../../core/text/exact-json.ts";
 import type { ImportInput } from "./options.ts";
 
 const TYPES = ["text", "number", "boolean", "json", "auto"] as const;

@@ -1,6 +1,6 @@
 /** The subcommand `import`: its options, and their conversion for the import of records or of keys. */
 import { type Command, Option } from "commander";
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { duration, separator, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
@@ -78,7 +78,7 @@ export function addImport(parent: Command, finish: (code: number) => void): void
 }
 
 async function loadRecords(file: string, key: string, flags: ImportFlags, interrupted: AbortSignal): Promise<number> {
-  const { isDatabase } = await import("../transfer/open-source.ts");
+  const { isDatabase } = await import("./sources/open-source.ts");
   if (isDatabase(file) || flags.prefix !== undefined) {
     throw new EnvelopeError(
       "INVALID_ARGUMENT",
@@ -95,7 +95,7 @@ async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSign
     throw new EnvelopeError("CONFIG", "--source-certificate and --source-key are given together or not at all");
   }
   const tls = { authority: readPem(sourceAuthority), certificate: readPem(sourceCertificate), key: readPem(sourceKey) };
-  const { importKeys } = await import("../transfer/import-keys.ts");
+  const { importKeys } = await import("./sources/import-keys.ts");
   return importKeys({ ...optionsOf(file, flags), source: { prefix: utf8(prefix), database, tls } }, interrupted);
 }
 

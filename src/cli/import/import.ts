@@ -7,15 +7,15 @@
  * interruption. The exit code is 0 only if all were acknowledged or blank.
  */
 
-import { utf8 } from "../../core/bytes.ts";
-import { crc32 } from "../../core/crc32.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { crc32 } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { visibleLines } from "../../core/visible-text.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
 import { Progress } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
-import { shownKey } from "../transfer/escaped-bytes.ts";
-import { KeyLink } from "../transfer/key-link.ts";
-import { Rounds } from "../transfer/rounds.ts";
+import { shownKey } from "../export/escaped-bytes.ts";
+import { KeyLink } from "./sources/key-link.ts";
+import { Rounds } from "./sources/rounds.ts";
 import { type Checkpoint, readCheckpoint, removeCheckpoint, writeCheckpoint } from "./checkpoint.ts";
 import { whyElsewhere } from "./destination.ts";
 import { isPipe } from "./input-file.ts";

@@ -3,7 +3,7 @@
  * from `--format`, the first characters, or the file's name.
  */
 
-import { CSV_HEADER } from "../transfer/export-format.ts";
+import { CSV_HEADER } from "../export/export-format.ts";
 import { CellReader } from "./cell-types.ts";
 import { type InputFile, openInput } from "./input-file.ts";
 import type { InputRecords } from "./input-record.ts";
@@ -12,7 +12,7 @@ import type { ImportInput, InputFormat } from "./options.ts";
 import { peek } from "./peek.ts";
 import { type KeyTemplate, keyTemplate } from "./record-key.ts";
 import { tableRecords } from "./table-records.ts";
-import { utf8Chunks } from "./text-encoding.ts";
+import { utf8Chunks } from "../text-encoding.ts";
 import { textLines } from "./text-lines.ts";
 
 const SNIFFED_BYTES = 4096;

@@ -4,11 +4,11 @@
  * so that different fields give different keys. The remaining cases get a warning (key-collisions.ts).
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { isRawNumber, parseExact } from "../../core/exact-json.ts";
-import { type PathStep, parsePath } from "../../core/json-path.ts";
+import { isRawNumber, parseExact } from "../../core/text/exact-json.ts";
+import { type PathStep, parsePath } from "../../core/text/json-path.ts";
 import type { InputRecord } from "./input-record.ts";
 import { CollisionCheck } from "./key-collisions.ts";
-import { NOT_UTF8, strictText } from "./text-encoding.ts";
+import { NOT_UTF8, strictText } from "../text-encoding.ts";
 
 /** `mongoexport` writes some ids as an object with one of these fields. */
 const MONGO_SCALARS = ["$oid", "$uuid", "$numberInt", "$numberLong"];

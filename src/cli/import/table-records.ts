@@ -5,7 +5,7 @@
 import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
 import { parse } from "../../../lib/vendor/csv.js";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import type { CellReader } from "./cell-types.ts";
 import { ExtraRows } from "./extra-rows.ts";
 import { type InputRecord, type InputRecords, RECORD_BYTES_MAX, TOO_LONG } from "./input-record.ts";
@@ -14,7 +14,7 @@ import { peek } from "./peek.ts";
 import type { KeyTemplate } from "./record-key.ts";
 import { csvForm, type TableLayout, tableLayout } from "./table-layout.ts";
 import { quoteFinding } from "./table-quotes.ts";
-import { NOT_UTF8 } from "./text-encoding.ts";
+import { NOT_UTF8 } from "../text-encoding.ts";
 import { textLines } from "./text-lines.ts";
 
 const SAMPLE_BYTES = 64 * 1024;

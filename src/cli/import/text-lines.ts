@@ -10,7 +10,7 @@ import {
   type Splitter,
   TOO_LONG,
 } from "./input-record.ts";
-import { unmarked } from "./text-encoding.ts";
+import { unmarked } from "../text-encoding.ts";
 
 const LF = 10;
 const CR = 13;

@@ -5,12 +5,12 @@
  */
 
 import type { Target } from "../../client/target.ts";
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { Progress } from "../progress.ts";
-import { differences } from "../transfer/differences.ts";
-import { KeyLink } from "../transfer/key-link.ts";
-import { Rounds } from "../transfer/rounds.ts";
+import { differences } from "./sources/differences.ts";
+import { KeyLink } from "./sources/key-link.ts";
+import { Rounds } from "./sources/rounds.ts";
 import { isPipe } from "./input-file.ts";
 import { openRecords } from "./input-records.ts";
 import type { ImportOptions } from "./options.ts";

@@ -1,8 +1,8 @@
 /** `doctor`: prints the checks of overview/diagnosis.ts for a running cluster. It changes nothing. */
 import { styleText } from "node:util";
 import type { Target } from "../../client/target.ts";
-import { showCount } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import { showCount } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { type CheckResult, diagnose, statusOf } from "../../overview/diagnosis.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
 import { askJson, withReports } from "./nodes.ts";

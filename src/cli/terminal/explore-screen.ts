@@ -1,10 +1,10 @@
 /** The screen of `explore`: a stack of places, from the list of buckets over levels of prefixes to one value. It only reads. */
 import { bytes } from "../../client/codec.ts";
 import type { Database, Versioned } from "../../client/database.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
-import { showBytes, showCount, showMs } from "../../core/quantities.ts";
-import { showKey, showValue, typedKey } from "../../core/shown-bytes.ts";
-import { escapeInvisible, visibleText } from "../../core/visible-text.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
+import { showKey, showValue, typedKey } from "../../core/text/shown-bytes.ts";
+import { escapeInvisible, visibleText } from "../../core/text/visible-text.ts";
 import { type KeyGroup, parentOf, type Survey, surveyKeys } from "./key-space.ts";
 import { type Line, List, moved, type Screen, type Size } from "./screen.ts";
 

@@ -2,7 +2,7 @@
 import { bytes } from "../../client/codec.ts";
 import type { Bucket, Database } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
-import { showKey, textIn, typedKey } from "../../core/shown-bytes.ts";
+import { showKey, textIn, typedKey } from "../../core/text/shown-bytes.ts";
 import { describeValue, ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
 import { connectTo } from "./nodes.ts";

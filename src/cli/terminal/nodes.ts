@@ -1,11 +1,11 @@
 /** The connections of `top`, `doctor` and `explore` to their targets. */
 import { connect } from "../../client/connect.ts";
 import type { Database } from "../../client/database.ts";
-import { replyText } from "../../client/reply.ts";
-import type { RespClient } from "../../client/resp-client.ts";
+import { replyText } from "../resp/reply.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { answer, withClient } from "../cluster-admin.ts";
+import { answer, withClient } from "../cluster/cluster-admin.ts";
 
 /** After this time without an answer, the next question goes to the next target. */
 const REPLY_TIMEOUT_MS = 10_000;

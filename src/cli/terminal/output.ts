@@ -1,5 +1,5 @@
 /** The output of `top`, `explore` and `doctor` for pipes and programs. */
-import { visibleJson } from "../../core/visible-text.ts";
+import { visibleJson } from "../../core/text/visible-text.ts";
 import type { List } from "./screen.ts";
 
 export function isTerminal(): boolean {

@@ -1,7 +1,7 @@
 /** The columns of the lists of `top`, the most important first. */
-import type { HotKey } from "../../core/key-use-report.ts";
-import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import type { HotKey } from "../../core/reports/key-use-report.ts";
+import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import type { NamedLoad, NodeRow } from "../../overview/overview.ts";
 import type { ReplicaRow, ShardRow } from "../../overview/shard-rows.ts";
 import { type Column, List } from "./screen.ts";

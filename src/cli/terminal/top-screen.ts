@@ -1,7 +1,7 @@
 /** The screen of `top`: a summary, and one of four lists. A node or a shard opens into its replicas, a bucket into its hottest keys. */
-import type { KeyUseReport } from "../../core/key-use-report.ts";
-import { showCount, showMs, showRate } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
+import { showCount, showMs, showRate } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { isSilent, type Overview } from "../../overview/overview.ts";
 import type { Line, Screen, Size } from "./screen.ts";
 import { hotKeyList, loadList, nodeList, replicaList, shardList } from "./top-lists.ts";

@@ -1,8 +1,8 @@
 /** `top`: asks one node for the figures of all, at an interval. A screen on a terminal; otherwise text or JSON lines. */
-import type { RespClient } from "../../client/resp-client.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { KeyUseReport } from "../../core/key-use-report.ts";
+import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { overviewOf } from "../../overview/overview.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
 import { askJson, withReports } from "./nodes.ts";

@@ -5,10 +5,10 @@ import { parseTargets } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
 import { RealClock } from "../../env/real-clock.ts";
-import { RealNetwork } from "../../env/real-network.ts";
+import { RealNetwork } from "../../env/network/real-network.ts";
 import { type NodeSettings, type SettingName, settingDocs } from "../../node/config.ts";
-import { filling, Load, type LoadOptions } from "../bench-load.ts";
-import { newCounts } from "../bench.ts";
+import { filling, Load, type LoadOptions } from "../bench/bench-load.ts";
+import { newCounts } from "../bench/bench.ts";
 import { ownProcess } from "../own-command.ts";
 import type { Sample } from "./verdict.ts";
 

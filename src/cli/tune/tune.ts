@@ -5,7 +5,7 @@
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
-import { RealDisk } from "../../env/real-disk.ts";
+import { RealDisk } from "../../env/disk/real-disk.ts";
 import { type NodeSettings, settingDocs, settingsForShards } from "../../node/config.ts";
 import { withStoredShape } from "../../node/stored-shape.ts";
 import { settingsOf } from "../node-settings.ts";

@@ -1,7 +1,7 @@
 /** Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end soon. */
 import type { PastPoint } from "../../wire/binary-messages.ts";
 import { TypedBucket } from "../bucket.ts";
-import type { Call, Caller, ReplyOf } from "../caller.ts";
+import type { Call, Caller, ReplyOf } from "../transport/caller.ts";
 import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";
 import { EnvelopeError, HistoryGoneError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";

@@ -1,11 +1,11 @@
 /** The requests that read one bucket at one moment. */
 import type { KeyOperation, OperationReply, PastPoint, ScanReplyEntry } from "../../wire/binary-messages.ts";
-import { type Call, type Caller, expected, type ReplyOf } from "../caller.ts";
+import { type Call, type Caller, expected, type ReplyOf } from "../transport/caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
-import { errorFrom } from "../retry-policy.ts";
+import { errorFrom } from "../transport/retry-policy.ts";
 import { scanPages, wireScan } from "../scan.ts";
 
 export class PastCalls extends KeyCalls {

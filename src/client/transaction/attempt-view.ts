@@ -2,7 +2,7 @@
 import type { KeyOperation, OperationReply, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
-import { type Caller, expected, type ReplyOf } from "../caller.ts";
+import { type Caller, expected, type ReplyOf } from "../transport/caller.ts";
 import { checkedText } from "../codec.ts";
 import { locatedConflict } from "../conflicts.ts";
 import type {
@@ -19,7 +19,7 @@ import { InvalidArgumentError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
 import { checkedList, copiedKey } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
-import { errorFrom } from "../retry-policy.ts";
+import { errorFrom } from "../transport/retry-policy.ts";
 import { restOfScan, wireScan } from "../scan.ts";
 import { Values } from "../values.ts";
 import type { Attempt } from "./attempt.ts";

@@ -6,11 +6,11 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { BinaryReply, KeyOperation, OperationReply, TransactionRequest } from "../../wire/binary-messages.ts";
 import { STEP_OPERATIONS_MAX } from "../../wire/transaction-request-format.ts";
-import { expected, type ReplyOf } from "../caller.ts";
-import type { Channel, ReplySink } from "../channel.ts";
+import { expected, type ReplyOf } from "../transport/caller.ts";
+import type { Channel, ReplySink } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
 import { bytesOf } from "../key-calls.ts";
-import { errorFrom, type Outcome } from "../retry-policy.ts";
+import { errorFrom, type Outcome } from "../transport/retry-policy.ts";
 
 /** Operations share a request up to this size, which every node accepts. */
 const STEP_BYTES_MAX = 64 * 1024;

@@ -3,11 +3,11 @@
  * is lost, the client asks any node to settle its session and sequence: the commit has then happened, or never will.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { type Call, type Caller, expected } from "../caller.ts";
+import { type Call, type Caller, expected } from "../transport/caller.ts";
 import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
-import type { Patience } from "../patience.ts";
-import { errorFrom, impatienceError, lostError } from "../retry-policy.ts";
-import type { Grant } from "../sessions.ts";
+import type { Patience } from "../transport/patience.ts";
+import { errorFrom, impatienceError, lostError } from "../transport/retry-policy.ts";
+import type { Grant } from "../transport/sessions.ts";
 import { type Attempt, nodeLost } from "./attempt.ts";
 
 /** Null if it is committed. Otherwise nothing was done, unless `retry` of the error is "unknown". */

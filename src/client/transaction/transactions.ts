@@ -1,13 +1,13 @@
 /** Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is time. */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
-import { Admission } from "../admission.ts";
-import type { Caller } from "../caller.ts";
-import type { Channel } from "../channel.ts";
+import { Admission } from "../transport/admission.ts";
+import type { Caller } from "../transport/caller.ts";
+import type { Channel } from "../transport/channel.ts";
 import type { CallOptions, Transaction } from "../database.ts";
 import { CancelledError, DeadlineExceededError, InvalidArgumentError, ShuttingDownError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
-import type { Patience } from "../patience.ts";
+import type { Patience } from "../transport/patience.ts";
 import { Attempt } from "./attempt.ts";
 import { AttemptView } from "./attempt-view.ts";
 import { commit } from "./commit.ts";

@@ -1,5 +1,5 @@
 /** The body of the peer frame `changes`: a stream of notices about one shard, or a published message. */
-import { blob, flag, record, rest, u32, u64, type ValueOf, variants, words } from "../../core/message-fields.ts";
+import { blob, flag, record, rest, u32, u64, type ValueOf, variants, words } from "../../core/bytes/message-fields.ts";
 import { INTEREST } from "../../record/notice-format.ts";
 
 /** `bucket` is the one that the publisher had selected. It decides who may receive the message. */

@@ -4,10 +4,10 @@
  */
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import type { ShardGroup } from "../shard-group.ts";
-import type { Answer } from "../shard-questions.ts";
-import { NO_BYTES, Write } from "../write.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { Answer } from "../link/shard-questions.ts";
+import { NO_BYTES, Write } from "../api/write.ts";
 
 /** Between two rounds while there is more to do. */
 const PAUSE_MS = 2;

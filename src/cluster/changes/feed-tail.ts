@@ -4,14 +4,14 @@
  * not read the feed a thousand times. Main thread only.
  */
 import type { FeedRequest } from "../../bridge/shard-protocol.ts";
-import { ByteReader } from "../../core/byte-reader.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type Prefixed, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
 import { FEED_PAGE, type FeedPage, type NumberedChange } from "../../record/feed-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Dispatcher } from "../dispatcher.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
 import { EMPTIED } from "./token-format.ts";
 
 const READS_MAX = 4;

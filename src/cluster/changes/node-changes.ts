@@ -8,13 +8,13 @@
  * Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
-import { ByteReader } from "../../core/byte-reader.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { type Interest, Want } from "../../record/notice-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { BucketRef, Changes } from "../coordinator.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import { Feature } from "../features.ts";
+import type { BucketRef, Changes } from "../api/coordinator.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { CHANGES_FRAME, type ChangesFrame, type Publication } from "./changes-frame-format.ts";
 import { ExpirySweep } from "./expiry-sweep.ts";

@@ -2,11 +2,11 @@
  * The leader's end of the notices of one shard: asks the shard for what the listening nodes want, and sends them every batch.
  * Nothing is sent again. A listener detects a loss by the numbers of its stream (notice-streams.ts). Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type Interest, isEmptyInterest, joinedInterest } from "../../record/notice-format.ts";
-import type { ShardGroup } from "../shard-group.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
 import type { ChangesFrame } from "./changes-frame-format.ts";
 
 interface Listener {

@@ -6,8 +6,8 @@
  * `origin` is a checksum of the cluster's id and the bucket's name. `epochs` is one of the moments at which the feed began in each
  * shard, so it also tells apart two clusters with equal names.
  */
-import { utf8 } from "../../core/bytes.ts";
-import { crc32 } from "../../core/crc32.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { crc32 } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
 

@@ -7,8 +7,8 @@
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
-import type { ClusterTime } from "../cluster-time.ts";
-import { expiryBy } from "../own-times.ts";
+import type { ClusterTime } from "../peers/cluster-time.ts";
+import { expiryBy } from "../routing/own-times.ts";
 import type { FeedRead, FeedTail } from "./feed-tail.ts";
 import { tokenField } from "./token-format.ts";
 import type { RunningWatch, WatchedChange, WatchQuery, WatchSink } from "./watching.ts";

@@ -2,9 +2,9 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
-import type { BucketRef, Waiter } from "../coordinator.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import { Feature } from "../features.ts";
+import type { BucketRef, Waiter } from "../api/coordinator.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { FeedTail, feedPageOf, HEAD_QUERY, SWITCHED_OFF } from "./feed-tail.ts";
 import type { NoticeListener, NoticeStreams } from "./notice-streams.ts";

@@ -28,12 +28,12 @@ import {
   lockAnswerIn,
   Manner,
   Wanted,
-} from "../../record/commit-format.ts";
+} from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
-import { keptForm, NOT_KEPT_TEXT } from "../../record/session-format.ts";
-import { CallType } from "../call-type.ts";
-import type { RoutingParts } from "../dispatcher.ts";
-import type { ConnectionOrdering } from "../operation.ts";
+import { keptForm, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
+import { CallType } from "../api/call-type.ts";
+import type { RoutingParts } from "../routing/dispatcher.ts";
+import type { ConnectionOrdering } from "../api/operation.ts";
 import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
 import {

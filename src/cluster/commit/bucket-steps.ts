@@ -3,9 +3,9 @@
  * buckets keeps all other writers out. The work reads without further locks, and its transaction is then locked,
  * checked and committed in the same attempt. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
-import { Manner } from "../../record/commit-format.ts";
+import { Manner } from "../../record/system/commit-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { commitPlan, NO_BUCKET, planOf } from "./job-steps.ts";

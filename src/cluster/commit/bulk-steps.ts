@@ -4,12 +4,12 @@
  * position and a result for each key, and other clients get their turns in between. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { Manner } from "../../record/commit-format.ts";
+import { Manner } from "../../record/system/commit-format.ts";
 import { integerResult, NIL, type Result } from "../../record/result.ts";
-import type { BucketRef } from "../coordinator.ts";
-import { ABANDONED } from "../operation.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+import { ABANDONED } from "../api/operation.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type Bulk, transactionJob } from "./job.ts";
 import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";

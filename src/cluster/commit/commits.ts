@@ -3,14 +3,14 @@
  * attempt asks for all locks at once and never waits. Later ones wait for their locks in the order of the shards. So there is
  * neither deadlock nor starvation, and a client never sees a conflict of locks. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes.ts";
-import type { AttemptId } from "../../record/commit-format.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import type { AttemptId } from "../../record/system/commit-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
-import type { BucketRef } from "../coordinator.ts";
-import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
-import { Feature } from "../features.ts";
-import { ABANDONED, type ConnectionOrdering } from "../operation.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
+import { Feature } from "../api/features.ts";
+import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
 import { runBucketWork } from "./bucket-steps.ts";
 import { runBulk } from "./bulk-steps.ts";

@@ -1,11 +1,11 @@
 /** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
 import { assert } from "../../core/assert.ts";
-import { bytesOfString, byteString } from "../../core/bytes.ts";
+import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
 import { Workspace } from "../../keys/workspace.ts";
-import { Wanted } from "../../record/commit-format.ts";
+import { Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
-import { expiryBy } from "../own-times.ts";
+import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import type { CommitJob } from "./job.ts";
 import { type Part, partBytes, Plan } from "./plan.ts";

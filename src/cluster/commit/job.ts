@@ -1,9 +1,9 @@
 /** What a two-phase commit is to do: the keys that it needs, and the function that computes its writes. Main thread only. */
-import { slabCopy } from "../../core/slab-bytes.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { answersValue, CommandType, rangeOf } from "../../record/command-format.ts";
-import { type LockedKey, Wanted } from "../../record/commit-format.ts";
+import { type LockedKey, Wanted } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import {
   type Condition,
@@ -12,8 +12,8 @@ import {
   transactionKeys,
   type TransactionOperation,
 } from "../../record/transaction-format.ts";
-import { WriteGrowth } from "../write-growth.ts";
-import type { WriteOptions } from "../write.ts";
+import { WriteGrowth } from "../writes/write-growth.ts";
+import type { WriteOptions } from "../api/write.ts";
 
 /** One use of a key. The bucket is a name. */
 export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };

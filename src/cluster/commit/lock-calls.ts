@@ -2,7 +2,7 @@
  * The leader calls about locks. A *hold* is a shared lock in the leader's memory, for a transaction that only reads. It is lost
  * with the leadership, and its release tells whether it has lasted.
  *
- *   hold        body: a lock (record/commit-format.ts). Result: a LockAnswer with a time at which the hold stood.
+ *   hold        body: a lock (record/system/commit-format.ts). Result: a LockAnswer with a time at which the hold stood.
  *               Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one. Otherwise
  *               a sole part ends by itself
  *   release     body: the lock without keys. Result: an integer if the hold has lasted, else nil or an error
@@ -11,20 +11,27 @@
  * Main thread only.
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { firstStampAt } from "../../core/stamp-order.ts";
-import { commitKey, decodeLock, type Lock, lockAnswerResult, Manner, Wanted } from "../../record/commit-format.ts";
+import {
+  commitKey,
+  decodeLock,
+  type Lock,
+  lockAnswerResult,
+  Manner,
+  Wanted,
+} from "../../record/system/commit-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
-import { CallType } from "../call-type.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import { FENCED } from "../fence-set.ts";
-import type { GroupState } from "../group-state.ts";
-import type { ArrivedCall, LeaderCalls } from "../leader-calls.ts";
-import type { Claim } from "./claims.ts";
-import { decodeLockReports, encodeLockReports, type LockReport } from "./lock-report-format.ts";
-import type { HeldLock } from "./lock-table.ts";
+import { CallType } from "../api/call-type.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import { FENCED } from "../catalog/fence-set.ts";
+import type { GroupState } from "../group/group-state.ts";
+import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
+import type { Claim } from "../locks/claims.ts";
+import { decodeLockReports, encodeLockReports, type LockReport } from "../locks/lock-report-format.ts";
+import type { HeldLock } from "../locks/commit-locks.ts";
 import { ReadResults, TOO_MUCH_READ } from "./read-results.ts";
-import { isFenced } from "./step-admission.ts";
+import { isFenced } from "../group/step-admission.ts";
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 /** Of each shard, so many locks and so many parked operations are reported, with so many keys each. */

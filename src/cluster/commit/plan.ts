@@ -2,12 +2,12 @@
  * Cuts the keys of a transaction into parts. A part lies in one shard, and is small enough for one command and for any memtable.
  * Most transactions have one part in each of their shards. Main thread only.
  */
-import { byteString } from "../../core/bytes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/commit-format.ts";
+import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { BucketRef } from "../coordinator.ts";
-import type { RoutingParts } from "../dispatcher.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+import type { RoutingParts } from "../routing/dispatcher.ts";
 import type { CommitJob, KeyUse } from "./job.ts";
 
 const PART_KEYS_MAX = 1024;

@@ -1,8 +1,8 @@
 /** Collects the results of several reads, whose tags are their positions, and copies their values. Main thread only. */
-import { slabCopy } from "../../core/slab-bytes.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { copyOf } from "../../record/command-format.ts";
 import { errorResult, type Result, ValueInPlace } from "../../record/result.ts";
-import type { Waiter } from "../coordinator.ts";
+import type { Waiter } from "../api/coordinator.ts";
 
 /** Limit of the values that one command reads at one moment. */
 export const BULK_READ_BYTES_MAX = 256 * 1024 * 1024;

@@ -9,11 +9,11 @@
  * Main thread only.
  */
 import { CommandType } from "../../record/command-format.ts";
-import { decodeDecision, encodeReference } from "../../record/commit-format.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import type { Features } from "../features.ts";
-import type { GroupState } from "../group-state.ts";
-import type { Aging, HeldLock, KeptDecision } from "./lock-table.ts";
+import { decodeDecision, encodeReference } from "../../record/system/commit-format.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import type { Features } from "../api/features.ts";
+import type { GroupState } from "../group/group-state.ts";
+import type { Aging, HeldLock, KeptDecision } from "../locks/commit-locks.ts";
 import { abortOf, deliver, finishesOf, resolve, runSteps, type Steps, stepCommand } from "./steps.ts";
 
 /** A decision is repeated after this time: a finish never does harm. */

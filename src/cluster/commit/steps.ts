@@ -11,13 +11,13 @@ import {
   encodeFinish,
   encodeReference,
   MODIFIER_AT_LOCKS,
-} from "../../record/commit-format.ts";
+} from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { BucketRef } from "../coordinator.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import { Feature, type Features } from "../features.ts";
-import type { ConnectionOrdering, Work } from "../operation.ts";
-import { Write } from "../write.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import { Feature, type Features } from "../api/features.ts";
+import type { ConnectionOrdering, Work } from "../api/operation.ts";
+import { Write } from "../api/write.ts";
 import { ReadResults } from "./read-results.ts";
 
 export interface ShardWork {

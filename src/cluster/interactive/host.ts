@@ -1,10 +1,10 @@
 /** What the parts of an interactive transaction share: their node, their errors, and a way to wait for it. Main thread only. */
-import { byteString } from "../../core/bytes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Result } from "../../record/result.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { Coordinator, Waiter } from "../coordinator.ts";
-import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
+import type { Coordinator, Waiter } from "../api/coordinator.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 
 export interface Host {
   readonly node: RoutingParts;

@@ -1,5 +1,5 @@
 /**
- * The bodies of the leader calls about the locks of interactive transactions, encoded by core/message-fields.ts.
+ * The bodies of the leader calls about the locks of interactive transactions, encoded by core/bytes/message-fields.ts.
  *
  *   lockKeys       LOCK_CALL   ok: granted; nil: still waiting, ask again; DEADLOCK
  *   renewKeys      the owner's id as UTF-8   ok
@@ -8,11 +8,11 @@
  *
  * Any thread.
  */
-import { ByteReader } from "../../core/byte-reader.ts";
-import { ByteWriter } from "../../core/byte-writer.ts";
-import { byteString } from "../../core/bytes.ts";
-import { type Field, flag, list, nullable, record, u32, u64, words } from "../../core/message-fields.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
+import { type Field, flag, list, nullable, record, u32, u64, words } from "../../core/bytes/message-fields.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 
 /** A leader frees the locks of a transaction whose node has been silent for this long. */
 export const LEASE_MS = 3_000;

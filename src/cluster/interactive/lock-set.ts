@@ -2,15 +2,15 @@
  * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases and frees
  * them. Main thread only.
  */
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
-import { CallType } from "../call-type.ts";
+import { CallType } from "../api/call-type.ts";
 import type { Steps } from "../commit/steps.ts";
 import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
 import { encodeBody, LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
-import type { LockOwner } from "./lock-table.ts";
+import type { LockOwner } from "./wait-die-table.ts";
 
 const KEYS_OF_CALL_MAX = 1024;
 /** Calls that may be answered at once before other clients get a turn. */

@@ -1,17 +1,17 @@
 /** A node's part in interactive transactions: begins those of its clients, and serves the locks of its shards. Main thread only. */
-import { EMPTY_BYTES, text } from "../../core/bytes.ts";
+import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
-import { NOT_KEPT_TEXT } from "../../record/session-format.ts";
+import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
-import { CallType } from "../call-type.ts";
-import type { LockReport } from "../commit/lock-report-format.ts";
+import { CallType } from "../api/call-type.ts";
+import type { LockReport } from "../locks/lock-report-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
-import { Feature } from "../features.ts";
-import type { ArrivedCall, LeaderCalls } from "../leader-calls.ts";
-import { NO_BYTES, Write } from "../write.ts";
+import { Feature } from "../api/features.ts";
+import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
+import { NO_BYTES, Write } from "../api/write.ts";
 import { awaited, type Host, throwIfError } from "./host.ts";
 import type {
   Done,
@@ -25,7 +25,7 @@ import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { ShardLocks } from "./shard-locks.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
-import type { LockOwner } from "./lock-table.ts";
+import type { LockOwner } from "./wait-die-table.ts";
 
 /** In the empty bucket it always ends with CONFLICT. */
 const FAILING = rangeOf(encodeTransaction({ conditions: [{ kind: "present", key: EMPTY_BYTES }], operations: [] }));

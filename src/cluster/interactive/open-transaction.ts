@@ -3,7 +3,7 @@
  * workspace over the versions that it has read; no shard sees its writes before the commit. The commit is one transaction of plain
  * writes with all reads as conditions, so it takes effect at an instant at which they are still true. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
@@ -11,13 +11,13 @@ import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
-import type { Ordering } from "../coordinator.ts";
-import { Feature } from "../features.ts";
+import type { Ordering } from "../api/coordinator.ts";
+import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
 import type { Done, InteractiveTransaction, PageWish, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
-import type { LockOwner } from "./lock-table.ts";
+import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
 import { conflict, ReadSet } from "./read-set.ts";
 

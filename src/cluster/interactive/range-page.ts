@@ -1,9 +1,9 @@
 /** One page of a scan inside a transaction: the entries of all shards at its moment, under its own writes. Main thread only. */
-import { compareBytes } from "../../core/bytes.ts";
+import { compareBytes } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import type { EntriesResult, ScanEntry } from "../../record/result.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { BucketRef } from "../coordinator.ts";
+import type { BucketRef } from "../api/coordinator.ts";
 import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
 import type { PageWish } from "./interactive.ts";

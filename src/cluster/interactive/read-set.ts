@@ -5,13 +5,13 @@
  * present and then checks all of them together, which writes nothing. With more reads or a scan it takes a moment, checks the earlier
  * reads against that once, and reads there from then on. Main thread only.
  */
-import { equalBytes } from "../../core/bytes.ts";
+import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { Ordering, Waiter } from "../coordinator.ts";
+import type { Ordering, Waiter } from "../api/coordinator.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
 import { askAll, awaited, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";

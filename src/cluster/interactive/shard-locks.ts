@@ -2,18 +2,18 @@
  * The leader's side of the locks of interactive transactions in one shard. They are in memory only, and end with the leadership or
  * with their lease. They give progress under contention; safety comes from the conditions of the commit.
  *
- * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only (commit/lock-gate.ts).
+ * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only (cluster/locks/lock-gate.ts).
  * Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import type { Delay } from "../commit/lock-gate.ts";
-import type { ShardGroup } from "../shard-group.ts";
+import type { Delay } from "../locks/lock-gate.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
 import { decodeBody, encodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
-import { type LockOutcome, LockTable } from "./lock-table.ts";
+import { type LockOutcome, LockTable } from "./wait-die-table.ts";
 
 /** Held and requested locks of one shard: about 100 MB. */
 const LOCKS_MAX = 200_000;

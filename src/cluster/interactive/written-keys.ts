@@ -2,7 +2,7 @@
  * The keys that a transaction has written in one bucket, in order. A page of a scan costs a search, not a sort.
  * Main thread only.
  */
-import { compareBytes } from "../../core/bytes.ts";
+import { compareBytes } from "../../core/bytes/bytes.ts";
 
 export class WrittenKeys {
   readonly #sorted: Uint8Array[] = [];

@@ -3,9 +3,9 @@
  * are candidates for the hottest. A candidate is counted exactly from then on, so reported counts are never too high.
  * Main thread only.
  */
-import type { HotKey, KeyUseReport } from "../../core/key-use-report.ts";
-import { murmur3 } from "../../core/murmur3.ts";
-import { showKey } from "../../core/shown-bytes.ts";
+import type { HotKey, KeyUseReport } from "../../core/reports/key-use-report.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { showKey } from "../../core/text/shown-bytes.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import { DistinctKeys, Frequencies } from "./sketches.ts";
 

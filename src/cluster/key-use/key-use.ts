@@ -3,11 +3,11 @@
  * only for buckets about which a report was requested lately. Otherwise an operation costs one test of `isOn`, and the sketches
  * are not even loaded. A report covers the present period and the one before it. Main thread only.
  */
-import type { KeyUseReport } from "../../core/key-use-report.ts";
+import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import type { NodeQuestions } from "../node-questions.ts";
+import type { NodeQuestions } from "../peers/node-questions.ts";
 import type { KeyTally, TallySummary } from "./key-tally.ts";
 
 const TOPIC = "keyUse";

@@ -2,12 +2,12 @@
  * Asks the barriers of all nodes that lead shards, one round at a time. The questions have frames of their own, because forwarded
  * operations queue up behind a pause. Main thread only.
  */
-import { ByteReader } from "../../core/byte-reader.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { PeerTransport } from "../peer-transport.ts";
+import type { PeerTransport } from "../peers/peer-transport.ts";
 import { MOMENT_ASK, MOMENT_GIVEN, type MomentAsk } from "./barrier-format.ts";
 import { Barrier, type BarrierParts, LEADER_MISSING } from "./barrier.ts";
 import type { Failure } from "./moments.ts";

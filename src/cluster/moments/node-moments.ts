@@ -2,15 +2,15 @@
 import { ownedSession } from "../../core/session-owner.ts";
 import { firstStampAt, stampNumber, stampOf } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { decodeWhole, encodeWhole } from "../../core/whole-message.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
 import type { Timer } from "../../env/clock.ts";
-import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/pin-format.ts";
+import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { CallType } from "../call-type.ts";
-import { type Dispatcher, PAGE_BYTES_MAX } from "../dispatcher.ts";
-import { Feature } from "../features.ts";
+import { CallType } from "../api/call-type.ts";
+import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
+import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
-import { waiterBy } from "../own-times.ts";
+import { waiterBy } from "../routing/own-times.ts";
 import type {
   Done,
   Failure,

@@ -14,11 +14,11 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, laterStamp, stampMs, stampOf } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { bucketKey, type BucketPlace, placeOf } from "../catalog.ts";
-import type { Dispatcher, RoutingParts } from "../dispatcher.ts";
-import { Feature } from "../features.ts";
-import { ConnectionOrdering } from "../operation.ts";
-import { SharedRun } from "../shared-run.ts";
+import { bucketKey, type BucketPlace, placeOf } from "../catalog/catalog.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
+import { Feature } from "../api/features.ts";
+import { ConnectionOrdering } from "../api/operation.ts";
+import { SharedRun } from "../catalog/shared-run.ts";
 import type { Done, PastGuard } from "./moments.ts";
 import { renewCommand } from "./pin-commands.ts";
 

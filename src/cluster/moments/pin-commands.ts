@@ -1,11 +1,11 @@
 /** The commands about pins, and one result for those of several shards. Main thread only. */
-import { encodeWhole } from "../../core/whole-message.ts";
+import { encodeWhole } from "../../core/bytes/whole-message.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../record/durability.ts";
-import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/pin-format.ts";
+import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/system/pin-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Dispatcher } from "../dispatcher.ts";
-import { NO_BYTES, Write } from "../write.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import { NO_BYTES, Write } from "../api/write.ts";
 import type { Done } from "./moments.ts";
 
 export function pinCommand(moment: PinMoment, mustSync = false): Write {

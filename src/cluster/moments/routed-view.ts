@@ -2,9 +2,9 @@
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { isAbove } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { decodeWhole } from "../../core/whole-message.ts";
+import { decodeWhole } from "../../core/bytes/whole-message.ts";
 import { errorResult, integerResult, OK } from "../../record/result.ts";
-import { waiterBy } from "../own-times.ts";
+import { waiterBy } from "../routing/own-times.ts";
 import type { Done, NamedBucket, PastRange, PastScan, PastView, PastWaiter } from "./moments.ts";
 import type { Target } from "./past-routes.ts";
 import { worstOf } from "./pin-commands.ts";

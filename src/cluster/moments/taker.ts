@@ -13,9 +13,9 @@
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, stampOf } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
-import { type Holder, isExempt } from "../../record/pin-format.ts";
+import { type Holder, isExempt } from "../../record/system/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import type { Dispatcher } from "../dispatcher.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
 import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
@@ -26,7 +26,7 @@ import { logEverywhere, renewCommand } from "./pin-commands.ts";
 const PAUSE_MS = 50;
 const PAUSE_TRIPS = 4;
 const RETRY_MS = 20;
-/** Holders of one moment. The smallest memtable must have room for so many durable pins (shard/past/apply-pins.ts). */
+/** Holders of one moment. The smallest memtable must have room for so many durable pins (shard/apply/apply-pins.ts). */
 const HOLDERS_MAX = 256;
 const WAITING_MAX = 65_536;
 

@@ -1,7 +1,7 @@
 /** The runs of `backup` and `restore` that have reported to this cluster. */
 import type { VNode } from "preact";
-import type { BackupRun } from "../../core/backup-run.ts";
-import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/quantities.ts";
+import type { BackupRun } from "../../core/reports/backup-run.ts";
+import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/text/quantities.ts";
 import type { PageProps } from "../address.ts";
 import { get } from "../api.ts";
 import { POLL_MS } from "../live.ts";

@@ -1,9 +1,9 @@
 /** Buckets and their settings. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { parseByteSize } from "../../core/byte-size.ts";
-import { showBytes, showCount, showMs, showRate } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import { parseByteSize } from "../../core/text/byte-size.ts";
+import { showBytes, showCount, showMs, showRate } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { link } from "../address.ts";
 import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
 import { Button, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";

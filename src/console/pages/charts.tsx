@@ -1,7 +1,7 @@
 /** Live charts of the whole cluster and of each node, and the load by command and bucket. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { showBytes, showMs, showPercent, showRate } from "../../core/quantities.ts";
+import { showBytes, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
 import type { NamedLoad } from "../../overview/overview.ts";
 import type { PageProps } from "../address.ts";
 import { Chart } from "../parts/chart.tsx";

@@ -1,7 +1,7 @@
 /** The first page: load, nodes, shards, and the findings of `doctor`. Findings come and go, so they are last. */
 import type { VNode } from "preact";
-import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { diagnose } from "../../overview/diagnosis.ts";
 import { sumOf } from "../../overview/latencies.ts";
 import { isSilent, type NodeRow } from "../../overview/overview.ts";

@@ -1,8 +1,8 @@
 /** The hottest keys of a bucket, and how many different keys are in use. The nodes count while this page asks. */
 import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
-import type { HotKey, KeyUseReport } from "../../core/key-use-report.ts";
-import { showCount, showMs, showPercent, showRate } from "../../core/quantities.ts";
+import type { HotKey, KeyUseReport } from "../../core/reports/key-use-report.ts";
+import { showCount, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { bucketPath, get, listBuckets } from "../api.ts";
 import { POLL_MS } from "../live.ts";

@@ -1,8 +1,8 @@
 /** Slow operations and events of all nodes. New entries wait behind a button, so that the list does not move while it is read. */
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type ClusterReport, type NodeEvent, type SlowOperation, STAGES } from "../../core/node-figures.ts";
-import { showCount, showMs } from "../../core/quantities.ts";
+import { type ClusterReport, type NodeEvent, type SlowOperation, STAGES } from "../../core/reports/node-figures.ts";
+import { showCount, showMs } from "../../core/text/quantities.ts";
 import { link } from "../address.ts";
 import { get } from "../api.ts";
 import { Button, Search } from "../parts/forms.tsx";

@@ -1,7 +1,7 @@
 /** One key in the browser: value, expiry and history. An edit or deletion applies only to the version that is shown. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { showBytes, showCount, showMs } from "../../core/quantities.ts";
+import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { link } from "../address.ts";
 import { get, send } from "../api.ts";
 import { bytesOf, changeKey, type KeyPlace, keyPath, readKey, type StoredValue } from "../key-api.ts";

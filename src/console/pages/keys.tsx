@@ -1,8 +1,8 @@
 /** The key browser: the keys of a bucket by prefix, page by page, beside the chosen key. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { showCount, showMs } from "../../core/quantities.ts";
-import { showKey, typedKey } from "../../core/shown-bytes.ts";
+import { showCount, showMs } from "../../core/text/quantities.ts";
+import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets } from "../api.ts";
 import { changeKey, listKeys } from "../key-api.ts";

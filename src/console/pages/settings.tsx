@@ -1,9 +1,9 @@
 /** The settings of the node that serves the console. Those that need no restart can be changed. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { SettingState } from "../../core/node-figures.ts";
-import { showBytes, showMs, UNKNOWN } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import type { SettingState } from "../../core/reports/node-figures.ts";
+import { showBytes, showMs, UNKNOWN } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { get, send } from "../api.ts";
 import { Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
 import { Badge, Card, Name, whenLoaded } from "../parts/layout.tsx";

@@ -1,8 +1,8 @@
 /** One shard: its replicas, and on one of them the way of a write through rings, log, memtable and the levels of tables. */
 import type { VNode } from "preact";
 import { useMemo, useRef } from "preact/hooks";
-import type { RingFigures, ShardFigures, StorageFigure } from "../../core/node-figures.ts";
-import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/quantities.ts";
+import type { RingFigures, ShardFigures, StorageFigure } from "../../core/reports/node-figures.ts";
+import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/text/quantities.ts";
 import { perSecond, quantileMs } from "../../overview/latencies.ts";
 import { intervalOf, rateIn } from "../../overview/overview.ts";
 import { figuresOf, type ReplicaRow } from "../../overview/shard-rows.ts";

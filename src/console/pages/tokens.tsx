@@ -1,7 +1,7 @@
 /** Issues and revokes tokens. The cluster stores only its signing keys and the revocations, so there is no list of tokens. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { showCount } from "../../core/quantities.ts";
+import { showCount } from "../../core/text/quantities.ts";
 import { get, send, textOfAnswer } from "../api.ts";
 import { Check, Choice, DialogButton, Field, millisecondsOf, textOf } from "../parts/forms.tsx";
 import { editedGrants, GrantFields } from "../parts/grants.tsx";

@@ -1,7 +1,7 @@
 /** Users and roles, above the tokens. */
 import type { VNode } from "preact";
-import { showRate, UNKNOWN } from "../../core/quantities.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import { showRate, UNKNOWN } from "../../core/text/quantities.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { type Grant, get, send } from "../api.ts";
 import { Check, DialogButton, Field, numberOf, textOf } from "../parts/forms.tsx";
 import { editedGrants, GrantFields, Grants } from "../parts/grants.tsx";

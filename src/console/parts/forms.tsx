@@ -1,8 +1,8 @@
 /** Buttons, fields, and forms that show their failure. Dialogs are the browser's, which keep and return the focus. */
 import type { ComponentChildren, VNode } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { parseDuration } from "../../core/duration.ts";
-import { visibleText } from "../../core/visible-text.ts";
+import { parseDuration } from "../../core/text/duration.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
 import { Failure, type Parent } from "./layout.tsx";
 
 type Tone = "primary" | "danger" | undefined;

@@ -1,8 +1,8 @@
 /** Shows and edits the grants of a user, a role or a token. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { UNKNOWN } from "../../core/quantities.ts";
-import { showKey } from "../../core/shown-bytes.ts";
+import { UNKNOWN } from "../../core/text/quantities.ts";
+import { showKey } from "../../core/text/shown-bytes.ts";
 import type { Grant } from "../api.ts";
 import { base64Of, bytesOf } from "../key-api.ts";
 import { Button, Check, Field, textOf } from "./forms.tsx";

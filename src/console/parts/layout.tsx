@@ -1,6 +1,6 @@
 /** The small parts from which pages are made. Their sizes do not depend on the figures in them, so updates move nothing. */
 import type { ComponentChildren, VNode } from "preact";
-import { visibleLines, visibleText } from "../../core/visible-text.ts";
+import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import { ApiError } from "../api.ts";
 import type { Loaded } from "../use-loaded.ts";
 

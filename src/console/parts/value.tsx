@@ -1,8 +1,8 @@
 /** Shows and edits one value. Editing changes no byte that the user has not changed. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { JSON_TOKEN, showKey, showValue, textIn, typedKey } from "../../core/shown-bytes.ts";
-import { visibleLines } from "../../core/visible-text.ts";
+import { JSON_TOKEN, showKey, showValue, textIn, typedKey } from "../../core/text/shown-bytes.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
 import { Choice, textOf } from "./forms.tsx";
 
 const FORMATS = {

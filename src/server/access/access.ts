@@ -7,14 +7,14 @@
  * hash to check. A connection keeps its Identity, so that a change of rights, or the end of a user or token, reaches it. No
  * secret is kept or logged. Main thread only.
  */
-import type { AccessAdmin } from "../../cluster/access-admin.ts";
-import type { AccessContent } from "../../cluster/access-catalog.ts";
-import { text } from "../../core/bytes.ts";
-import type { AuditEvent } from "../../core/audit-format.ts";
+import type { AccessAdmin } from "../../cluster/catalog/access-admin.ts";
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import type { AuditEvent } from "../../core/reports/audit-format.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Passwords } from "../../env/passwords.ts";
-import { type Grant, isAccessName, Right, type UserRecord } from "../../record/access-format.ts";
+import { type Grant, isAccessName, Right, type UserRecord } from "../../record/system/access-format.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { type Denial, DenialLog } from "./denial-log.ts";
 import { LoginThrottle } from "./login-throttle.ts";

@@ -7,8 +7,8 @@
  * no word for a bucket, so its pattern and a colon precede the keys, unless it is every bucket. `bucket=` is the first bucket of
  * the user's connections.
  */
-import { visibleText } from "../../core/visible-text.ts";
-import { ALL_RIGHTS, type Grant, Right, type UserRecord } from "../../record/access-format.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
+import { ALL_RIGHTS, type Grant, Right, type UserRecord } from "../../record/system/access-format.ts";
 import { givenRoles } from "./roles.ts";
 
 /** The categories of each right. */

@@ -1,8 +1,8 @@
 /** The grants and settings of an act, for the audit log: parsed, so that no password or token is in it. Main thread only. */
-import type { AuditDetails } from "../../core/audit-format.ts";
-import { isAccessName, type Grant } from "../../record/access-format.ts";
+import type { AuditDetails } from "../../core/reports/audit-format.ts";
+import { isAccessName, type Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command-info.ts";
+import type { CommandInfo } from "../command/command-info.ts";
 import { rightsText } from "./roles.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Records refusals, logins with rights over others, and every act upon the cluster with its result (core/audit-format.ts). Lines
+ * Records refusals, logins with rights over others, and every act upon the cluster with its result (core/reports/audit-format.ts). Lines
  * are written in batches, never by this thread. The head of the chain moves only when a batch is durable.
  *
  * An act is recorded before it is executed, and is not executed if that fails. Refusals are recorded while there is room, at most
@@ -15,7 +15,7 @@ import {
   decodeAuditHead,
   encodeAuditHead,
   encodeAuditLine,
-} from "../../core/audit-format.ts";
+} from "../../core/reports/audit-format.ts";
 import type { AppendFile, FoundLines } from "../../env/append-file.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";

@@ -1,8 +1,8 @@
 /** The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import { byteString, text } from "../../core/bytes.ts";
-import { globPrefix } from "../../core/glob.ts";
-import { Right } from "../../record/access-format.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import { byteString, text } from "../../core/bytes/bytes.ts";
+import { globPrefix } from "../../core/text/glob.ts";
+import { Right } from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { Principal } from "./principal.ts";

@@ -5,14 +5,14 @@
  *
  * Length: its table has a row for each command.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
-import { globPrefix } from "../../core/glob.ts";
-import { Right } from "../../record/access-format.ts";
+import { globPrefix } from "../../core/text/glob.ts";
+import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { ArgumentRange } from "../argument-range.ts";
-import { type CommandInfo, scriptKeys } from "../command-info.ts";
-import { NUMBERED_BUCKETS } from "../commands/kit/bucket-steps.ts";
+import { ArgumentRange } from "../port/argument-range.ts";
+import { type CommandInfo, scriptKeys } from "../command/command-info.ts";
+import { NUMBERED_BUCKETS } from "../admin/bucket-steps.ts";
 import { maySubscribe } from "./channel-rights.ts";
 import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
 import type { Principal } from "./principal.ts";

@@ -3,10 +3,10 @@
  * node it needs none. Changes of rights reach this object, which ends the connection if its user or token is not valid any more.
  * It also writes the connection's lines for the audit log. Main thread only.
  */
-import type { AuditDetails, AuditEvent } from "../../core/audit-format.ts";
+import type { AuditDetails, AuditEvent } from "../../core/reports/audit-format.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Grant } from "../../record/access-format.ts";
-import { tenantOf, userTenant } from "../turn-shares.ts";
+import type { Grant } from "../../record/system/access-format.ts";
+import { tenantOf, userTenant } from "../port/turn-shares.ts";
 import { type Access, hostOf, type Identity, type LoginOutcome } from "./access.ts";
 import { ANYBODY, type Principal } from "./principal.ts";
 import { RecordedAct } from "./recorded-act.ts";

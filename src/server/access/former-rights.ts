@@ -4,10 +4,10 @@
  * old bucket existed: at the snapshot's moment, or by entries of the catalog that are older than the bucket's end.
  * Main thread only.
  */
-import { bucketKey, PENDING_PREFIX, placeOf } from "../../cluster/catalog.ts";
-import { FENCE_PREFIX } from "../../cluster/fence-set.ts";
+import { bucketKey, PENDING_PREFIX, placeOf } from "../../cluster/catalog/catalog.ts";
+import { FENCE_PREFIX } from "../../cluster/catalog/fence-set.ts";
 import type { Done, Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isAbove, stampNumber, stampOf } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
@@ -20,7 +20,7 @@ import {
   ROLE_PREFIX,
   type RoleRecord,
   USER_PREFIX,
-} from "../../record/access-format.ts";
+} from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, OK, type StampedResult } from "../../record/result.ts";
 import type { Access } from "./access.ts";

@@ -6,7 +6,7 @@
  * An operation needs `read` if its answer depends on a value: it returns the value, a part of it, a number made of it, or whether
  * it equals another one. A writer may learn only whether a key existed and how long its value is now.
  */
-import { Right } from "../../record/access-format.ts";
+import { Right } from "../../record/system/access-format.ts";
 
 const { read, write, admin } = Right;
 

@@ -10,7 +10,7 @@
  */
 import type { Logger } from "../../env/environment.ts";
 import type { Passwords } from "../../env/passwords.ts";
-import type { UserRecord } from "../../record/access-format.ts";
+import type { UserRecord } from "../../record/system/access-format.ts";
 import { PasswordQueue } from "./password-queue.ts";
 import { RecentMap } from "./recent-map.ts";
 

@@ -6,9 +6,9 @@
  * a whole (to list, count or empty its keys, to create or drop it) comes only from grants without a prefix. Everything else is
  * denied. Rights of several grants add up. The rights of a token are limited by both its user and its own limits.
  */
-import { utf8 } from "../../core/bytes.ts";
-import { globMatches } from "../../core/glob.ts";
-import { ALL_RIGHTS, type Grant, Right } from "../../record/access-format.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { globMatches } from "../../core/text/glob.ts";
+import { ALL_RIGHTS, type Grant, Right } from "../../record/system/access-format.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 
 export class Principal {

@@ -1,5 +1,5 @@
 /** An act whose line is in the audit log, until its result is recorded too. Main thread only. */
-import type { AuditDetails, AuditEvent } from "../../core/audit-format.ts";
+import type { AuditDetails, AuditEvent } from "../../core/reports/audit-format.ts";
 import type { AuditLog } from "./audit-log.ts";
 
 /** Errors quote arguments, and a misplaced argument may be a password. */

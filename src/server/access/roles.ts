@@ -1,6 +1,6 @@
 /** The built-in roles, and the names of rights. */
-import type { AccessContent } from "../../cluster/access-catalog.ts";
-import { ALL_RIGHTS, type Grant, Right, type RoleRecord, type UserRecord } from "../../record/access-format.ts";
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { ALL_RIGHTS, type Grant, Right, type RoleRecord, type UserRecord } from "../../record/system/access-format.ts";
 
 const EVERY_KEY = { bucket: "*", prefix: new Uint8Array(0) };
 

@@ -3,11 +3,11 @@
  * id of the user. A token contains the version of the catalog with which it was issued, and is revoked if the entry is newer. No
  * clocks are compared. Main thread only.
  */
-import type { AccessAdmin } from "../../cluster/access-admin.ts";
-import type { AccessContent } from "../../cluster/access-catalog.ts";
-import { Feature } from "../../cluster/features.ts";
+import type { AccessAdmin } from "../../cluster/catalog/access-admin.ts";
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { Feature } from "../../cluster/api/features.ts";
 import { TOKEN_SECONDS_MAX, type TokenClaims } from "./tokens.ts";
-import { errorOf } from "../error-reply.ts";
+import { errorOf } from "../command/error-reply.ts";
 
 type Done = (error: string | null) => void;
 

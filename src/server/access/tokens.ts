@@ -11,8 +11,8 @@
  * verifies tokens until the last one that it may have signed has expired. Main thread only.
  */
 import { errors, jwtVerify, SignJWT } from "jose";
-import { ALL_RIGHTS, type Grant, type TokenKeyRecord } from "../../record/access-format.ts";
-import type { AccessContent } from "../../cluster/access-catalog.ts";
+import { ALL_RIGHTS, type Grant, type TokenKeyRecord } from "../../record/system/access-format.ts";
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 
 const ISSUER = "envelopedb";
 const ALGORITHM = "HS256";

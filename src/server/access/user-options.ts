@@ -13,10 +13,16 @@
  *
  * An option replaces the previous value: the GRANTs of a command replace all earlier grants.
  */
-import { type Grant, isAccessName, Right, type RoleRecord, type UserRecord } from "../../record/access-format.ts";
+import {
+  type Grant,
+  isAccessName,
+  Right,
+  type RoleRecord,
+  type UserRecord,
+} from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { bucketName } from "../bucket-name.ts";
-import { INVALID_BUCKET_NAME, SYNTAX } from "../texts.ts";
+import { bucketName } from "../admin/bucket-name.ts";
+import { INVALID_BUCKET_NAME, SYNTAX } from "../command/texts.ts";
 import { Principal } from "./principal.ts";
 import { allGrants, BUILT_IN_ROLES, parseRights, rightsText } from "./roles.ts";
 

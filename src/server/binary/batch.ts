@@ -5,11 +5,11 @@
  * The size of a value is known only when it has been read. So independent operations are submitted in portions, each in a turn of
  * its own, and reads end once the values are too large. Main thread only.
  */
-import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
-import { type ReadEstimate, valueBytesOf } from "../read-estimate.ts";
+import { type ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { failure, operationReply, type ReplyForm } from "./replies.ts";
 
 /** Largest size of a reply in its frame besides its value, except errors. */

@@ -6,7 +6,7 @@
  * An invalid message is answered with an error. If the framing itself is broken, the client gets the reason (with
  * request id 0), and the connection is closed. What holds for both protocols is in port-connection.ts. Main thread only.
  */
-import { crc32Range } from "../../core/crc32.ts";
+import { crc32Range } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Connection } from "../../env/network.ts";
 import {
@@ -20,12 +20,12 @@ import type { BinaryReply, BinaryRequest, CompressionName } from "../../wire/bin
 import { decodeRequest } from "../../wire/binary-request-format.ts";
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
-import type { ShownClient } from "../command-client.ts";
+import type { ShownClient } from "../command/command-client.ts";
 import { RequestTimer } from "../monitor/request-timer.ts";
-import type { ConnectionPort } from "../connection-port.ts";
-import { LONG_REPLY_BYTES } from "../client-memory.ts";
-import { errorReply } from "../error-reply.ts";
-import { type OwedReplies, PortConnection, type SendOutcome } from "../port-connection.ts";
+import type { ConnectionPort } from "../port/connection-port.ts";
+import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
+import { errorReply } from "../command/error-reply.ts";
+import { type OwedReplies, PortConnection, type SendOutcome } from "../port/port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";

@@ -9,7 +9,7 @@
  *
  * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/session-owner.ts";

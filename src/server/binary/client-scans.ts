@@ -2,10 +2,10 @@
  * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and holds a
  * page of every shard. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-messages.ts";
-import { viewAt, whenOf } from "../past-points.ts";
+import { viewAt, whenOf } from "../scan/past-points.ts";
 import type { Guard } from "./guard.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
 import type { ReplySink } from "./reply-sink.ts";

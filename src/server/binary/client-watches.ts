@@ -3,7 +3,7 @@
  * count as an operation under way, because it must not keep the connection's other requests waiting. Main thread only.
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import type { ErrorReply, WatchRequest } from "../../wire/binary-messages.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";

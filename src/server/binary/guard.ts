@@ -1,8 +1,8 @@
 /**
  * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread only.
  */
-import { utf8 } from "../../core/bytes.ts";
-import { Right } from "../../record/access-format.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { Right } from "../../record/system/access-format.ts";
 import type { BinaryRequest, Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";

@@ -3,7 +3,7 @@
  * invalid. One command is created at a time and used before the next. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import {
   type ByteRange,
   CommandType,
@@ -16,7 +16,7 @@ import {
 } from "../../record/command-format.ts";
 import type { Condition as RecordCondition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Condition, ErrorReply, ExpireOnly, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
-import { parsePath } from "../../core/json-path.ts";
+import { parsePath } from "../../core/text/json-path.ts";
 import { failure } from "./replies.ts";
 import { isWrite } from "./rights.ts";
 

@@ -2,8 +2,8 @@
  * Executes the operations on keys of one client of the binary protocol: single ones, batches and atomic batches. The session has
  * checked rights and deadlines. Main thread only.
  */
-import type { BucketRef, Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
-import { Write, type WriteOptions } from "../../cluster/write.ts";
+import type { BucketRef, Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import { Write, type WriteOptions } from "../../cluster/api/write.ts";
 import { ownedSession } from "../../core/session-owner.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
@@ -17,9 +17,9 @@ import type {
   OperationRequest,
   PastRequest,
 } from "../../wire/binary-messages.ts";
-import { viewAt } from "../past-points.ts";
-import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
-import { FIRST_BUCKET } from "../session.ts";
+import { viewAt } from "../scan/past-points.ts";
+import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
+import { FIRST_BUCKET } from "../port/session.ts";
 import { atomicReplies, BatchRun, type BatchWork } from "./batch.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";

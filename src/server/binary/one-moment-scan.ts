@@ -4,7 +4,7 @@
  * may have changed meanwhile. If it gets no moment or outlives it, it continues in the present, because a scan that has not asked
  * for a snapshot must not fail for one. Main thread only.
  */
-import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
+import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/api/coordinator.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";

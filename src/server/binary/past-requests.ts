@@ -1,11 +1,11 @@
 /** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import type { Done } from "../../cluster/moments/moments.ts";
 import { unreachable } from "../../core/assert.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp-order.ts";
 import type { Result } from "../../record/result.ts";
 import type { BinaryLimits, BinaryReply, PastRequest } from "../../wire/binary-messages.ts";
-import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../past-points.ts";
+import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../scan/past-points.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { detachedRange } from "./client-scans.ts";
 import { problemWith } from "./key-commands.ts";

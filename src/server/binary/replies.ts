@@ -3,11 +3,11 @@
  * for that. It is kept while the operation is under way; the request's bytes are not. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { type ErrorCode, type Retry, retryOf } from "../../core/errors.ts";
 import { NIL, type Result, type StampedResult, type VersionResult, type WrittenResult } from "../../record/result.ts";
 import type { ErrorReply, KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
-import { fieldOf, type PathStep, parsePath } from "../../core/json-path.ts";
+import { fieldOf, type PathStep, parsePath } from "../../core/text/json-path.ts";
 
 export interface ReplyForm {
   readonly isWrite: boolean;

@@ -6,8 +6,8 @@
  * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one that is
  * created or removed meanwhile may be returned or not. Main thread only.
  */
-import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/coordinator.ts";
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes.ts";
+import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/api/coordinator.ts";
+import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { stampNumber } from "../../core/stamp-order.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
 import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";

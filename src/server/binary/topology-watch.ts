@@ -3,7 +3,7 @@
  * about changes. While there are any, the topology is checked every few milliseconds, because it changes in many places and is
  * small. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Topology } from "../../wire/binary-messages.ts";
 

@@ -2,7 +2,7 @@
  * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session has checked
  * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import type { Done, InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ownedSession } from "../../core/session-owner.ts";

@@ -6,7 +6,7 @@ import {
   type proto,
   type ServiceImpl,
 } from "../../../lib/vendor/connect.js";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import {
   type BucketSettings,
   type BucketState,
@@ -14,10 +14,10 @@ import {
   createBucket,
   describeBucket,
   listBuckets,
-} from "../http/bucket-calls.ts";
-import type { Caller } from "../http/caller.ts";
-import { changePages, versionsOf } from "../http/change-calls.ts";
-import { operate, operateAll, type ReadWish, scanPages } from "../http/key-calls.ts";
+} from "../http/calls/bucket-calls.ts";
+import type { Caller } from "../http/calls/caller.ts";
+import { changePages, versionsOf } from "../http/calls/change-calls.ts";
+import { operate, operateAll, type ReadWish, scanPages } from "../http/calls/key-calls.ts";
 import { operationOf, type ResultMessage, readWishOf, resultMessage } from "./proto-operations.ts";
 
 /** Set before a method runs. */

@@ -17,7 +17,7 @@ import {
 import type { EnvelopeError } from "../../core/errors.ts";
 import { TIMER_MS_MAX } from "../../core/timer-limit.ts";
 import type { Exchange } from "../http/exchange.ts";
-import type { Gate } from "../http/gate.ts";
+import type { Gate } from "../http/calls/gate.ts";
 import { HttpError } from "../http/http-error.ts";
 import { HttpReply } from "../http/http-reply.ts";
 import { CALLER, DATABASE_SERVICE } from "./database-service.ts";

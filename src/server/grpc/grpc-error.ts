@@ -1,7 +1,7 @@
 /** Errors as gRPC statuses. A status stands for several of our codes, so the exact code goes with it. */
 import { Code, ConnectError, proto } from "../../../lib/vendor/connect.js";
 import type { EnvelopeError } from "../../core/errors.ts";
-import { visibleLines } from "../../core/visible-text.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
 import { STATUSES } from "../http/http-error.ts";
 
 /** Clients refuse trailers beyond 8 KiB, and a message may quote the request. */

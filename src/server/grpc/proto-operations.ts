@@ -1,10 +1,10 @@
 /** Converts between the messages of envelopedb.proto and operations on keys. */
 import type { MessageInitShape, proto } from "../../../lib/vendor/connect.js";
 import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { badRequest, errorJson } from "../http/http-error.ts";
-import type { Outcome, ReadWish } from "../http/key-calls.ts";
+import type { Outcome, ReadWish } from "../http/calls/key-calls.ts";
 
 export type ResultMessage = MessageInitShape<typeof proto.ResultSchema>;
 

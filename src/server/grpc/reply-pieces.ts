@@ -1,5 +1,5 @@
 /**
- * Puts long values (http/long-values.ts) into a message that Connect has encoded with their stand-ins. The lengths of
+ * Puts long values (server/http/calls/long-values.ts) into a message that Connect has encoded with their stand-ins. The lengths of
  * all enclosing fields change, and so does that in the envelope:
  *
  *   envelope   u8 flags, u32 length (big-endian), message        absent in unary calls of Connect's own protocol
@@ -8,7 +8,7 @@
  * Main thread only.
  */
 import { BinaryReader, WireType } from "../../../lib/vendor/connect.js";
-import { type LongValues, lengthOf, type Splice, spliced } from "../http/long-values.ts";
+import { type LongValues, lengthOf, type Splice, spliced } from "../http/calls/long-values.ts";
 
 const ENVELOPE_BYTES = 5;
 

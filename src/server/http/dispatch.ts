@@ -2,7 +2,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { GrpcCalls } from "../grpc/grpc-calls.ts";
 import type { Exchange } from "./exchange.ts";
-import type { Gate } from "./gate.ts";
+import type { Gate } from "./calls/gate.ts";
 import { errorResponse, HttpError } from "./http-error.ts";
 import type { HttpNode } from "./http-node.ts";
 import { HttpReply, jsonReply } from "./http-reply.ts";
@@ -13,7 +13,7 @@ import { isApiPath } from "./route.ts";
 import { RouteTable } from "./route-table.ts";
 import { ROUTES } from "./routes.ts";
 import { reconnectionReply } from "./routes/changes.ts";
-import { PREFLIGHT } from "./site-rules.ts";
+import { PREFLIGHT } from "./login/site-rules.ts";
 
 const GRPC_PATH_START = "/envelopedb.v1.";
 

@@ -6,13 +6,13 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { ConnectionPort } from "../connection-port.ts";
+import type { ConnectionPort } from "../port/connection-port.ts";
 import { CallTimer } from "../monitor/call-timer.ts";
-import { FrameWatch } from "../frame-watch.ts";
+import { FrameWatch } from "../port/frame-watch.ts";
 import { HttpError } from "./http-error.ts";
 import type { HttpReply, ReplyChunk, ReplyHeaders } from "./http-reply.ts";
-import { type LongValue, LongValues, lengthOf, spliced } from "./long-values.ts";
-import type { ReadRoom } from "./read-room.ts";
+import { type LongValue, LongValues, lengthOf, spliced } from "./calls/long-values.ts";
+import type { ReadRoom } from "./calls/read-room.ts";
 
 export type NodeRequest = IncomingMessage | Http2ServerRequest;
 export type NodeResponse = ServerResponse | Http2ServerResponse;

@@ -1,6 +1,6 @@
 /** The node, as the routes of its HTTP port see it. */
-import type { MemberStatus, ShardStatus } from "../../cluster/coordinator.ts";
-import type { FeatureStatus } from "../../cluster/feature-agreement.ts";
+import type { MemberStatus, ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { FeatureStatus } from "../../cluster/members/feature-agreement.ts";
 import type { CertificateStatus } from "../../env/credentials.ts";
 import type { ClientPort } from "../client-port.ts";
 

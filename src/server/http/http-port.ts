@@ -10,13 +10,13 @@ import type { Connection, ConnectionHandler, Listener, Network } from "../../env
 import type { ClientPort } from "../client-port.ts";
 import { Dispatch } from "./dispatch.ts";
 import type { Exchange } from "./exchange.ts";
-import { Gate } from "./gate.ts";
+import { Gate } from "./calls/gate.ts";
 import { type ConnectionHome, HttpConnection, lastReply } from "./http-connection.ts";
 import { HttpError } from "./http-error.ts";
 import type { HttpNode } from "./http-node.ts";
 import { HttpParsers } from "./http-parsers.ts";
-import type { LongValue } from "./long-values.ts";
-import { ReadRoom } from "./read-room.ts";
+import type { LongValue } from "./calls/long-values.ts";
+import { ReadRoom } from "./calls/read-room.ts";
 
 /** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
 const SPARE_CONNECTIONS = 8;

@@ -1,5 +1,5 @@
 /** The answer to an HTTP request, before it is sent. */
-import { visibleJson } from "../../core/visible-text.ts";
+import { visibleJson } from "../../core/text/visible-text.ts";
 
 /** Names are in lower case. */
 export type ReplyHeaders = Readonly<Record<string, string>>;

@@ -1,9 +1,9 @@
 /** Bytes in JSON. A field such as `key` holds text; bytes that are no text are in `keyBase64` instead. */
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
-import { utf8 } from "../../core/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { badRequest } from "./http-error.ts";
-import { LongValue } from "./long-values.ts";
+import { LongValue } from "./calls/long-values.ts";
 
 type BytesJson<Name extends string> = { [Field in Name | `${Name}Base64`]?: string | undefined };
 

@@ -1,7 +1,7 @@
 /** Grants in JSON, and as the words of a command. */
 import { z } from "zod";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../core/bytes.ts";
-import { type Grant, Right } from "../../record/access-format.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { type Grant, Right } from "../../record/system/access-format.ts";
 import { bytesFields, bytesFrom, bytesJson } from "./json-bytes.ts";
 
 const RIGHT = z.enum(["read", "write", "admin", "cluster"]);

@@ -4,7 +4,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { badRequest, ERROR, errorJson } from "./http-error.ts";
 import { bytesFields, bytesFrom, bytesJson } from "./json-bytes.ts";
-import type { Outcome } from "./key-calls.ts";
+import type { Outcome } from "./calls/key-calls.ts";
 
 export const VERSION = z
   .string()

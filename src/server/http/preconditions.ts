@@ -6,7 +6,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Condition } from "../../wire/binary-messages.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { VERSION } from "./json-operations.ts";
-import type { Outcome } from "./key-calls.ts";
+import type { Outcome } from "./calls/key-calls.ts";
 import type { Route } from "./route.ts";
 
 export const PRECONDITION_HEADERS = {

@@ -1,8 +1,8 @@
 /** Reads and validates the query and the body of a request by the schemas of its route. Main thread only. */
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
-import { text } from "../../core/bytes.ts";
-import type { ClientPortSettings } from "../settings.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import type { ClientPortSettings } from "../port/settings.ts";
 import type { Exchange } from "./exchange.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { queryPairs } from "./request-target.ts";

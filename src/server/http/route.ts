@@ -1,9 +1,9 @@
 /** The definition of a route. Its schemas validate requests, type its handler and make the OpenAPI document. */
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
-import type { Caller } from "./caller.ts";
-import type { CookieSessions } from "./cookie-sessions.ts";
-import type { RouteAccess } from "./gate.ts";
+import type { Caller } from "./calls/caller.ts";
+import type { CookieSessions } from "./login/cookie-sessions.ts";
+import type { RouteAccess } from "./calls/gate.ts";
 import type { HttpNode } from "./http-node.ts";
 import type { HttpReply } from "./http-reply.ts";
 

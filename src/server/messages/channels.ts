@@ -3,11 +3,11 @@
  * A subscriber gets a message only if its user may read the channel's name as a key of the publisher's bucket. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
-import type { Changes } from "../../cluster/coordinator.ts";
-import { byteString } from "../../core/bytes.ts";
-import { globMatches, globPrefix } from "../../core/glob.ts";
+import type { Changes } from "../../cluster/api/coordinator.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
+import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";
-import { Right } from "../../record/access-format.ts";
+import { Right } from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { Push, type Receiver } from "./push.ts";
 

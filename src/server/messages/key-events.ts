@@ -3,7 +3,7 @@
  * arrive before this node knows its name. Then it waits, with all later ones, until the catalog has been read. Main thread only.
  */
 import type { NoticeListener } from "../../cluster/changes/notice-streams.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
 
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;

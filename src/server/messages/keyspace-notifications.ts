@@ -2,8 +2,8 @@
  * Redis's keyspace notifications: the writes of the whole cluster as messages for the subscribers of this node. Channels name a
  * bucket by its number if it has one, and otherwise by its name. Main thread only.
  */
-import type { BucketRef, Coordinator } from "../../cluster/coordinator.ts";
-import { concatBytes, utf8 } from "../../core/bytes.ts";
+import type { BucketRef, Coordinator } from "../../cluster/api/coordinator.ts";
+import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import {
   IS_COPY,
   IS_MOVE,

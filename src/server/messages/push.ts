@@ -2,7 +2,7 @@
 import { BufferPool } from "../../wire/buffer-pool.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
 import type { Principal } from "../access/principal.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../port/session.ts";
 
 export interface Receiver {
   readonly id: number;

@@ -2,8 +2,8 @@
  * The keys that this node's clients may have cached. A key leaves the table with its invalidation: after a write, at its expiry,
  * or as the oldest one when the table is full. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import { bytesOfString, byteString } from "../../core/bytes.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { rangeOf } from "../../record/command-format.ts";

@@ -8,16 +8,16 @@
  *
  * Main thread only.
  */
-import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
-import type { Write } from "../../cluster/write.ts";
+import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Write } from "../../cluster/api/write.ts";
 import { hasPrefix, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
-import { Right } from "../../record/access-format.ts";
+import { Right } from "../../record/system/access-format.ts";
 import { CommandType, copyOf, MODIFIER_GET, rangeOf } from "../../record/command-format.ts";
 import { type NoticeReader, Want } from "../../record/notice-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command-info.ts";
+import type { CommandInfo } from "../command/command-info.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
 import { TrackedKeys, trackedName } from "./tracked-keys.ts";
 import type { TrackedPrefix, Tracker } from "./tracker.ts";

@@ -3,8 +3,8 @@
  * under the name of its operation, as in the binary protocol, and any other under its route. Main thread only.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { ANSWERING, type AnswerTimes } from "../../cluster/answer-times.ts";
-import { parseTraceContext } from "../../core/trace-context.ts";
+import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
+import { parseTraceContext } from "../../core/reports/trace-context.ts";
 import type { BinaryReply, BinaryRequest } from "../../wire/binary-messages.ts";
 import type { Operations, TimedClient } from "./operations.ts";
 import { beginRequest } from "./request-timer.ts";

@@ -2,10 +2,10 @@
  * Times the commands of one RESP connection. Replies leave in order, so a run has ended when the slot of its last command is no
  * longer open. Main thread only.
  */
-import { ANSWERING, type AnswerTimes } from "../../cluster/answer-times.ts";
-import type { OperationKind } from "../../core/node-figures.ts";
+import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
+import type { OperationKind } from "../../core/reports/node-figures.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command-info.ts";
+import type { CommandInfo } from "../command/command-info.ts";
 import type { Operations, RunTimer, TimedClient } from "./operations.ts";
 import { shortened, type TimedRun } from "./timed-run.ts";
 

@@ -1,5 +1,5 @@
 /** The text formats of Prometheus (0.0.4) and OpenMetrics (1.0). They differ in the name of a counter's family and the last line. */
-import { LATENCY_BOUNDS_MS, type Latencies } from "../../core/node-figures.ts";
+import { LATENCY_BOUNDS_MS, type Latencies } from "../../core/reports/node-figures.ts";
 
 export const CONTENT_TYPES = {
   prometheus: "text/plain; version=0.0.4; charset=utf-8",

@@ -2,8 +2,8 @@
  * The latency histograms of a node, one for each protocol, command and bucket. Their number is bounded: only existing buckets get
  * series, those of dropped buckets are removed, and beyond the limit operations count without a bucket. Main thread only.
  */
-import { addLatencies, Histogram, NO_LATENCIES } from "../../core/histogram.ts";
-import type { NodeFigures, OperationFigures, OperationKind, Protocol } from "../../core/node-figures.ts";
+import { addLatencies, Histogram, NO_LATENCIES } from "../../core/reports/histogram.ts";
+import type { NodeFigures, OperationFigures, OperationKind, Protocol } from "../../core/reports/node-figures.ts";
 
 /** A series is 22 lines of /metrics. */
 export const BUCKET_SERIES_MAX = 500;

@@ -2,8 +2,8 @@
  * Records finished operations of all protocols: in the histograms, in the slow-operation log, and as spans. Each protocol has a
  * timer that begins and ends runs here. An operation that is neither slow nor traced allocates nothing. Main thread only.
  */
-import { stageMicros } from "../../cluster/answer-times.ts";
-import type { OperationKind, Protocol, SlowOperation } from "../../core/node-figures.ts";
+import { stageMicros } from "../../cluster/api/answer-times.ts";
+import type { OperationKind, Protocol, SlowOperation } from "../../core/reports/node-figures.ts";
 import type { Clock } from "../../env/clock.ts";
 import { OperationSeries } from "./operation-series.ts";
 import { SlowLog } from "./slow-log.ts";

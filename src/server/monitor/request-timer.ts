@@ -2,9 +2,9 @@
  * Times the requests of one connection of the binary protocol, each up to its first reply. Replies come in any order, so a run
  * counts those that it still waits for. Main thread only.
  */
-import { ANSWERING } from "../../cluster/answer-times.ts";
-import type { OperationKind } from "../../core/node-figures.ts";
-import { parseTraceContext, type TraceContext } from "../../core/trace-context.ts";
+import { ANSWERING } from "../../cluster/api/answer-times.ts";
+import type { OperationKind } from "../../core/reports/node-figures.ts";
+import { parseTraceContext, type TraceContext } from "../../core/reports/trace-context.ts";
 import type { BinaryReply, BinaryRequest, KeyOperation, OperationRequest } from "../../wire/binary-messages.ts";
 import type { TimedConnection } from "./command-timer.ts";
 import { boundedName, type Operations, type RunTimer } from "./operations.ts";

@@ -1,5 +1,5 @@
 /** The newest operations that took longer than a threshold. Main thread only. */
-import type { SlowOperation } from "../../core/node-figures.ts";
+import type { SlowOperation } from "../../core/reports/node-figures.ts";
 
 /** When everything is slow, describing every operation would make it slower still. */
 const ENTRIES_PER_SECOND_MAX = 128;

@@ -2,8 +2,8 @@
  * Sends traced operations to a collector, in batches, one request at a time. A slow or absent collector never delays a client:
  * operations beyond the queue's limit and those of a failed request are dropped and counted. Main thread only.
  */
-import { RepeatedLine } from "../../core/repeated-line.ts";
-import type { TraceContext } from "../../core/trace-context.ts";
+import { RepeatedLine } from "../../core/text/repeated-line.ts";
+import type { TraceContext } from "../../core/reports/trace-context.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import { encodeSpans, type SpanSource, type TracedOperation } from "./otlp-format.ts";

@@ -2,10 +2,10 @@
  * Operations that are timed as one: those of one connection that arrived together and have the same command and bucket. A pipeline
  * so costs one entry in a histogram, not one for each command. Runs are reused (operations.ts). Main thread only.
  */
-import type { AnswerTimes } from "../../cluster/answer-times.ts";
-import { text } from "../../core/bytes.ts";
-import type { OperationKind } from "../../core/node-figures.ts";
-import type { TraceContext } from "../../core/trace-context.ts";
+import type { AnswerTimes } from "../../cluster/api/answer-times.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import type { OperationKind } from "../../core/reports/node-figures.ts";
+import type { TraceContext } from "../../core/reports/trace-context.ts";
 
 const KEY_BYTES_KEPT = 64;
 export const NO_KEY = -1;

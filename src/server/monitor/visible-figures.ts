@@ -1,7 +1,7 @@
 /** Hides the names of other users' buckets in figures. Main thread only. */
-import { addLatencies, NO_LATENCIES } from "../../core/histogram.ts";
-import type { ClusterReport, NodeFigures, OperationFigures } from "../../core/node-figures.ts";
-import { Right } from "../../record/access-format.ts";
+import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
+import type { ClusterReport, NodeFigures, OperationFigures } from "../../core/reports/node-figures.ts";
+import { Right } from "../../record/system/access-format.ts";
 import type { Principal } from "../access/principal.ts";
 
 /** Operations in buckets that the user cannot see count as operations without a bucket. */

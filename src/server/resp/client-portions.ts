@@ -1,9 +1,9 @@
 /** How a client's command on many keys takes turns with other clients, by the shares of turn-shares.ts. Main thread only. */
 import type { Bulk } from "../../cluster/commit/job.ts";
-import { Feature } from "../../cluster/features.ts";
+import { Feature } from "../../cluster/api/features.ts";
 import type { Result } from "../../record/result.ts";
-import type { ConnectedClient, Portions } from "../command-client.ts";
-import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
+import type { ConnectedClient, Portions } from "../command/command-client.ts";
+import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 
 /** Microseconds for a key of a later portion; those of the first one are charged with the command. */
 const KEY_COST = 1;

@@ -2,9 +2,9 @@
  * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way,
  * and the interactive one since BEGIN. Main thread only.
  */
-import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/coordinator.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import {
@@ -16,14 +16,14 @@ import {
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
-import type { ConnectedClient, QueuedCommands, TransactionState } from "../command-client.ts";
-import { ReadEstimate } from "../read-estimate.ts";
+import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
+import { ReadEstimate } from "../port/read-estimate.ts";
 import { CommandQueue, selectsBucket } from "./command-queue.ts";
 import { queueSelection } from "./queued-selection.ts";
-import type { CommandInfo } from "../command-info.ts";
+import type { CommandInfo } from "../command/command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
-import type { WatchList } from "../commands/kit/watch-list.ts";
+import type { WatchList } from "../command/watch-list.ts";
 import type { Invocation } from "../scripts/scripting.ts";
 
 /** In the tags of replies within a transaction, above the bits that a reply stream uses. */

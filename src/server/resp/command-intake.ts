@@ -17,13 +17,13 @@ import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "../monitor/command-timer.ts";
-import type { ConnectedClient } from "../command-client.ts";
-import { type CommandInfo, longKey, takesManyKeys } from "../command-info.ts";
-import type { CommandEntry } from "../command-table.ts";
-import { ARGUMENTS_AT_ONCE } from "../commands/kit/gather.ts";
-import { addsData, OUT_OF_MEMORY } from "../commands/kit/max-memory.ts";
+import type { ConnectedClient } from "../command/command-client.ts";
+import { type CommandInfo, longKey, takesManyKeys } from "../command/command-info.ts";
+import type { CommandEntry } from "../command/command-table.ts";
+import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
+import { addsData, OUT_OF_MEMORY } from "../commands/admin/max-memory.ts";
 import type { ReplyStream } from "./reply-stream.ts";
-import { chosenSubcommand, subcommandProblem } from "../commands/kit/subcommands.ts";
+import { chosenSubcommand, subcommandProblem } from "../command/subcommands.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
@@ -35,7 +35,7 @@ import {
   RATE_LIMITED,
   unknownCommand,
   wrongArity,
-} from "../texts.ts";
+} from "../command/texts.ts";
 
 const SCRIPT_ARGUMENTS_MAX = 65_536;
 /** In RESP2 a subscriber could not tell the replies of other commands from messages. */

@@ -4,10 +4,10 @@
  */
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { QueuedCommands } from "../command-client.ts";
-import type { CommandInfo } from "../command-info.ts";
+import type { QueuedCommands } from "../command/command-client.ts";
+import type { CommandInfo } from "../command/command-info.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
-import { pastKeyCount } from "../commands/read-past.ts";
+import { pastKeyCount } from "../commands/keys/read-past.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
 const COMMAND_BYTES = 256;

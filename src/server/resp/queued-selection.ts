@@ -3,11 +3,11 @@
  * Main thread only.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { bucketName } from "../bucket-name.ts";
-import type { ConnectedClient } from "../command-client.ts";
-import { NUMBERED_BUCKETS, numberedBucket, whenDone } from "../commands/kit/bucket-steps.ts";
-import { type Done, replyLater, status } from "../commands/kit/replies.ts";
-import { noPermission } from "../texts.ts";
+import { bucketName } from "../admin/bucket-name.ts";
+import type { ConnectedClient } from "../command/command-client.ts";
+import { NUMBERED_BUCKETS, numberedBucket, whenDone } from "../admin/bucket-steps.ts";
+import { type Done, replyLater, status } from "../command/replies.ts";
+import { noPermission } from "../command/texts.ts";
 import type { CommandQueue } from "./command-queue.ts";
 
 /** Answers the queued command. A missing or forbidden bucket fails the transaction, whose writes would go to the wrong one. */

@@ -6,17 +6,17 @@
  *   bit    7      6       5      3…0
  *        RESP3  silent  value   ReplyShape
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import { EMPTY_BYTES, text, utf8 } from "../../core/bytes.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Connection } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "../error-reply.ts";
-import { ReadEstimate, valueBytesOf } from "../read-estimate.ts";
-import { isNoError, ReplyShape, writeResult } from "../reply-shape.ts";
-import type { Session } from "../session.ts";
-import type { Traffic } from "../traffic.ts";
+import { errorReply } from "../command/error-reply.ts";
+import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
+import { isNoError, ReplyShape, writeResult } from "../command/reply-shape.ts";
+import type { Session } from "../port/session.ts";
+import type { Traffic } from "../port/traffic.ts";
 import { SlotRing } from "./slot-ring.ts";
 
 const OK_LINE = utf8("+OK\r\n");

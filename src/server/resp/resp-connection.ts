@@ -9,8 +9,8 @@
  * It is one object on purpose, the connection of its port (port-connection.ts), the waiter of its commands and what handlers
  * talk to, so that no command needs an object or a closure of its own. Main thread only.
  */
-import type { BucketRef, Coordinator, Waiter } from "../../cluster/coordinator.ts";
-import { NO_BYTES, Write } from "../../cluster/write.ts";
+import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import { NO_BYTES, Write } from "../../cluster/api/write.ts";
 import type { Connection } from "../../env/network.ts";
 import { answersValue, type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -18,23 +18,23 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
-import { ArgumentRange } from "../argument-range.ts";
-import { LONG_REPLY_BYTES } from "../client-memory.ts";
-import type { ConnectedClient, ShownClient, WriteReply } from "../command-client.ts";
-import type { Feature } from "../../cluster/features.ts";
+import { ArgumentRange } from "../port/argument-range.ts";
+import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
+import type { ConnectedClient, ShownClient, WriteReply } from "../command/command-client.ts";
+import type { Feature } from "../../cluster/api/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
 import type { Push } from "../messages/push.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
 import { CommandIntake } from "./command-intake.ts";
-import { PortConnection, type SendOutcome } from "../port-connection.ts";
-import { ReplyShape } from "../reply-shape.ts";
+import { PortConnection, type SendOutcome } from "../port/port-connection.ts";
+import { ReplyShape } from "../command/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
 import { addPush } from "./push-output.ts";
 import type { RespPort } from "./resp-port.ts";
 import { ReplyStream } from "./reply-stream.ts";
-import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../session.ts";
-import { ValueReply } from "./value-reply.ts";
+import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
+import { ValueReply } from "../command/value-reply.ts";
 
 /** Reads are gathered while they are expected to bring no more than this: large values are counted one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;

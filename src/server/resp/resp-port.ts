@@ -1,13 +1,13 @@
 /** The interface of the port for connections of Redis's protocol. Main thread only. */
-import type { RefusalLog } from "../../cluster/refusal-log.ts";
+import type { RefusalLog } from "../../cluster/members/refusal-log.ts";
 import type { Connection } from "../../env/network.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import type { RespLimits } from "../../wire/resp-frame.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import type { CommandPort } from "../command-client.ts";
-import type { CommandTable } from "../command-table.ts";
-import type { ConnectionPort } from "../connection-port.ts";
-import type { PortConnection } from "../port-connection.ts";
+import type { CommandPort } from "../command/command-client.ts";
+import type { CommandTable } from "../command/command-table.ts";
+import type { ConnectionPort } from "../port/connection-port.ts";
+import type { PortConnection } from "../port/port-connection.ts";
 
 export interface RespPort extends ConnectionPort, CommandPort {
   readonly commands: CommandTable;

@@ -8,11 +8,11 @@
  *
  * So handlers need not know about transactions. Main thread only.
  */
-import type { Waiter } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "../error-reply.ts";
+import { errorReply } from "../command/error-reply.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import type { Step } from "../scripts/scripting.ts";
 

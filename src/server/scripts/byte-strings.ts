@@ -1,5 +1,5 @@
 /** Conversions between bytes and Lua's strings, which have one character for each byte. */
-import { slabBytes } from "../../core/slab-bytes.ts";
+import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 
 /** Up to this length a loop is faster than a call of Buffer. */
 const SHORT_BYTES = 64;

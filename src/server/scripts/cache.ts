@@ -3,7 +3,7 @@
  * that lacks one asks the others. A script belongs to every user who has sent it. When the cache is full, the user with
  * the most bytes loses scripts, first the oldest that only EVAL has brought. Main thread only.
  */
-import { byteString } from "../../core/bytes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { compile } from "../../lua/compiler.ts";
 import { LuaError } from "../../lua/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/lexer.ts";

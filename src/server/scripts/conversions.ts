@@ -1,5 +1,5 @@
 /** Replies to Lua values and back, by the rules of Redis's "Lua API reference". */
-import { byteString } from "../../core/bytes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
 import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";

@@ -1,11 +1,11 @@
 /** What scripts need of their node, and how they wait for it. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
-import type { CommandPort } from "../command-client.ts";
-import type { CommandTable } from "../command-table.ts";
-import type { ScanCursors } from "../scan-cursors.ts";
-import type { ClientPortSettings } from "../settings.ts";
+import type { CommandPort } from "../command/command-client.ts";
+import type { CommandTable } from "../command/command-table.ts";
+import type { ScanCursors } from "../scan/scan-cursors.ts";
+import type { ClientPortSettings } from "../port/settings.ts";
 
 export interface ScriptHost {
   readonly coordinator: Coordinator;

@@ -3,12 +3,12 @@
  * used becomes a condition of the commit. Versions may be of different moments, but then the commit fails. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
-import type { Ordering } from "../../cluster/coordinator.ts";
+import type { Ordering } from "../../cluster/api/coordinator.ts";
 import { type BucketKey, nameOf } from "../../cluster/interactive/host.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
-import { byteString, EMPTY_BYTES } from "../../core/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
-import { slabCopy } from "../../core/slab-bytes.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
@@ -21,7 +21,7 @@ import {
   type TransactionOperation,
   transactionKeys,
 } from "../../record/transaction-format.ts";
-import { KeyWalk } from "../key-walk.ts";
+import { KeyWalk } from "../scan/key-walk.ts";
 import { bytesOf } from "./byte-strings.ts";
 import type { ScriptHost, Waiting } from "./host.ts";
 import type { Scheduler } from "./scheduler.ts";

@@ -1,16 +1,16 @@
 /** The commands without keys that a script may call. Their usual handlers need a connection, or would act before the commit. */
-import { byteString } from "../../core/bytes.ts";
-import { globMatches, globPrefix } from "../../core/glob.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
+import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
 import type { Program, Task } from "../../lua/functions.ts";
 import { allocate, spend } from "../../lua/meter.ts";
 import { Table } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { NUMBERED_BUCKETS, numberedBucket } from "../commands/kit/bucket-steps.ts";
-import { lengthProblem } from "../commands/pubsub.ts";
-import { scanCursor, scanOptions, scanPage } from "../commands/scan.ts";
-import { NOT_AN_INTEGER, noPermission, wrongArity } from "../texts.ts";
+import { NUMBERED_BUCKETS, numberedBucket } from "../admin/bucket-steps.ts";
+import { lengthProblem } from "../commands/connection/pubsub.ts";
+import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
+import { NOT_AN_INTEGER, noPermission, wrongArity } from "../command/texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorTable, luaString, statusTable } from "./conversions.ts";
 import type { Waiting } from "./host.ts";

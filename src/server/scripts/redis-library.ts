@@ -5,7 +5,7 @@ import { type Args, type Library, PIECE_BYTES } from "../../lua/library/argument
 import { spend } from "../../lua/meter.ts";
 import { toNumber, toText } from "../../lua/numbers.ts";
 import type { Value } from "../../lua/values.ts";
-import { REDIS_VERSION } from "../commands/connection.ts";
+import { REDIS_VERSION } from "../commands/connection/connection.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorTable, statusTable } from "./conversions.ts";
 import { callCommand, mayCall } from "./redis-call.ts";

@@ -3,7 +3,7 @@
  * script gets another, so the delay of other clients does not grow with the number of scripts. Main thread only.
  */
 import { Random } from "../../core/random.ts";
-import { RepeatedLine } from "../../core/repeated-line.ts";
+import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import type { Principal } from "../access/principal.ts";

@@ -1,10 +1,10 @@
 /** The client for which the ordinary handlers run a script's commands on keys. Every operation is answered at once, from a view. */
-import type { Waiter } from "../../cluster/coordinator.ts";
-import type { Feature } from "../../cluster/features.ts";
-import type { Write } from "../../cluster/write.ts";
+import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Feature } from "../../cluster/api/features.ts";
+import type { Write } from "../../cluster/api/write.ts";
 import { assert } from "../../core/assert.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
-import { copyBytes } from "../../core/copy-bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyBytes } from "../../core/bytes/copy-bytes.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
@@ -13,8 +13,8 @@ import { encodeTransaction, type Transaction } from "../../record/transaction-fo
 import { BufferPool } from "../../wire/buffer-pool.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
-import type { CommandClient, Portions, WriteReply } from "../command-client.ts";
-import { fieldOf, ReplyShape, writeResult } from "../reply-shape.ts";
+import type { CommandClient, Portions, WriteReply } from "../command/command-client.ts";
+import { fieldOf, ReplyShape, writeResult } from "../command/reply-shape.ts";
 import { luaString, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./host.ts";
 import type { KeyView } from "./key-view.ts";

@@ -1,5 +1,5 @@
 /** One run of a script over a view: its globals, and its reply. Main thread only. */
-import { text } from "../../core/bytes.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import { newEnvironment, setGlobal } from "../../lua/environment.ts";
 import { Halt, LuaError } from "../../lua/errors.ts";
 import { Closure, calling, type Environment, type Request, type Task } from "../../lua/functions.ts";
@@ -8,7 +8,7 @@ import { OBJECT_BYTES } from "../../lua/meter.ts";
 import { toText } from "../../lua/numbers.ts";
 import { Table } from "../../lua/table.ts";
 import { StringBuilder, typeOf, type Value } from "../../lua/values.ts";
-import { NO_SCRIPT } from "../texts.ts";
+import { NO_SCRIPT } from "../command/texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { Waiting } from "./host.ts";

@@ -3,12 +3,12 @@
  * share a lane (lane.ts), so a hot key costs one commit for many scripts. A caller stays in its lane while it has jobs there, which
  * keeps its order whatever keys they touch. Main thread only.
  */
-import type { NodeQuestions } from "../../cluster/node-questions.ts";
+import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache } from "./cache.ts";
 import { drive, type ScriptHost, type Waiting } from "./host.ts";
-import { Lane, type LaneOwner } from "./lane.ts";
+import { Lane, type LaneOwner } from "./job-queue.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
 import { Topics } from "./topics.ts";

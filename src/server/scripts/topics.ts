@@ -1,5 +1,5 @@
 /** Requests about scripts to all nodes, this one included. Until `join`, this node is the only one. Main thread only. */
-import type { NodeQuestions } from "../../cluster/node-questions.ts";
+import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 
 type Topic = `script.${"load" | "source" | "exists" | "flush" | "forget" | "kill"}`;
 

@@ -2,11 +2,11 @@
  * Finds the keys of a feed that have expired, for which the leader then proposes `noteExpiry`. A timer is found again until that
  * command has been applied, so a change of leader loses none. Shard thread.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { feedBucket } from "../../core/ids.ts";
 import { dueKey, FEED_END, userKeyOfDue } from "../../record/feed-format.ts";
 import { isVisible } from "../../record/version.ts";
-import type { VersionStore } from "../version-store.ts";
+import type { VersionStore } from "../store/version-store.ts";
 
 const EXAMINED_MAX = 1024;
 const KEY_BYTES_MAX = 256 * 1024;

@@ -3,12 +3,12 @@
  * learns them from writes and from a walk over the shard. If there are too many, it keeps those before a *horizon*, and walks
  * again when that time has come. A key that a compaction drops before the walk reaches it is not reported. Shard thread.
  */
-import type { NewVersion } from "../../bridge/new-version.ts";
-import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
 import { isUserBucket } from "../../core/ids.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
-import type { VersionStore } from "../version-store.ts";
+import type { VersionStore } from "../store/version-store.ts";
 
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Memory of an entry besides its key. */

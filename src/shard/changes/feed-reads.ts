@@ -1,10 +1,10 @@
 /** Reads one bounded page of a feed, for a watch that begins or has fallen behind. Shard thread. */
 import type { FeedRequest } from "../../bridge/shard-protocol.ts";
-import { ByteWriter } from "../../core/byte-writer.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
 import { ChangePart, changeKey, decodeChange, FEED_PAGE, type NumberedChange } from "../../record/feed-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
-import type { VersionStore } from "../version-store.ts";
+import type { VersionStore } from "../store/version-store.ts";
 import { epochOf, findInFeed, headOf } from "./feed-store.ts";
 
 const EXAMINED_MAX = 1024;

@@ -1,11 +1,11 @@
 /** Look-ups in the feeds of a shard (record/feed-format.ts). They throw CORRUPTION at damage. Shard thread. */
-import { ByteReader } from "../../core/byte-reader.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { feedBucket } from "../../core/ids.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { HEAD_KEY } from "../../record/feed-format.ts";
 import { isVisible } from "../../record/version.ts";
-import type { VersionStore } from "../version-store.ts";
+import type { VersionStore } from "../store/version-store.ts";
 
 const READER = new ByteReader("CORRUPTION", "a change feed");
 

@@ -12,17 +12,17 @@
  * A compaction drops an expired value at different times on different replicas. A timer keeps it until its expiry is recorded: by
  * the next write of the key, or by the command `noteExpiry` (due-timers.ts). Shard thread.
  */
-import { NewVersion } from "../../bridge/new-version.ts";
+import { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { assert } from "../../core/assert.ts";
-import { ByteWriter } from "../../core/byte-writer.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { feedBucket } from "../../core/ids.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, stampMilliseconds } from "../../core/stamp.ts";
-import type { BucketSettings } from "../../record/bucket-settings-format.ts";
+import type { BucketSettings } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { isAtLocks } from "../../record/commit-format.ts";
+import { isAtLocks } from "../../record/system/commit-format.ts";
 import {
   type Change,
   ChangePart,
@@ -34,7 +34,7 @@ import {
 } from "../../record/feed-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { ShardVersion } from "../open-versions.ts";
+import type { ShardVersion } from "../store/open-versions.ts";
 import type { DueTimers } from "./due-timers.ts";
 import { epochOf, findInFeed, headOf } from "./feed-store.ts";
 import type { Tap } from "./tap.ts";

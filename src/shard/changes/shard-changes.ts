@@ -2,7 +2,7 @@
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { feedBucket } from "../../core/ids.ts";
-import type { BucketSettings } from "../../record/bucket-settings-format.ts";
+import type { BucketSettings } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { FEED_END, HEAD_KEY } from "../../record/feed-format.ts";
 import type { CommandContext } from "../command-context.ts";

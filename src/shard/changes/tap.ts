@@ -2,9 +2,9 @@
  * Collects the notices (record/notice-format.ts) that main has asked for. Only a leader with listeners has any. The tap never
  * influences what a command does. Shard thread.
  */
-import type { NewVersion } from "../../bridge/new-version.ts";
-import { ByteWriter } from "../../core/byte-writer.ts";
-import { EMPTY_BYTES } from "../../core/bytes.ts";
+import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
@@ -27,7 +27,7 @@ import {
 } from "../../record/notice-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { PreviousVersion, WriteObserver } from "../write-observer.ts";
+import type { PreviousVersion, WriteObserver } from "../store/write-observer.ts";
 import { ExpirySchedule } from "./expiry-schedule.ts";
 
 const BATCH_BYTES = 32 * 1024;

@@ -4,17 +4,17 @@
  */
 import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
-import { murmur3 } from "../../core/murmur3.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { isAbove, stampMs, stampOf } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { encodeWhole } from "../../core/whole-message.ts";
+import { encodeWhole } from "../../core/bytes/whole-message.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, leapAtTimes, type VersionCursor } from "../../record/version.ts";
-import { isCutMark } from "../../storage/retention.ts";
-import type { Fences } from "../fences.ts";
-import { keyRange } from "../key-range.ts";
-import type { VersionStore } from "../version-store.ts";
+import { isCutMark } from "../../storage/table/retention.ts";
+import type { Fences } from "../store/fences.ts";
+import { keyRange } from "../store/key-range.ts";
+import type { VersionStore } from "../store/version-store.ts";
 import { VersionWalk } from "./version-walk.ts";
 
 /** Moves of the cursor after which a step takes no further key: about a millisecond. */

@@ -2,13 +2,13 @@
  * Walks over the keys of a range in either direction, and within each key from the newest version to the oldest. It lives for one
  * step of the shard. Its methods throw CORRUPTION. Shard thread.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
-import { isCutMark } from "../../storage/retention.ts";
-import { type KeyRange, successorOf } from "../key-range.ts";
-import type { VersionStore } from "../version-store.ts";
+import { isCutMark } from "../../storage/table/retention.ts";
+import { type KeyRange, successorOf } from "../store/key-range.ts";
+import type { VersionStore } from "../store/version-store.ts";
 
 /** Versions of one key that are passed one by one before the cursor seeks past them. */
 const NEIGHBOURS_MAX = 8;

@@ -4,7 +4,7 @@
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
-import type { Scheduler } from "../scheduler.ts";
+import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
 import { audit, type Desk, type Errand, ERRANDS } from "./errands.ts";

@@ -1,11 +1,11 @@
 /** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
 import type { LockedWork } from "../../cluster/commit/job.ts";
 import { ReadResults } from "../../cluster/commit/read-results.ts";
-import type { Coordinator, Ordering, Waiter } from "../../cluster/coordinator.ts";
+import type { Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
 import type { Moment, Moments } from "../../cluster/moments/moments.ts";
-import { Write, type WriteOptions } from "../../cluster/write.ts";
-import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/backup-row-format.ts";
-import { EMPTY_BYTES, text, utf8 } from "../../core/bytes.ts";
+import { Write, type WriteOptions } from "../../cluster/api/write.ts";
+import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
 import type { Stamp } from "../../core/stamp.ts";

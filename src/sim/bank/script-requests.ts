@@ -2,15 +2,15 @@
  * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part, because a run
  * that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
-import type { Coordinator, Waiter } from "../../cluster/coordinator.ts";
+import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
-import { ScanCursors } from "../../server/scan-cursors.ts";
+import { ScanCursors } from "../../server/scan/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
-import type { Scheduler, SimProcess } from "../scheduler.ts";
+import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `

@@ -1,7 +1,7 @@
 /** The events that the watches of a simulation must get, computed from the committed commands by a model of their own. */
-import { equalBytes, text } from "../../core/bytes.ts";
+import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
-import { settingsKey } from "../../record/bucket-settings-format.ts";
+import { settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { type CommandReader, CommandType } from "../../record/command-format.ts";
 
 /** No other client of the simulation uses it. */

@@ -1,9 +1,9 @@
 /** A client with one watch. It reads slowly at times, and resumes on another node after a failure or without a reason. */
 import { PREFIX_FIELDS } from "../../cluster/changes/token-format.ts";
 import type { RunningWatch, WatchedChange } from "../../cluster/changes/watching.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import { text, utf8 } from "../../core/bytes.ts";
-import type { Scheduler, SimProcess } from "../scheduler.ts";
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { eventText, WATCHED_BUCKET } from "./logged-changes.ts";
 

@@ -1,6 +1,6 @@
 /** The binary protocol: frames with bodies of requests, as a node gets them, and of replies, as a client does. */
-import { ByteWriter } from "../../../src/core/byte-writer.ts";
-import { crc32Range } from "../../../src/core/crc32.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
+import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import type { Random } from "../../../src/core/random.ts";
 import {
   beginBinaryFrame,

@@ -3,11 +3,16 @@
  * reached.
  */
 
-import { checksumOf, logVersions, readManifest, tableVersions } from "../../../src/cli/transfer/leveldb-format.ts";
-import { leavesOf, readSnapshot } from "../../../src/cli/transfer/lmdb-format.ts";
-import { expandSnappy } from "../../../src/cli/transfer/snappy.ts";
-import { readerOf, type SourceFile } from "../../../src/cli/transfer/source-file.ts";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes.ts";
+import {
+  checksumOf,
+  logVersions,
+  readManifest,
+  tableVersions,
+} from "../../../src/cli/import/sources/leveldb-format.ts";
+import { leavesOf, readSnapshot } from "../../../src/cli/import/sources/lmdb-format.ts";
+import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
+import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly } from "../target.ts";

@@ -1,30 +1,35 @@
 /** What nodes say to each other: for each type of frame how a body is made, and what takes it. */
-import { Write } from "../../../src/cluster/write.ts";
-import { ByteReader } from "../../../src/core/byte-reader.ts";
-import { ByteWriter } from "../../../src/core/byte-writer.ts";
+import { Write } from "../../../src/cluster/api/write.ts";
+import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { logIndex, term } from "../../../src/core/ids.ts";
 import type { Random } from "../../../src/core/random.ts";
-import { decodeFarewell, encodeFarewell } from "../../../src/cluster/farewell-format.ts";
+import { decodeFarewell, encodeFarewell } from "../../../src/cluster/group/farewell-format.ts";
 import {
   decodeForwarded,
   decodeForwardOutcome,
   encodeForwarded,
   encodeForwardOutcome,
-} from "../../../src/cluster/forward-format.ts";
+} from "../../../src/cluster/routing/forward-format.ts";
 import {
   decodeHeartbeatReplies,
   decodeHeartbeats,
   encodeHeartbeat,
   encodeHeartbeatReply,
-} from "../../../src/cluster/heartbeat-format.ts";
-import { decodeJoin, decodeJoinAnswer, encodeJoin, encodeJoinAnswer } from "../../../src/cluster/join-format.ts";
-import { decodeReports, encodeReports } from "../../../src/cluster/node-report-format.ts";
-import { decodeHello, encodeHello } from "../../../src/cluster/peer-hello-format.ts";
-import { decodeRaftMessage, encodeRaftMessage } from "../../../src/cluster/raft-message-format.ts";
-import { REPAIR_ASK, REPAIR_GIVEN } from "../../../src/cluster/repair-frame-format.ts";
-import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "../../../src/cluster/snapshot-frame-format.ts";
+} from "../../../src/cluster/peers/heartbeat-format.ts";
+import {
+  decodeJoin,
+  decodeJoinAnswer,
+  encodeJoin,
+  encodeJoinAnswer,
+} from "../../../src/cluster/members/join-format.ts";
+import { decodeReports, encodeReports } from "../../../src/cluster/health/node-report-format.ts";
+import { decodeHello, encodeHello } from "../../../src/cluster/members/peer-hello-format.ts";
+import { decodeRaftMessage, encodeRaftMessage } from "../../../src/cluster/peers/raft-message-format.ts";
+import { REPAIR_ASK, REPAIR_GIVEN } from "../../../src/cluster/catch-up/repair-frame-format.ts";
+import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "../../../src/cluster/catch-up/snapshot-frame-format.ts";
 import { CommandReader } from "../../../src/record/command-format.ts";
-import { decodeMemberList, encodeMemberList } from "../../../src/record/member-format.ts";
+import { decodeMemberList, encodeMemberList } from "../../../src/record/system/member-format.ts";
 import { FrameType } from "../../../src/wire/peer-frame-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { anyCommand, anyEntries, anyMemberList, anyResult } from "./record-samples.ts";

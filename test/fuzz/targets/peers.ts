@@ -1,10 +1,10 @@
 /** The peer port: introductions of strangers, and frames of every type with bodies that nearly are what they should be. */
-import { ByteWriter } from "../../../src/core/byte-writer.ts";
-import { crc32 } from "../../../src/core/crc32.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
+import { crc32 } from "../../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
-import { decodeJoin } from "../../../src/cluster/join-format.ts";
-import { decodeHello } from "../../../src/cluster/peer-hello-format.ts";
+import { decodeJoin } from "../../../src/cluster/members/join-format.ts";
+import { decodeHello } from "../../../src/cluster/members/peer-hello-format.ts";
 import { beginFrame, endFrame, FrameReader, STRANGER_FRAME_BYTES_MAX } from "../../../src/wire/peer-frame-format.ts";
 import { type FuzzTarget, nearly, readTwice } from "../target.ts";
 import { PEER_BODIES } from "./peer-bodies.ts";

@@ -5,7 +5,7 @@
  *
  * Two leaders of one term are not among what is said: that is not absurd but a lie that no member can see through.
  */
-import { ByteReader } from "../../../src/core/byte-reader.ts";
+import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { logIndex, type NodeId, nodeId, term } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { Raft } from "../../../src/raft/raft.ts";

@@ -10,7 +10,7 @@ import {
   sealCommand,
 } from "../../../src/record/command-format.ts";
 import { emptyEntry, ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../../src/record/entry-format.ts";
-import type { MemberList } from "../../../src/record/member-format.ts";
+import type { MemberList } from "../../../src/record/system/member-format.ts";
 import { errorResult, NIL, OK, type Result } from "../../../src/record/result.ts";
 import { encodeTransaction, type Transaction } from "../../../src/record/transaction-format.ts";
 import { chanceBytes } from "../mutation.ts";

@@ -2,14 +2,14 @@
  * What travels between nodes and into the log, behind its checksums: entries, transactions, results, configurations, pieces of
  * a range, users and members. Checksums are made anew after a mutation, or nothing behind them would ever be looked at.
  */
-import { ByteReader } from "../../../src/core/byte-reader.ts";
-import { ByteWriter } from "../../../src/core/byte-writer.ts";
-import { crc32, crc32Range } from "../../../src/core/crc32.ts";
+import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
+import { crc32, crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import type { Random } from "../../../src/core/random.ts";
-import { configurationIn } from "../../../src/cluster/raft-message-format.ts";
-import { decodeAccessChange, encodeAccessChange } from "../../../src/record/access-format.ts";
+import { configurationIn } from "../../../src/cluster/peers/raft-message-format.ts";
+import { decodeAccessChange, encodeAccessChange } from "../../../src/record/system/access-format.ts";
 import { encodeConfiguration } from "../../../src/record/configuration-format.ts";
 import { decodeEntries, ENTRY_HEADER_BYTES } from "../../../src/record/entry-format.ts";
 import { CommandReader } from "../../../src/record/command-format.ts";
@@ -19,7 +19,7 @@ import {
   decodeRetirement,
   encodeAdmission,
   encodeRetirement,
-} from "../../../src/record/member-format.ts";
+} from "../../../src/record/system/member-format.ts";
 import { decodeRangePiece, RangePieceWriter } from "../../../src/record/range-piece-format.ts";
 import { decodeResult, encodeResult } from "../../../src/record/result-format.ts";
 import { decodeTransaction, encodeTransaction } from "../../../src/record/transaction-format.ts";

@@ -1,9 +1,9 @@
 /** What a server that cannot be trusted may say to a client: replies in RESP2 and RESP3. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
-import type { Reply } from "../../../src/client/reply.ts";
-import { ReplyCounter } from "../../../src/client/reply-counter.ts";
-import { ReplyReader } from "../../../src/client/reply-reader.ts";
+import type { Reply } from "../../../src/cli/resp/reply.ts";
+import { ReplyCounter } from "../../../src/cli/resp/reply-counter.ts";
+import { ReplyReader } from "../../../src/cli/resp/reply-reader.ts";
 import { inPieces } from "../mutation.ts";
 import { type FuzzTarget, nearly, readTwice } from "../target.ts";
 

@@ -1,5 +1,5 @@
 /** What comes to the client port: requests in RESP, and lines typed by hand. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { splitInline } from "../../../src/wire/inline.ts";

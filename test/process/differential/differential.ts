@@ -2,7 +2,7 @@
  * The same commands to a real Redis and to a node, and the first difference between their replies, made as short as it
  * gets. A round begins on two empty servers with new connections, so that it can be run again.
  */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { isSame } from "./comparison.ts";
 import { Generator } from "./generator.ts";

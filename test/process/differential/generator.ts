@@ -1,5 +1,5 @@
 /** Random sequences of steps out of the grammar: mostly right, sometimes with an argument too many, too few or wrong. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { GRAMMAR, type Production } from "./command-grammar.ts";
 import { isFleeting, isOmitted } from "./intended-differences.ts";

@@ -1,5 +1,5 @@
 /** Turns commands into one script that calls them and returns their replies. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { COMMANDS_ON_KEYS } from "../../../src/server/commands.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";

@@ -1,5 +1,5 @@
 /** One thing sent to both servers: a command with its arguments, or bytes as they are, on one of two connections. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 
 /** How a command travels; `raw`: the one argument is sent as it is, and the connection is not expected to survive. */
 type Form = "multibulk" | "inline" | "raw";

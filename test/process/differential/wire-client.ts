@@ -1,5 +1,5 @@
 /** A connection that sends bytes and collects whatever comes back until a marker is in it, or the server closes. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 
 const ANSWER_MS_MAX = 10_000;
 /** Put behind what came, when the end does not come: an answer that no other is equal to. */

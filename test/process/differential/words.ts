@@ -1,5 +1,5 @@
 /** The words that random commands are made of: few keys, so that commands meet; values and numbers at every edge. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 
 export type Word = string | Uint8Array;

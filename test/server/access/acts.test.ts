@@ -1,6 +1,6 @@
 /** Acts in the audit log: what they grant, how they ended, whoever asked and whether anybody waited for the answer. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { BinaryClient, HELLO } from "../binary-client.ts";
+import { BinaryClient, HELLO } from "../binary/binary-client.ts";
 import { command, RawClient } from "../started-port.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
 import { loggedIn, type Say } from "./port-client.ts";

@@ -13,19 +13,19 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runAuditVerify } from "../../../src/cli/audit.ts";
+import { runAuditVerify } from "../../../src/cli/security/audit.ts";
 import {
   AUDIT_START,
   AuditChain,
   type AuditEvent,
   auditHeadOf,
   encodeAuditLine,
-} from "../../../src/core/audit-format.ts";
-import { text, utf8 } from "../../../src/core/bytes.ts";
+} from "../../../src/core/reports/audit-format.ts";
+import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { type AppendFile, NOTHING_FOUND } from "../../../src/env/append-file.ts";
 import type { Logger } from "../../../src/env/environment.ts";
-import { openAppendFile } from "../../../src/env/real-append-file.ts";
+import { openAppendFile } from "../../../src/env/disk/real-append-file.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
 import { AuditLog } from "../../../src/server/access/audit-log.ts";
 

@@ -1,7 +1,7 @@
 /** Who may do what: a table of decisions, and that no command is without a rule. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../../src/core/bytes.ts";
-import { ALL_RIGHTS, type Grant, Right } from "../../../src/record/access-format.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { ALL_RIGHTS, type Grant, Right } from "../../../src/record/system/access-format.ts";
 import { fullName, isAct, isKnown, judge } from "../../../src/server/access/command-rights.ts";
 import { ANYBODY, NOBODY, Principal } from "../../../src/server/access/principal.ts";
 import { BUILT_IN_ROLES, parseRights, rightsText } from "../../../src/server/access/roles.ts";

@@ -1,7 +1,7 @@
 /** ACL SETUSER on an open node leaves `default` open to its own machine, as Redis does, until somebody closes it. */
 import { afterEach, expect, test } from "bun:test";
-import { utf8 } from "../../../src/core/bytes.ts";
-import { BinaryClient, HELLO } from "../binary-client.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { BinaryClient, HELLO } from "../binary/binary-client.ts";
 import { fakeAccess } from "../fake-access.ts";
 import { command, exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { textsIn } from "./port-client.ts";

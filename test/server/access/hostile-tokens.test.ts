@@ -1,6 +1,6 @@
 /** Tokens that nobody has signed, or that were changed on the way: none opens, and none is more than refused. */
 import { expect, test } from "bun:test";
-import type { AccessContent } from "../../../src/cluster/access-catalog.ts";
+import type { AccessContent } from "../../../src/cluster/catalog/access-catalog.ts";
 import { Random } from "../../../src/core/random.ts";
 import { readToken, signToken, type TokenClaims } from "../../../src/server/access/tokens.ts";
 import { mutated } from "../../fuzz/mutation.ts";

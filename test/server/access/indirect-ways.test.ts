@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
-import { textClient } from "../../interactive/text-client.ts";
+import { textClient } from "../../cluster/interactive/text-client.ts";
 
 const db = await open({ path: ":memory:", shards: 4 });
 const { client: address } = await db.serve({ client: "127.0.0.1:0" });

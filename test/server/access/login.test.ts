@@ -1,10 +1,10 @@
 /** Logins: everybody wrong is answered alike, guessing is throttled, a flood keeps nobody else out, tokens end. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
 import { realPasswords } from "../../../src/env/real-passwords.ts";
-import type { UserRecord } from "../../../src/record/access-format.ts";
+import type { UserRecord } from "../../../src/record/system/access-format.ts";
 import { Access, type LoginOutcome } from "../../../src/server/access/access.ts";
 import { AttemptBudget } from "../../../src/server/access/attempt-budget.ts";
 import { PasswordQueue } from "../../../src/server/access/password-queue.ts";

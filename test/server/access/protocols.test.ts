@@ -1,10 +1,10 @@
 /** RESP and the binary protocol take the same rights for the same operation, and without `read` neither tells a value. */
 import { afterEach, expect, test } from "bun:test";
-import { utf8 } from "../../../src/core/bytes.ts";
-import { ALL_RIGHTS, Right } from "../../../src/record/access-format.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { ALL_RIGHTS, Right } from "../../../src/record/system/access-format.ts";
 import type { BinaryRequest, Condition, KeyOperation } from "../../../src/wire/binary-messages.ts";
 import { commandTable } from "../../../src/server/commands.ts";
-import { BinaryClient, HELLO, operation } from "../binary-client.ts";
+import { BinaryClient, HELLO, operation } from "../binary/binary-client.ts";
 import { command, RawClient, type StartedPort } from "../started-port.ts";
 import { startClosedPort } from "./closed-port.ts";
 

@@ -1,6 +1,6 @@
 /** CONFIG and `maxmemory` together with MULTI, on a node with an audit log. */
 import { afterAll, expect, test } from "bun:test";
-import { RespPeer } from "../../changes/resp-peer.ts";
+import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { startClosedPort } from "./closed-port.ts";
 
 const { started, memory } = startClosedPort();

@@ -4,7 +4,7 @@ import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { ScriptCache } from "../../../src/server/scripts/cache.ts";
 import { Topics } from "../../../src/server/scripts/topics.ts";
-import { RespPeer, until } from "../../changes/resp-peer.ts";
+import { RespPeer, until } from "../../cluster/changes/resp-peer.ts";
 
 let held = new AsyncDisposableStack();
 afterEach(async () => {

@@ -1,7 +1,7 @@
 /** Long values reach every kind of client unchanged, although encoders see only their stand-ins. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { grpcClient } from "../../process/grpc-client.ts";
+import { grpcClient } from "../../process/ports/grpc-client.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { eventsOf, figure, linesOf, type Served, serve, until } from "./served.ts";
 

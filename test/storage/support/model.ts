@@ -1,8 +1,8 @@
 /** A model of a tree: the newest version of each flushed key, in a Map. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { VersionKind } from "../../../src/record/version.ts";
-import type { DropRule } from "../../../src/storage/job.ts";
+import type { DropRule } from "../../../src/storage/compaction/job.ts";
 import type { Tree } from "../../../src/storage/tree.ts";
 import { findIn, KEEP_ALL, type PlainVersion, put, tombstone, walk } from "./versions.ts";
 

@@ -1,12 +1,12 @@
 /** Layouts of tables without files: the input of picks. */
-import { utf8 } from "../../../src/core/bytes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { type FileNumber, fileNumber } from "../../../src/core/ids.ts";
-import { BUCKET_BYTES, writeTableKey } from "../../../src/storage/block-format.ts";
-import { Claims } from "../../../src/storage/compaction-claims.ts";
-import type { Pick, PickState } from "../../../src/storage/compaction-choice.ts";
+import { BUCKET_BYTES, writeTableKey } from "../../../src/storage/table/block-format.ts";
+import { Claims } from "../../../src/storage/compaction/compaction-claims.ts";
+import type { Pick, PickState } from "../../../src/storage/compaction/compaction-choice.ts";
 import { Layout } from "../../../src/storage/layout.ts";
 import type { TableRecord } from "../../../src/storage/manifest-format.ts";
-import type { Table } from "../../../src/storage/table.ts";
+import type { Table } from "../../../src/storage/table/table.ts";
 import { SMALL } from "./versions.ts";
 
 export interface PlainTable {

@@ -1,7 +1,7 @@
 /** Versions as plain objects, and a cursor over a list of them, for tests of storage. */
-import { compareBytes, utf8 } from "../../../src/core/bytes.ts";
+import { compareBytes, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
-import { murmur3 } from "../../../src/core/murmur3.ts";
+import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP } from "../../../src/core/stamp.ts";
 import {
   compareUserKeys,
@@ -11,7 +11,7 @@ import {
   VersionKind,
 } from "../../../src/record/version.ts";
 import { NO_CONFIGURATION } from "../../../src/record/logged-configuration.ts";
-import type { DropRule, Job } from "../../../src/storage/job.ts";
+import type { DropRule, Job } from "../../../src/storage/compaction/job.ts";
 import type { TreeIdentity, TreeOptions } from "../../../src/storage/tree-options.ts";
 import { logIndex, shardId, term } from "../../../src/core/ids.ts";
 import type { FlushedPosition } from "../../../src/storage/manifest-format.ts";

@@ -1,6 +1,6 @@
 /** The runs of backups and restores, which the console shows. */
 import { z } from "zod";
-import { BACKUP_RUN } from "../../backup-runs.ts";
+import { BACKUP_RUN } from "../../admin/backup-runs.ts";
 import { type Route, route } from "../route.ts";
 
 export const BACKUP_ROUTES: readonly Route[] = [

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { badRequest } from "../http-error.ts";
 import { OPERATION, operationOf, READ, RESULT, resultJson, TIMEOUT } from "../json-operations.ts";
-import { OPERATIONS_MAX, operateAll } from "../key-calls.ts";
+import { OPERATIONS_MAX, operateAll } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 
 const OPERATIONS = z.array(OPERATION).meta({ maxItems: OPERATIONS_MAX });

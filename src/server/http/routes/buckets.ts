@@ -10,8 +10,8 @@ import {
   createBucket,
   describeBucket,
   listBuckets,
-} from "../bucket-calls.ts";
-import type { Caller } from "../caller.ts";
+} from "../calls/bucket-calls.ts";
+import type { Caller } from "../calls/caller.ts";
 import { type HttpReply, jsonReply } from "../http-reply.ts";
 import { Preconditions, preconditionFailed } from "../preconditions.ts";
 import { type Route, type RouteRequest, route } from "../route.ts";

@@ -2,8 +2,8 @@
 import { z } from "zod";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { WatchReplyChange } from "../../../wire/binary-messages.ts";
-import type { Caller } from "../caller.ts";
-import { changePages, versionsOf, type WatchWish } from "../change-calls.ts";
+import type { Caller } from "../calls/caller.ts";
+import { changePages, versionsOf, type WatchWish } from "../calls/change-calls.ts";
 import type { Exchange } from "../exchange.ts";
 import { badRequest, errorJson, HttpError, thrown } from "../http-error.ts";
 import { HttpReply, jsonText } from "../http-reply.ts";

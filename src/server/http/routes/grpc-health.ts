@@ -6,8 +6,8 @@
  *   HealthCheckRequest  0x0a | length | name of the service; empty for the whole server
  *   HealthCheckResponse 0x08 | status
  */
-import { byteString } from "../../../core/bytes.ts";
-import type { Caller } from "../caller.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
+import type { Caller } from "../calls/caller.ts";
 import { HttpError } from "../http-error.ts";
 import type { HttpNode } from "../http-node.ts";
 import { HttpReply, type ReplyBody } from "../http-reply.ts";

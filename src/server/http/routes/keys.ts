@@ -17,7 +17,7 @@ import {
   TIME,
   TIMEOUT,
 } from "../json-operations.ts";
-import { type Outcome, operate, operateAll, succeeded } from "../key-calls.ts";
+import { type Outcome, operate, operateAll, succeeded } from "../calls/key-calls.ts";
 import { PRECONDITION_HEADERS, Preconditions, preconditionFailed } from "../preconditions.ts";
 import { RAW_BODY, type Route, type RouteRequest, route } from "../route.ts";
 

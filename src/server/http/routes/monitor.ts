@@ -1,13 +1,13 @@
 /** Routes for monitoring and tuning: metrics, the reports of all nodes, and this node's settings. */
 import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
-import type { ClusterReport, Reports } from "../../../core/node-figures.ts";
+import type { ClusterReport, Reports } from "../../../core/reports/node-figures.ts";
 import { metricsOf } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
 import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
-import { Right } from "../../../record/access-format.ts";
-import type { Caller } from "../caller.ts";
-import type { NodeReports } from "../../node-control.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import type { Caller } from "../calls/caller.ts";
+import type { NodeReports } from "../../admin/node-control.ts";
 import type { HttpNode } from "../http-node.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, type RouteRequest, route } from "../route.ts";

@@ -1,10 +1,10 @@
 /** The route for scans: one line of JSON for each key. */
 import { z } from "zod";
-import type { Caller } from "../caller.ts";
+import type { Caller } from "../calls/caller.ts";
 import { jsonText } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
 import { TIMEOUT } from "../json-operations.ts";
-import { type ScanWish, scanPages } from "../key-calls.ts";
+import { type ScanWish, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 import { streamedReply } from "../streamed-reply.ts";
 

@@ -1,11 +1,11 @@
 /** Login by cookie, for pages that the node serves. */
 import { z } from "zod";
-import { utf8 } from "../../../core/bytes.ts";
+import { utf8 } from "../../../core/bytes/bytes.ts";
 import type { Access } from "../../access/access.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import { givenRoles } from "../../access/roles.ts";
-import type { CookieSession } from "../cookie-sessions.ts";
-import { logIn, TOKEN_USER } from "../header-logins.ts";
+import type { CookieSession } from "../login/cookie-sessions.ts";
+import { logIn, TOKEN_USER } from "../login/header-logins.ts";
 import { badRequest } from "../http-error.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { GRANT, grantJson } from "../json-grants.ts";

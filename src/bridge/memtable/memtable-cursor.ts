@@ -1,0 +1,187 @@
+/**
+ * Iterates over all versions of a memtable in internal-key order. It may run while the writer inserts: a new version is seen or
+ * not, but never out of order. The key is valid until the next move. Any thread.
+ */
+import { assert } from "../../core/assert.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import type { TwoWayCursor, VersionKind } from "../../record/version.ts";
+import {
+  compareNode,
+  compareVersionAge,
+  HEAD,
+  MAX_HEIGHT,
+  NODE_BUCKET,
+  NODE_PREFIX,
+  NODE_TOWER,
+  NODE_VERSIONS,
+  nodeKeyBytes,
+  nodeKeyStart,
+  prefixWord,
+  VERSION_OLDER,
+  VERSION_ORIGIN,
+  VERSION_STAMP,
+  VERSION_VALUE,
+  VERSION_VALUE_BYTES,
+  versionExpiry,
+  warmNode,
+} from "./memtable-format.ts";
+import { beginsSpan, warmSpan } from "./span-warming.ts";
+import type { Waypoints } from "./waypoints.ts";
+
+/** From this many nodes on, a walk will probably go on, as a flush does. */
+const LONG_WALK_NODES = 256;
+/** Prevents the optimizer from removing the loads in advance. */
+const WARMTH = new Int32Array(1);
+
+export class MemtableCursor implements TwoWayCursor {
+  readonly #words: Int32Array;
+  readonly #bytes: Uint8Array;
+  readonly #waypoints: Waypoints;
+  #node = 0;
+  #version = 0;
+  /** A copy of `#keyNode`'s key, which costs less than a view. Keys of one length share the array. */
+  #key: Uint8Array = EMPTY_BYTES;
+  #keyNode = 0;
+  /** Nodes that `next` has entered. */
+  #walkedCount = 0;
+
+  constructor(words: Int32Array, bytes: Uint8Array, waypoints: Waypoints) {
+    this.#waypoints = waypoints;
+    this.#words = words;
+    this.#bytes = bytes;
+  }
+
+  get valid(): boolean {
+    return this.#version !== 0;
+  }
+
+  get bucket(): number {
+    return this.#words[this.#node + NODE_BUCKET]! >>> 0;
+  }
+
+  get key(): Uint8Array {
+    if (this.#keyNode !== this.#node) {
+      const start = nodeKeyStart(this.#words, this.#node);
+      const keyBytes = nodeKeyBytes(this.#words, this.#node);
+      if (this.#key.length !== keyBytes) this.#key = new Uint8Array(keyBytes);
+      copyBytes(this.#bytes, start, start + keyBytes, this.#key, 0);
+      this.#keyNode = this.#node;
+    }
+    return this.#key;
+  }
+
+  get stampHigh(): number {
+    return this.#words[this.#version + VERSION_STAMP]! >>> 0;
+  }
+
+  get stampLow(): number {
+    return this.#words[this.#version + VERSION_STAMP + 1]! >>> 0;
+  }
+
+  get origin(): number {
+    return this.#words[this.#version + VERSION_ORIGIN]! & 0xffff;
+  }
+
+  get kind(): VersionKind {
+    return (this.#words[this.#version + VERSION_ORIGIN]! >>> 16) as VersionKind;
+  }
+
+  get expiryMs(): number {
+    return versionExpiry(this.#words, this.#version);
+  }
+
+  get value(): Uint8Array {
+    const start = (this.#version + VERSION_VALUE) << 2;
+    return this.#bytes.subarray(start, start + this.#words[this.#version + VERSION_VALUE_BYTES]!);
+  }
+
+  copyValue(): Uint8Array {
+    const start = (this.#version + VERSION_VALUE) << 2;
+    return this.#bytes.slice(start, start + this.#words[this.#version + VERSION_VALUE_BYTES]!);
+  }
+
+  seek(bucket: number, key: Uint8Array): void {
+    const high = prefixWord(key, 0, key.length);
+    const low = prefixWord(key, 4, key.length);
+    const last = this.#nodeBefore(bucket, high, low, key, 0, key.length);
+    this.#enter(Atomics.load(this.#words, last + NODE_TOWER));
+  }
+
+  next(): void {
+    assert(this.#version !== 0, "a cursor moves on from a version");
+    const older = Atomics.load(this.#words, this.#version + VERSION_OLDER);
+    if (older !== 0) this.#version = older;
+    else this.#walkTo(Atomics.load(this.#words, this.#node + NODE_TOWER));
+  }
+
+  leap({ high, low }: Stamp): void {
+    const version = this.#waypoints.above(this.#node, high, low);
+    if (version !== 0 && compareVersionAge(this.#words, version, this.stampHigh, this.stampLow, this.origin) < 0)
+      this.#version = version;
+  }
+
+  seekBefore(bucket: number, key: Uint8Array): void {
+    const high = prefixWord(key, 0, key.length);
+    const low = prefixWord(key, 4, key.length);
+    this.#enterOldest(this.#nodeBefore(bucket, high, low, key, 0, key.length));
+  }
+
+  /** The list has only forward links, so every step back to another key is a search. */
+  previous(): void {
+    assert(this.#version !== 0, "a cursor moves on from a version");
+    const words = this.#words;
+    const node = this.#node;
+    let newer = Atomics.load(words, node + NODE_VERSIONS);
+    if (newer !== this.#version) {
+      newer = this.#waypoints.above(node, this.stampHigh, this.stampLow, this.origin) || newer;
+      for (let older = newer; older !== this.#version; older = Atomics.load(words, older + VERSION_OLDER))
+        newer = older;
+      this.#version = newer;
+      return;
+    }
+    const start = nodeKeyStart(words, node);
+    const end = start + nodeKeyBytes(words, node);
+    const bucket = words[node + NODE_BUCKET]! >>> 0;
+    const high = words[node + NODE_PREFIX]!;
+    const low = words[node + NODE_PREFIX + 1]!;
+    this.#enterOldest(this.#nodeBefore(bucket, high, low, this.#bytes, start, end));
+  }
+
+  /** The last node before (bucket, key), or HEAD. */
+  #nodeBefore(bucket: number, high: number, low: number, key: Uint8Array, keyStart: number, keyEnd: number): number {
+    const words = this.#words;
+    let last = HEAD;
+    for (let level = MAX_HEIGHT - 1; level >= 0; level--) {
+      let next = Atomics.load(words, last + NODE_TOWER + level);
+      while (next !== 0 && compareNode(words, this.#bytes, next, bucket, high, low, key, keyStart, keyEnd) < 0) {
+        last = next;
+        next = Atomics.load(words, last + NODE_TOWER + level);
+      }
+    }
+    return last;
+  }
+
+  #enterOldest(node: number): void {
+    this.#enter(node === HEAD ? 0 : node);
+    if (this.#version === 0) return;
+    const words = this.#words;
+    const first = this.#waypoints.above(node, 0, 0) || this.#version;
+    for (let older = first; older !== 0; older = Atomics.load(words, older + VERSION_OLDER)) this.#version = older;
+  }
+
+  #walkTo(node: number): void {
+    this.#walkedCount += 1;
+    if (this.#walkedCount > LONG_WALK_NODES && beginsSpan(this.#words, node)) WARMTH[0] = warmSpan(this.#words, node);
+    this.#enter(node);
+  }
+
+  #enter(node: number): void {
+    const words = this.#words;
+    // The wait for the next node overlaps with that for this one's version.
+    WARMTH[0] = warmNode(words, words[node + NODE_TOWER]!) ^ words[words[node + NODE_VERSIONS]!]!;
+    this.#node = node;
+    this.#version = node === 0 ? 0 : Atomics.load(this.#words, node + NODE_VERSIONS);
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * The subcommands of `cluster`: those for a running cluster (cluster-admin.ts), and those for directories of stopped nodes
+ * (cluster-directories.ts).
+ */
+import type { Command } from "commander";
+import { EnvelopeError } from "../../core/errors.ts";
+import { wholeNumber } from "../options.ts";
+import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
+
+/** Without a subcommand, `cluster` starts one on this machine. */
+export function addClusterChanges(cluster: Command, finish: (exitCode: number) => void): void {
+  const change = async (flags: TargetFlags, ...command: string[]): Promise<void> => {
+    const { changeCluster } = await import("./cluster-admin.ts");
+    finish(await changeCluster(targetsOf(flags), command));
+  };
+  addTargetOptions(cluster.command("status"))
+    .description("members and shards of a running cluster")
+    .option("--json", "print it as one line of JSON", false)
+    .action(async (flags: TargetFlags & { json: boolean }) => {
+      const { clusterStatus } = await import("./cluster-admin.ts");
+      finish(await clusterStatus(targetsOf(flags), flags.json));
+    });
+  addTargetOptions(cluster.command("add"))
+    .description("reserve a name for a node that will join")
+    .argument("<name>")
+    .argument("<peer>", "host:port where it listens for other nodes")
+    .action((name: string, peer: string, flags: TargetFlags) => change(flags, "ADD", name, peer));
+  addTargetOptions(cluster.command("remove"))
+    .description("move a member's replicas to others, then remove it")
+    .argument("<name>")
+    .option("--force <name>", "the name again: remove the member even if a shard loses its quorum")
+    .action((name: string, flags: TargetFlags & { force?: string }) => {
+      if (flags.force === undefined) return change(flags, "REMOVE", name);
+      if (flags.force === name) return change(flags, "REMOVE", name, "FORCE");
+      throw new EnvelopeError("INVALID_ARGUMENT", `--force names ${flags.force}, but ${name} is the member to remove`);
+    });
+  addTargetOptions(cluster.command("transfer"))
+    .description("transfer the leadership of a shard to another voter")
+    .argument("<shard>", "its number", wholeNumber(0, 65_534))
+    .argument("<name>")
+    .action((shard: number, name: string, flags: TargetFlags) => change(flags, "TRANSFER", String(shard), name));
+  addTargetOptions(cluster.command("replicas"))
+    .description("set the number of replicas of each shard")
+    .argument("<count>", "from 1 to 9", wholeNumber(1, 9))
+    .action((count: number, flags: TargetFlags) => change(flags, "REPLICAS", String(count)));
+  addDirectoryChanges(cluster, finish);
+}
+
+function addDirectoryChanges(cluster: Command, finish: (exitCode: number) => void): void {
+  // The option --config of `cluster` does not apply to its subcommands.
+  cluster.enablePositionalOptions();
+  cluster
+    .command("recover")
+    .description("after the loss of a majority: make a stopped node the only member, with all data in its directory")
+    .argument("<name>", "of the node")
+    .argument("<directory>", "its data directory")
+    .option("--config <file>", "the node's TOML file with settings")
+    .option("--dry-run", "only describe the directory", false)
+    .action(async (name: string, directory: string, flags: { config?: string; dryRun: boolean }) => {
+      const { recoverCluster } = await import("./cluster-directories.ts");
+      const configFile = flags.config ?? process.env["ENVELOPEDB_CONFIG"] ?? null;
+      finish(await recoverCluster({ name, directory, configFile, isDryRun: flags.dryRun }));
+    });
+  cluster
+    .command("fork")
+    .description("turn copied data directories into a separate cluster")
+    .argument("<directory>", "the copy of a stopped node's directory")
+    .argument("<label>", "one label for all copies of a cluster, and a new one for each set of copies")
+    .action(async (directory: string, label: string) => {
+      const { forkCluster } = await import("./cluster-directories.ts");
+      finish(forkCluster(directory, label));
+    });
+}

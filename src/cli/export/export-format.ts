@@ -1,0 +1,121 @@
+/**
+ * The rows of an export. Both forms hold any bytes exactly, and contain no character that a terminal or spreadsheet acts on.
+ *
+ *   JSON lines   {"key":"a","value":"1","expiresAtMs":1893456000000}     bytes that are not text: keyBase64, valueBase64
+ *   CSV          key,value,expiresAt,encoding
+ *                "a","1",2030-01-01T00:00:00.000Z,text
+ *
+ * The encoding of a CSV row is `text` (cells are literal), `escaped` (escaped-bytes.ts) or `base64` (the value; the key is
+ * escaped). In the last two, an apostrophe at the start of a cell is not data: it keeps a spreadsheet from seeing a formula.
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
+import { strictText } from "../text-encoding.ts";
+import { escapeBytes, unescapeBytes } from "./escaped-bytes.ts";
+import type { KeyEntry } from "./key-entry.ts";
+
+export const CSV_HEADER = "key,value,expiresAt,encoding\r\n";
+
+/** Escapes can make a text six times as long. Longer values are base64, so that their line can be imported. */
+const TEXT_BYTES_MAX = 8 * 1024 * 1024;
+const DATE_MS_MAX = 253_402_300_799_999;
+const FIELDS = ["key", "keyBase64", "value", "valueBase64", "expiresAtMs", "expiresAt", "encoding"];
+const FIELD_OF = new Map(FIELDS.map((name) => [name.toLowerCase(), name]));
+const NOT_ASCII = /[^ -~]/;
+const FORMULA = /^(?!-\d+(\.\d+)?$) *[=+\-@＝＋－＠]/;
+/** Where semicolons separate cells, a spreadsheet sees a formula after one. */
+const INNER_FORMULA = /;(?=[ "]*[=+\-@])/g;
+const ISO_TIME = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export function jsonRow({ key, value, expiryMs }: KeyEntry): string {
+  const expiry = expiryMs === 0 ? "" : `,"expiresAtMs":${expiryMs}`;
+  return `{${jsonField("key", key)},${jsonField("value", value)}${expiry}}\n`;
+}
+
+function jsonField(name: string, bytes: Uint8Array): string {
+  const text = textOf(bytes);
+  if (text === null) return `"${name}Base64":"${bytes.toBase64()}"`;
+  const json = JSON.stringify(text);
+  return `"${name}":${NOT_ASCII.test(json) ? visibleJson(json) : json}`;
+}
+
+export function csvRow({ key, value, expiryMs }: KeyEntry): string {
+  const expiry = expiryMs === 0 ? "" : expiryMs > DATE_MS_MAX ? expiryMs : new Date(expiryMs).toISOString();
+  const keyText = textOf(key);
+  const valueText = textOf(value);
+  if (keyText !== null && valueText !== null && isHarmless(keyText) && isHarmless(valueText)) {
+    return `${quoted(keyText)},${quoted(valueText)},${expiry},text\r\n`;
+  }
+  const [cell, encoding] = valueText === null ? [value.toBase64(), "base64"] : [escapeBytes(value), "escaped"];
+  return `${guarded(escapeBytes(key))},${guarded(cell)},${expiry},${encoding}\r\n`;
+}
+
+function textOf(bytes: Uint8Array): string | null {
+  return bytes.length > TEXT_BYTES_MAX ? null : strictText(bytes);
+}
+
+function isHarmless(text: string): boolean {
+  if (FORMULA.test(text) || text.search(INNER_FORMULA) >= 0) return false;
+  return !NOT_ASCII.test(text) || escapeInvisible(text, () => "") === text;
+}
+
+function guarded(text: string): string {
+  const mark = FORMULA.test(text) || text.startsWith("'") ? "'" : "";
+  return quoted(mark + text.replace(INNER_FORMULA, "\\x3b"));
+}
+
+function quoted(text: string): string {
+  return `"${text.replaceAll('"', '""')}"`;
+}
+
+/** Null unless the record has the fields of an export, in any letter case, and no others. */
+export function exportFields(record: unknown): Fields | null {
+  if (typeof record !== "object") return null;
+  const row: Record<string, unknown> = {};
+  for (const [name, cell] of Object.entries(record ?? {})) {
+    const field = FIELD_OF.get(name.toLowerCase());
+    if (field === undefined) return null;
+    row[field] = cell;
+  }
+  return "key" in row !== "keyBase64" in row && "value" in row !== "valueBase64" in row ? row : null;
+}
+
+/** The entry in a row of either form, or the problem. */
+export function entryOfRow(row: Fields): KeyEntry | string {
+  const encoding = row["encoding"] ?? "text";
+  if (encoding !== "text" && encoding !== "escaped" && encoding !== "base64") {
+    return "the row is incomplete, or its encoding is not text, escaped or base64";
+  }
+  const key = fieldBytes(row, "key", encoding === "text" ? "text" : "escaped");
+  if (typeof key === "string") return key;
+  const value = fieldBytes(row, "value", encoding);
+  if (typeof value === "string") return value;
+  const expiryMs = expiryOf(row["expiresAtMs"] ?? row["expiresAt"] ?? "");
+  if (expiryMs === null) return "the expiry is neither milliseconds since 1970 nor a time like 2030-01-31T12:00:00Z";
+  return { key, value, expiryMs };
+}
+
+function fieldBytes(row: Fields, name: string, encoding: "text" | "escaped" | "base64"): Uint8Array | string {
+  const cell = row[name] ?? row[`${name}Base64`];
+  if (typeof cell !== "string" || !cell.isWellFormed()) return `the ${name} is not text`;
+  if (name in row && encoding === "text") return utf8(cell);
+  const text = cell.startsWith("'") ? cell.slice(1) : cell;
+  if (name in row && encoding === "escaped") return unescapeBytes(text) ?? `the ${name} has an invalid escape`;
+  try {
+    return Uint8Array.fromBase64(text);
+  } catch (cause) {
+    if (cause instanceof SyntaxError) return `the ${name} is not base64`;
+    throw cause;
+  }
+}
+
+function expiryOf(cell: unknown): number | null {
+  if (typeof cell !== "string" && typeof cell !== "number") return null;
+  const text = String(cell).trim();
+  if (text === "") return 0;
+  // A smaller number is seconds, or a spreadsheet's count of days.
+  const ms = /^\d{12,16}$/.test(text) ? Number(text) : ISO_TIME.test(text) ? Date.parse(text) : Number.NaN;
+  return Number.isSafeInteger(ms) && ms > 0 ? ms : null;
+}

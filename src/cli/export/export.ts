@@ -1,0 +1,132 @@
+/** `export`: streams a bucket in key order. A file gets its name only when it is complete. */
+import { createWriteStream, realpathSync, renameSync, rmSync, statSync } from "node:fs";
+import { PassThrough, Readable, type Transform } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGzip, createZstdCompress } from "node:zlib";
+import { bytes } from "../../client/codec.ts";
+import { connect } from "../../client/connect.ts";
+import type { Database, Entry } from "../../client/database.ts";
+import type { Target } from "../../client/target.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { Progress } from "../progress.ts";
+import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
+import { type KeyEntry, setRequest } from "./key-entry.ts";
+
+const WRITE_BYTES = 256 * 1024;
+const CALL_TIMEOUT_MS = 60_000;
+/** PROTOCOL comes from a build without snapshots. */
+const SNAPSHOT_REFUSALS = ["HISTORY_GONE", "DISKFULL", "PROTOCOL"];
+
+const ROW_OF = {
+  jsonl: (entry: KeyEntry) => utf8(jsonRow(entry)),
+  csv: (entry: KeyEntry) => utf8(csvRow(entry)),
+  resp: setRequest,
+};
+type ExportFormat = keyof typeof ROW_OF;
+const NAME_OF: Record<ExportFormat, string> = { jsonl: "JSON lines", csv: "CSV", resp: "RESP" };
+
+export interface ExportOptions {
+  /** A path, or "-" for standard output. */
+  readonly file: string;
+  readonly targets: readonly Target[];
+  readonly bucket: string;
+  readonly snapshot: boolean;
+  readonly prefix?: string;
+  readonly format?: ExportFormat;
+}
+
+export async function runExport(options: ExportOptions, signal: AbortSignal): Promise<void> {
+  try {
+    await exportBucket(options, signal);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError) || !options.snapshot || !SNAPSHOT_REFUSALS.includes(cause.code)) throw cause;
+    throw new EnvelopeError(cause.code, `${cause.message} (--no-snapshot exports without one)`);
+  }
+}
+
+async function exportBucket(options: ExportOptions, signal: AbortSignal): Promise<void> {
+  const { file, bucket, prefix = "", format = formatOf(file) } = options;
+  if (format === "resp" && file === "-" && process.stdout.isTTY) {
+    throw new EnvelopeError("INVALID_ARGUMENT", "RESP holds raw bytes: write it to a file or a pipe");
+  }
+  await using database = await connectTo(options.targets);
+  await using snapshot = options.snapshot ? await database.snapshot({ signal }) : null;
+  const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
+  const progress = new Progress("export", "keys", process.stderr);
+  let keyCount = 0;
+  const chunks = chunksOf(entries, format, (count) => {
+    keyCount = count;
+    if (file !== "-") progress.update(count, null);
+  });
+  if (file === "-") return await writeOut(chunks);
+  await writeFile(chunks, file).finally(() => progress.endLine());
+  progress.note(`${keyCount} keys exported to ${file} as ${NAME_OF[format]}`);
+}
+
+async function* chunksOf(
+  entries: AsyncIterable<Entry<Uint8Array>>,
+  format: ExportFormat,
+  counted: (keyCount: number) => void,
+): AsyncGenerator<Uint8Array> {
+  const rows = format === "csv" ? [utf8(CSV_HEADER)] : [];
+  let byteCount = 0;
+  let keyCount = 0;
+  for await (const { keyBytes: key, value, expiresAt } of entries) {
+    // The latest expiry is beyond the range of Date.
+    const expiryMs = expiresAt === null ? 0 : expiresAt.getTime() || Number.MAX_SAFE_INTEGER;
+    const row = ROW_OF[format]({ key, value, expiryMs });
+    rows.push(row);
+    byteCount += row.length;
+    keyCount += 1;
+    if (byteCount < WRITE_BYTES) continue;
+    counted(keyCount);
+    yield Buffer.concat(rows.splice(0));
+    byteCount = 0;
+  }
+  counted(keyCount);
+  yield Buffer.concat(rows);
+}
+
+/** Stops at a failure, which main.ts reports. */
+async function writeOut(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  for await (const chunk of chunks) {
+    if (await new Promise((resolve) => process.stdout.write(chunk, resolve))) return;
+  }
+}
+
+async function writeFile(chunks: AsyncIterable<Uint8Array>, file: string): Promise<void> {
+  const found = statSync(file, { throwIfNoEntry: false });
+  // A device or a pipe must not be replaced.
+  if (found?.isFile() === false) return pipeline(Readable.from(chunks), compressorOf(file), createWriteStream(file));
+  const path = found === undefined ? file : realpathSync(file);
+  const partial = `${path}.part`;
+  try {
+    await pipeline(Readable.from(chunks), compressorOf(file), createWriteStream(partial, { mode: 0o600, flush: true }));
+    renameSync(partial, path);
+  } finally {
+    rmSync(partial, { force: true });
+  }
+}
+
+function compressorOf(file: string): Transform {
+  if (/\.gz$/i.test(file)) return createGzip();
+  return /\.zst$/i.test(file) ? createZstdCompress() : new PassThrough();
+}
+
+function formatOf(file: string): ExportFormat {
+  const extension = /\.(\w+?)(\.gz|\.zst)?$/.exec(file.toLowerCase())?.[1];
+  return extension === "csv" || extension === "resp" ? extension : "jsonl";
+}
+
+function connectTo(targets: readonly Target[]): Promise<Database> {
+  const { login = null, tls = null } = targets[0] ?? {};
+  const pems = { ca: tls?.authority, cert: tls?.certificate, key: tls?.key };
+  return connect({
+    nodes: targets.map(({ address }) => address),
+    clientName: "envelopedb-export",
+    timeoutMs: CALL_TIMEOUT_MS,
+    ...(login?.user === "token" ? { token: login.password } : login),
+    ...(tls === null ? {} : { tls: Object.fromEntries(Object.entries(pems).filter(([, pem]) => pem !== null)) }),
+  });
+}

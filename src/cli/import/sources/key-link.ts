@@ -1,0 +1,140 @@
+/**
+ * The connection of `import` and `restore` to one bucket. Writes go through sessions (session-writer.ts). Reads use
+ * RESP and are simply repeated at the next target.
+ *
+ * A Redis server can be the target too. It has no sessions, so a write whose answer is lost is not repeated there.
+ */
+import { type Reply, replyText } from "../../resp/reply.ts";
+import type { Argument } from "../../resp/request.ts";
+import { mayPass, RespClient } from "../../resp/resp-client.ts";
+import type { Target } from "../../../client/target.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { textsOf } from "../../resp/cluster-link.ts";
+import { withRetries } from "../../resp/retries.ts";
+import type { Destination } from "../destination.ts";
+import type { KeyWrite } from "../../export/key-entry.ts";
+import { type LinkOptions, SessionWriter } from "./session-writer.ts";
+
+const FIRST_BUCKET = "0";
+/** Every key would get these errors. */
+const OF_LOGIN: ReadonlySet<string> = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
+
+type Command = readonly Argument[];
+
+export class KeyLink implements AsyncDisposable {
+  readonly #options: LinkOptions;
+  readonly #targets: Target[];
+  readonly #closing = new AbortController();
+  #client: Promise<RespClient> | null = null;
+  /** Resolves to null for a server without sessions. */
+  #writer: Promise<SessionWriter | null> | null = null;
+
+  /** Connects at the first call. */
+  constructor(options: Omit<LinkOptions, "signal">) {
+    this.#options = { ...options, signal: this.#closing.signal };
+    this.#targets = [...options.targets];
+  }
+
+  /** For each key, null if it was written, or the reason of its refusal. */
+  readonly write = async (writes: readonly KeyWrite[]): Promise<readonly (string | null)[]> => {
+    const writer = await this.#sessions();
+    if (writer !== null) return writer.write(writes).catch(throwRefusal);
+    const replies = await this.#exchange(writes.map(commandOf), false);
+    return replies.map((reply) => (reply.kind === "error" ? `${reply.code} ${reply.message}` : null));
+  };
+
+  /** The replies to commands that change nothing. */
+  read(commands: readonly Command[]): Promise<readonly Reply[]> {
+    return this.#exchange(commands, true);
+  }
+
+  async destination(): Promise<Destination> {
+    const info = await this.#text("INFO", "envelopedb");
+    const bucketId = (await (await this.#sessions())?.bucketId().catch(throwRefusal)) ?? null;
+    return { database: /^database_id:(\w+)/m.exec(info)?.[1] ?? null, bucketId };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
+    this.#disconnect();
+    // A failure to connect has reached the call that waited for it.
+    await (await this.#writer?.catch(() => null))?.close();
+  }
+
+  #sessions(): Promise<SessionWriter | null> {
+    this.#writer ??= this.#openWriter().catch(throwRefusal);
+    return this.#writer;
+  }
+
+  async #openWriter(): Promise<SessionWriter | null> {
+    if (!(await this.#text("INFO", "server")).includes("envelopedb_version:")) return null;
+    const bucket = this.#options.bucket ?? (await this.#defaultBucket());
+    return SessionWriter.open({ ...this.#options, targets: [...this.#targets] }, bucket);
+  }
+
+  /** A user may have a bucket of their own, in which RESP connections start. */
+  async #defaultBucket(): Promise<string> {
+    if (this.#targets[0]?.login === null) return FIRST_BUCKET;
+    const [user] = await this.read([["USER", "INFO", await this.#text("ACL", "WHOAMI")]]);
+    const fields = textsOf(user!);
+    const at = fields.findIndex((field, i) => i % 2 === 0 && field === "bucket");
+    return (at >= 0 && fields[at + 1]) || FIRST_BUCKET;
+  }
+
+  /** Empty if the server does not know the command. */
+  async #text(...command: Argument[]): Promise<string> {
+    const [reply] = await this.read([command]);
+    return reply?.kind === "error" ? "" : (replyText(reply!) ?? "");
+  }
+
+  async #exchange(commands: readonly Command[], isRepeatable: boolean): Promise<readonly Reply[]> {
+    const replies = await withRetries(this.#options, () => this.#attempt(commands, isRepeatable));
+    for (const reply of replies) {
+      if (reply.kind === "error" && OF_LOGIN.has(reply.code)) throw refusal(`${reply.code} ${reply.message}`);
+    }
+    return replies;
+  }
+
+  /** Throws an error that `withRetries` repeats only if no command can take effect after its repetition. */
+  async #attempt(commands: readonly Command[], isRepeatable: boolean): Promise<readonly Reply[]> {
+    try {
+      const { bucket, connectTimeoutMs, replyTimeoutMs } = this.#options;
+      const times = { connectTimeoutMs, replyTimeoutMs };
+      const targets = [...this.#targets];
+      this.#client ??= RespClient.connect({ targets, ...times, protocol: 2, bucket, onPush: () => undefined });
+      const replies = await (await this.#client).pipeline(commands);
+      const passing = replies.find(mayPass);
+      if (passing?.kind !== "error") return replies;
+      throw new EnvelopeError("UNAVAILABLE", `${passing.code} ${passing.message}`);
+    } catch (cause) {
+      this.#disconnect();
+      this.#targets.push(this.#targets.shift()!);
+      if (isRepeatable || !(cause instanceof EnvelopeError) || cause.code !== "UNKNOWN_OUTCOME") throw cause;
+      throw new EnvelopeError("IO", `${cause.message}, and this server cannot recognize a repeated write`);
+    }
+  }
+
+  #disconnect(): void {
+    this.#client?.then(
+      (client) => client.close(),
+      () => undefined,
+    );
+    this.#client = null;
+  }
+}
+
+function commandOf({ key, value, expiryMs }: KeyWrite): Command {
+  if (value === null) return ["DEL", key];
+  return expiryMs === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiryMs)];
+}
+
+function refusal(reason: string): EnvelopeError {
+  return new EnvelopeError("INVALID_ARGUMENT", `the server refuses: ${reason}`);
+}
+
+/** A missing right gets the same error and exit code in both protocols. */
+function throwRefusal(cause: unknown): never {
+  if (!(cause instanceof EnvelopeError)) throw cause;
+  if (cause.code === "UNAUTHENTICATED") throw refusal(`NOAUTH ${cause.message}`);
+  throw cause.code === "FORBIDDEN" ? refusal(`NOPERM ${cause.message}`) : cause;
+}

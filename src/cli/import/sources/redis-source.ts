@@ -1,0 +1,193 @@
+/**
+ * Reads the strings of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica
+ * will do, and so will a user with +@read, who may send neither PING nor INFO. A cursor is valid only in the process
+ * that gave it, so a position contains the server's run id.
+ */
+import { type Reply, replyText } from "../../resp/reply.ts";
+import type { Argument } from "../../resp/request.ts";
+import { RespClient } from "../../resp/resp-client.ts";
+import { parseTarget } from "../../../client/target.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { shownKey } from "../../export/escaped-bytes.ts";
+import type { KeyEntry } from "../../export/key-entry.ts";
+import {
+  type KeyBatch,
+  type KeySource,
+  LOGIN_ADVICE,
+  type SourceAddress,
+  type SourceOptions,
+  whyTooLong,
+} from "./key-source.ts";
+
+const SCAN_KEYS = "1000";
+const BATCH_BYTES = 16 * 1024 * 1024;
+const END = "end";
+/** Commands that the category @read lacks, by the refusal that their absence causes. */
+const RIGHT_ADVICE = new Map([
+  ["SELECT NOPERM", "a database other than 0 needs the right +select"],
+  ["GET MOVED", "a replica of a cluster needs the right +readonly, and slots must not move during the import"],
+]);
+
+export class RedisSource implements KeySource {
+  readonly name: string;
+  readonly #client: RespClient;
+  readonly #prefix: Uint8Array;
+  #runId = "";
+  #keyCount = 0;
+  /** PEXPIRETIME exists since Redis 7.0. */
+  #tellsExpiry = false;
+
+  private constructor(name: string, client: RespClient, prefix: Uint8Array) {
+    this.name = name;
+    this.#client = client;
+    this.#prefix = prefix;
+  }
+
+  static async open(address: SourceAddress, { tls, prefix, note }: SourceOptions): Promise<KeySource> {
+    if (!/^\d{0,9}$/.test(address.path)) {
+      throw new EnvelopeError("INVALID_ARGUMENT", `${address.name}: the path is the number of a database`);
+    }
+    const targets = [{ ...parseTarget(address.host), tls: address.isTls ? tls : null }];
+    const times = { connectTimeoutMs: 5_000, replyTimeoutMs: 30_000 };
+    const client = await RespClient.connect({ targets, ...times, protocol: 2, bucket: null, onPush: () => undefined });
+    const source = new RedisSource(address.name, client, prefix);
+    try {
+      await source.#greet(address, note);
+    } catch (cause) {
+      client.close();
+      throw cause;
+    }
+    return source;
+  }
+
+  async whyStale(position: string): Promise<string | null> {
+    if (this.#runId === "") return "the server does not report its run_id in INFO to this user";
+    return position.startsWith(`${this.#runId}:`) ? null : "the server has been restarted, which changes its cursors";
+  }
+
+  async *batches(position: string | null): AsyncGenerator<KeyBatch> {
+    const escaped = Buffer.from(this.#prefix)
+      .toString("latin1")
+      .replace(/[*?[\]\\]/g, "\\$&");
+    const pattern = Buffer.from(`${escaped}*`, "latin1");
+    for (let cursor = position?.split(":")[1] ?? "0"; cursor !== END; ) {
+      const page = await this.#ask("SCAN", cursor, "MATCH", pattern, "COUNT", SCAN_KEYS);
+      const [next, keys] = page.kind === "array" ? page.items : [];
+      if (next === undefined || keys?.kind !== "array") {
+        throw new EnvelopeError("PROTOCOL", `${this.name} does not answer SCAN as Redis does`);
+      }
+      const names = keys.items.flatMap((key) => (key.kind === "bytes" ? [key.bytes] : []));
+      yield* this.#values(names, `${this.#runId}:${cursor}`);
+      cursor = replyText(next) === "0" ? END : (replyText(next) ?? END);
+      yield { entries: [], problems: [], position: `${this.#runId}:${cursor}` };
+    }
+  }
+
+  fraction(keyCount: number): number | null {
+    return this.#keyCount === 0 || this.#prefix.length > 0 ? null : keyCount / this.#keyCount;
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  async #greet({ user, password, path }: SourceAddress, note: SourceOptions["note"]): Promise<void> {
+    if (password !== "") await this.#ask("AUTH", ...(user === "" ? [] : [user]), password);
+    const database = Number(path);
+    if (database !== 0) await this.#ask("SELECT", String(database));
+    const info = await this.#info();
+    this.#runId = /^run_id:(\w+)/m.exec(info)?.[1] ?? "";
+    if (/^(cluster_enabled:1|mode:cluster)/m.test(info)) {
+      note("this is one node of a Redis Cluster: import from each primary, or from one replica of each");
+      // Without this, a replica redirects every read to its primary.
+      await this.#send("READONLY");
+    }
+    const probe = await this.#send("PEXPIRETIME", this.#prefix);
+    this.#tellsExpiry = probe.kind === "integer" || (probe.kind === "error" && probe.code === "MOVED");
+    const counts = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)].map(([, number, keys]) => [
+      Number(number),
+      Number(keys),
+    ]);
+    this.#keyCount = counts.find(([number]) => number === database)?.[1] ?? 0;
+    for (const [number, keys] of path === "" || this.#keyCount === 0 ? counts : []) {
+      if (number === database) continue;
+      const command = `import ${this.name.replace(/\/\d+$/, "")}/${number} --bucket ${number}`;
+      note(`database ${number} has ${keys} keys too: ${command} copies them into a bucket of their own`);
+    }
+    await this.#checkReplica(info, note);
+  }
+
+  /** The lines of INFO. If that is refused, those fields that HELLO has, which every user may send. */
+  async #info(): Promise<string> {
+    const info = await this.#send("INFO");
+    if (info.kind !== "error") return replyText(info) ?? "";
+    const hello = await this.#send("HELLO", "2");
+    const words = hello.kind === "array" ? hello.items.map(replyText) : [];
+    return words.map((word, i) => `${word}${i % 2 === 0 ? ":" : "\n"}`).join("");
+  }
+
+  /** A replica answers from what it has, even if that is nothing because it has never reached its primary. */
+  async #checkReplica(info: string, note: SourceOptions["note"]): Promise<void> {
+    // INFO calls a replica "slave", so the second form is from HELLO.
+    const isDown = /^master_link_status:down/m.test(info);
+    if (!isDown && !/^role:replica/m.test(info)) return;
+    const link = isDown ? "down" : "unknown without the right +info";
+    const state = `${this.name} is a replica whose master_link_status is ${link}`;
+    if (replyText(await this.#send("DBSIZE")) === "0") {
+      throw new EnvelopeError("UNAVAILABLE", `${state}, and it has no keys: import from the primary`);
+    }
+    note(`warning: ${state}, so its keys may be out of date`);
+  }
+
+  /** Asks for the lengths first, so that a batch is limited in bytes. */
+  async *#values(keys: readonly Uint8Array[], position: string): AsyncGenerator<KeyBatch> {
+    const lengths = await Promise.all(keys.map((key) => this.#send("STRLEN", key)));
+    let reads: Promise<KeyEntry | string | null>[] = [];
+    let byteCount = 0;
+    for (const [index, key] of keys.entries()) {
+      const length = Number(replyText(lengths[index]!) ?? 0);
+      reads.push(this.#read(key, length));
+      byteCount += length;
+      if (byteCount < BATCH_BYTES && index < keys.length - 1) continue;
+      const found = (await Promise.all(reads)).filter((one) => one !== null);
+      const problems = found.filter((one) => typeof one === "string");
+      yield { entries: found.filter((one) => typeof one !== "string"), problems, position };
+      reads = [];
+      byteCount = 0;
+    }
+  }
+
+  /** The entry, a problem, or null if the key has gone since the scan. */
+  async #read(key: Uint8Array, length: number): Promise<KeyEntry | string | null> {
+    const tooLong = whyTooLong(length);
+    if (tooLong !== null) return `${shownKey(key)}: ${tooLong}`;
+    const askLife = this.#tellsExpiry ? "PEXPIRETIME" : "PTTL";
+    const [value, life] = await Promise.all([this.#send("GET", key), this.#send(askLife, key)]);
+    if (value.kind === "error" && value.code === "WRONGTYPE") {
+      return `${shownKey(key)}: a ${replyText(await this.#ask("TYPE", key))}; only strings can be imported`;
+    }
+    const checked = this.#checked("GET", value);
+    const ms = Number(replyText(this.#checked(askLife, life)));
+    if (checked.kind !== "bytes" || ms === -2) return null;
+    return { key, value: checked.bytes, expiryMs: ms < 0 ? 0 : this.#tellsExpiry ? ms : Date.now() + ms };
+  }
+
+  async #ask(command: string, ...args: Argument[]): Promise<Reply> {
+    return this.#checked(command, await this.#send(command, ...args));
+  }
+
+  /** Never reconnects: a new connection would be in another database, or at another server. */
+  #send(...args: Argument[]): Promise<Reply> {
+    if (this.#client.target !== null) return this.#client.command(...args);
+    return Promise.reject(new EnvelopeError("UNAVAILABLE", `${this.name} closed the connection`));
+  }
+
+  #checked(command: string, reply: Reply): Reply {
+    if (reply.kind !== "error") return reply;
+    const refusal = `${this.name} refuses ${command}: ${reply.code} ${reply.message}`;
+    const advice = RIGHT_ADVICE.get(`${command} ${reply.code}`);
+    if (advice !== undefined) throw new EnvelopeError("UNAVAILABLE", `${refusal} (${advice})`);
+    if (command !== "AUTH" && reply.code !== "NOAUTH") throw new EnvelopeError("UNAVAILABLE", refusal);
+    throw new EnvelopeError("BAD_CREDENTIALS", `${refusal} (${LOGIN_ADVICE})`);
+  }
+}

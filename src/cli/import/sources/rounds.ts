@@ -1,0 +1,87 @@
+/**
+ * A window of keys on their way to a server. They are sent in rounds, and a round begins when the one before has all
+ * its answers. A round takes half of the window, so the caller can fill the other half meanwhile. Each key is answered
+ * once, in the order in which it was added.
+ */
+import { EnvelopeError } from "../../../core/errors.ts";
+import type { KeyWrite } from "../../export/key-entry.ts";
+
+const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Returns one answer for each key, or throws and so ends all rounds. */
+export type SendRound<Answer> = (round: readonly KeyWrite[]) => Promise<readonly Answer[]>;
+
+interface Queued<Answer> {
+  readonly write: KeyWrite;
+  answered: (answer: Answer) => void;
+}
+
+export class Rounds<Answer> {
+  readonly #windowMax: number;
+  readonly #send: SendRound<Answer>;
+  /** All keys without an answer. The running round is at the front. */
+  readonly #window: Queued<Answer>[] = [];
+  #windowBytes = 0;
+  /** Stays set after a failure, which every later wait then throws. */
+  #running: Promise<void> | null = null;
+
+  constructor(windowMax: number, send: SendRound<Answer>) {
+    this.#windowMax = windowMax;
+    this.#send = send;
+  }
+
+  get hasRoom(): boolean {
+    return this.#window.length < this.#windowMax && this.#windowBytes < WINDOW_BYTES_MAX;
+  }
+
+  /** The caller checks `hasRoom` first. */
+  push(write: KeyWrite, answered: (answer: Answer) => void): void {
+    this.#window.push({ write, answered });
+    this.#windowBytes += bytesOf(write);
+    if (this.#running === null) this.#begin();
+  }
+
+  /** Calls `reached` when all keys that were added so far have their answers. */
+  after(reached: () => void): void {
+    const last = this.#window.at(-1);
+    if (last === undefined) return reached();
+    const { answered } = last;
+    last.answered = (answer) => {
+      answered(answer);
+      reached();
+    };
+  }
+
+  async room(): Promise<void> {
+    while (!this.hasRoom) await this.#running;
+  }
+
+  async drained(): Promise<void> {
+    while (this.#running !== null) await this.#running;
+  }
+
+  #begin(): void {
+    this.#running = this.#runRound();
+    // The caller may be waiting for its own input. It gets the failure at its next wait.
+    this.#running.catch(() => undefined);
+  }
+
+  async #runRound(): Promise<void> {
+    // The caller adds all keys that it has at hand first.
+    if (this.#window.length < this.#windowMax / 2) await new Promise(setImmediate);
+    const round = this.#window.slice(0, Math.ceil(this.#windowMax / 2));
+    const answers = await this.#send(round.map(({ write }) => write));
+    if (answers.length !== round.length) throw new EnvelopeError("PROTOCOL", "the server has not answered every key");
+    this.#window.splice(0, round.length);
+    for (const [i, { write, answered }] of round.entries()) {
+      this.#windowBytes -= bytesOf(write);
+      answered(answers[i]!);
+    }
+    if (this.#window.length > 0) this.#begin();
+    else this.#running = null;
+  }
+}
+
+export function bytesOf({ key, value }: KeyWrite): number {
+  return key.length + (value?.length ?? 0);
+}

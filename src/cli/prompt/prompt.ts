@@ -1,0 +1,154 @@
+/**
+ * `cli`: runs typed commands. On a terminal a prompt with history and completion; with `-c` one command; from a pipe one command
+ * per line, as bytes. Replies are formatted on a terminal and raw elsewhere, unless set otherwise.
+ */
+import { appendFileSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Target } from "../../client/target.ts";
+import { visibleText } from "../../core/text/visible-text.ts";
+import { commandLines } from "./command-lines.ts";
+import { type Outcome, PromptSession } from "./prompt-session.ts";
+import { asTyped, TerminalInput } from "./terminal-input.ts";
+
+const HISTORY_LINES_MAX = 1_000;
+/** Lines that may contain passwords or tokens are not stored. */
+const HOLDS_SECRETS = /^\s*(auth|hello|user|acl|token)\b|requirepass/i;
+const HISTORY_NAME = ".envelopedb_history";
+
+const GREETING = "Type a command, help for a list, or Ctrl-D to leave.\n";
+
+export interface PromptOptions {
+  readonly targets: readonly Target[];
+  readonly bucket: string | null;
+  /** One command to run instead of the prompt. */
+  readonly command: string | null;
+  /** Null: raw unless standard output is a terminal. */
+  readonly raw: boolean | null;
+  /** Null: in the home directory. */
+  readonly historyFile: string | null;
+}
+
+/** Returns the exit code: 1 if a command of `-c` or of a pipe failed. Throws UNAVAILABLE. */
+export async function runPrompt(options: PromptOptions): Promise<number> {
+  const isRaw = options.raw ?? !process.stdout.isTTY;
+  const isTalk = options.command === null && process.stdin.isTTY;
+  if (isTalk && options.bucket !== null && !(await isBucketWanted(options.targets, options.bucket, isRaw))) return 1;
+  const session = await PromptSession.open(options.targets, options.bucket, isRaw);
+  try {
+    if (isTalk) return await converse(session, options.historyFile);
+    const code = options.command === null ? await runPiped(session) : show(await session.run(options.command));
+    return show(await session.listen()) || code;
+  } finally {
+    session.close();
+  }
+}
+
+/** Asks before a missing bucket is created, because its name may be misspelt. */
+async function isBucketWanted(targets: readonly Target[], bucket: string, isRaw: boolean): Promise<boolean> {
+  const session = await PromptSession.open(targets, null, isRaw);
+  try {
+    await session.learnNames();
+    if (session.knowsBucket(bucket)) return true;
+  } finally {
+    session.close();
+  }
+  const input = createInterface({ input: process.stdin, output: process.stdout });
+  return new Promise((resolve) => {
+    input.on("close", () => resolve(false));
+    input.question(`There is no bucket ${visibleText(bucket)}. Create it? [y/N] `, (answer) => {
+      resolve(/^y(es)?$/i.test(answer.trim()));
+      input.close();
+    });
+  });
+}
+
+async function runPiped(session: PromptSession): Promise<number> {
+  let code = 0;
+  for await (const line of commandLines(process.stdin)) if (show(await session.run(line)) !== 0) code = 1;
+  return code;
+}
+
+async function converse(session: PromptSession, historyFile: string | null): Promise<number> {
+  const historyPath = historyFile ?? join(homedir(), HISTORY_NAME);
+  await session.learnNames();
+  const terminal = new TerminalInput(process.stdin);
+  const input = createInterface({
+    input: terminal,
+    output: process.stdout,
+    history: readHistory(historyPath),
+    historySize: HISTORY_LINES_MAX,
+    removeHistoryDuplicates: true,
+    completer: (line: string) => session.complete(line),
+  });
+  const ask = (): void => {
+    input.setPrompt(session.prompt);
+    input.prompt();
+  };
+  return new Promise((resolve) => {
+    input.on("SIGINT", () => {
+      if (input.line.length === 0) {
+        input.close();
+        return;
+      }
+      process.stdout.write("^C\n");
+      input.write(null, { ctrl: true, name: "e" });
+      input.write(null, { ctrl: true, name: "u" });
+      ask();
+    });
+    input.on("close", () => {
+      terminal.release();
+      process.stdout.write("\n");
+      resolve(0);
+    });
+    input.on("line", (shown) => {
+      const line = asTyped(shown);
+      if (/^\s*(exit|quit)\s*$/i.test(line)) {
+        input.close();
+        return;
+      }
+      const topic = /^\s*(?:help|\?)\s*(.*)$/i.exec(line);
+      input.pause();
+      keepHistory(historyPath, line);
+      void (topic === null ? session.run(line) : session.help(topic[1] ?? "")).then((outcome) => {
+        show(outcome);
+        input.resume();
+        ask();
+      });
+    });
+    process.stdout.write(GREETING);
+    ask();
+  });
+}
+
+function show(outcome: Outcome | null): number {
+  if (outcome === null) return 0;
+  process.stdout.write(outcome.output);
+  process.stdout.write("\n");
+  return outcome.failed ? 1 : 0;
+}
+
+/** Newest first, as readline expects. Without a file the history is empty. */
+function readHistory(path: string): string[] {
+  try {
+    return readFileSync(path, "utf8")
+      .split("\n")
+      .filter((line) => line !== "")
+      .slice(-HISTORY_LINES_MAX)
+      .reverse();
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== undefined) return [];
+    throw cause;
+  }
+}
+
+function keepHistory(path: string, line: string): void {
+  if (line.trim() === "" || HOLDS_SECRETS.test(line)) return;
+  try {
+    appendFileSync(path, `${line}\n`, { mode: 0o600 });
+  } catch (cause) {
+    // If the history cannot be written, the prompt continues; the lines stay in memory.
+    if ((cause as NodeJS.ErrnoException).code === undefined) throw cause;
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * The connection of a backup to the cluster. It learns the addresses of all members, and repeats a command at the
+ * next one after a failure. The first attempt may still arrive after the second, so commands that change buckets or
+ * users go through `change`, which does not repeat them then.
+ */
+import { type Reply, replyText } from "./reply.ts";
+import type { Argument } from "./request.ts";
+import { mayPass, RespClient } from "./resp-client.ts";
+import { parseTarget, type Target } from "../../client/target.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { outcomeOf, type RetryOptions, withRetries } from "./retries.ts";
+
+export const LINK_TIMES = { connectTimeoutMs: 3_000, replyTimeoutMs: 15_000 };
+/** How long a change with an unknown outcome is given to show its effect. */
+const EFFECT_WAIT_MS = 5_000;
+const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
+const ROLES_ADVICE = "a backup needs the roles reader and cluster, a restore admin and cluster";
+const REFUSALS = new Map<string, readonly [ErrorCode, string]>([
+  ["NOAUTH", ["UNAUTHENTICATED", LOGIN_ADVICE]],
+  ["NOPERM", ["FORBIDDEN", ROLES_ADVICE]],
+  ["DISKFULL", ["DISKFULL", "make room on the nodes"]],
+  ["NOPIN", ["HISTORY_GONE", "start again"]],
+]);
+
+export class ClusterLink implements Disposable {
+  /** The first one is tried first. */
+  readonly targets: Target[];
+  shardCount = 0;
+  /** Of all buckets; overwritten versions count too. */
+  roughKeyCount = 0;
+  readonly #retries: RetryOptions;
+  #client: Promise<RespClient> | null = null;
+
+  private constructor(targets: readonly Target[], retries: RetryOptions) {
+    this.targets = [...targets];
+    this.#retries = retries;
+  }
+
+  /** Fails at once if no target can be reached. */
+  static async open(targets: readonly Target[], retries: RetryOptions): Promise<ClusterLink> {
+    const link = new ClusterLink(targets, retries);
+    try {
+      await link.#connect();
+      const [shards, keys, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
+      link.shardCount = Number(shards);
+      link.roughKeyCount = Number(keys);
+      const { tls, login } = targets[0]!;
+      const others = addresses.filter((address) => !targets.some((target) => target.address === address));
+      // Another machine's loopback address would lead to some other server.
+      const isHere = targets.every(({ address }) => isLoopback(address));
+      const usable = others.filter((address) => isHere || !isLoopback(address));
+      link.targets.push(...usable.map((address) => ({ ...parseTarget(address, login), tls })));
+      return link;
+    } catch (cause) {
+      link[Symbol.dispose]();
+      throw cause;
+    }
+  }
+
+  /** Throws error replies. */
+  command(...args: Argument[]): Promise<Reply> {
+    return withRetries(this.#retries, () => this.once(args));
+  }
+
+  commandIn(bucket: string, ...args: Argument[]): Promise<Reply> {
+    return withRetries(this.#retries, () => this.once(["USE", bucket], args));
+  }
+
+  /**
+   * Sends a command that must not be executed late, in a bucket or (null) in none. It is repeated only after a refusal.
+   * After an unknown outcome the work continues only if `hasArrived` shows the effect; otherwise UNKNOWN_OUTCOME.
+   */
+  async change(bucket: string | null, args: Argument[], hasArrived?: () => Promise<boolean>): Promise<Reply> {
+    const outcome = await withRetries(this.#retries, async () => {
+      // The node that has answered this read is in touch with the leader, so unknown outcomes are rare.
+      await this.once(["BUCKET", "LIST"], ...(bucket === null ? [] : [["USE", bucket]]));
+      const reply = await outcomeOf(this.once(args));
+      if (reply instanceof EnvelopeError && reply.code !== "UNKNOWN_OUTCOME") throw reply;
+      return reply;
+    });
+    if (!(outcome instanceof EnvelopeError)) return outcome;
+    const giveUpAfterMs = Math.min(EFFECT_WAIT_MS, this.#retries.giveUpAfterMs);
+    const doubt = new EnvelopeError(
+      "UNKNOWN_OUTCOME",
+      `${args.slice(0, 2).join(" ")} may still take effect: ${outcome.message}`,
+    );
+    if (hasArrived === undefined) throw doubt;
+    return withRetries({ ...this.#retries, giveUpAfterMs }, async () => {
+      if (await hasArrived()) return { kind: "null" };
+      throw doubt;
+    });
+  }
+
+  /** Sends commands on one connection without retries, each after the one before has succeeded. Returns the last reply. */
+  async once(...commands: readonly Argument[][]): Promise<Reply> {
+    const opening = this.#connect();
+    try {
+      const client = await opening;
+      let reply: Reply = { kind: "null" };
+      for (const args of commands) {
+        if (client.target === null) throw new EnvelopeError("UNAVAILABLE", "the connection to the cluster was lost");
+        reply = checked(await client.command(...args), args);
+      }
+      return reply;
+    } catch (cause) {
+      if (this.#client === opening) {
+        this[Symbol.dispose]();
+        this.targets.push(this.targets.shift()!);
+      }
+      throw cause;
+    }
+  }
+
+  [Symbol.dispose](): void {
+    // A failure to connect has reached the caller that waited for it.
+    this.#client?.then(
+      (client) => client.close(),
+      () => undefined,
+    );
+    this.#client = null;
+  }
+
+  #connect(): Promise<RespClient> {
+    this.#client ??= connectTo([...this.targets], LINK_TIMES.replyTimeoutMs);
+    return this.#client;
+  }
+}
+
+export function connectTo(targets: readonly Target[], replyTimeoutMs: number): Promise<RespClient> {
+  return RespClient.connect({
+    targets,
+    ...LINK_TIMES,
+    replyTimeoutMs,
+    protocol: 2,
+    bucket: null,
+    onPush: () => undefined,
+  });
+}
+
+export function textsOf(reply: Reply): string[] {
+  return reply.kind === "array" ? reply.items.map((item) => replyText(item) ?? "") : [];
+}
+
+function isLoopback(address: string): boolean {
+  return /^(127\.|localhost:|\[::1\])/.test(address);
+}
+
+function checked(reply: Reply, args: readonly Argument[]): Reply {
+  if (reply.kind !== "error") return reply;
+  if (reply.message.startsWith("unknown command 'BACKUP'"))
+    throw new EnvelopeError("PROTOCOL", "backups need a newer build on every member");
+  const refusal = `the server refuses ${args.slice(0, 2).join(" ")}: ${reply.message}`;
+  if (mayPass(reply)) throw new EnvelopeError(reply.code === "UNKNOWN" ? "UNKNOWN_OUTCOME" : "UNAVAILABLE", refusal);
+  const [code = "IO", advice] = REFUSALS.get(reply.code) ?? [];
+  throw new EnvelopeError(code, advice === undefined ? refusal : `${refusal} (${advice})`);
+}

@@ -1,0 +1,260 @@
+/**
+ * Executes one call: finds the channel, sends, and repeats where that is safe, until there is an answer or the call's timeout.
+ * retry-policy.ts decides what is safe. Sessions and sequences make writes repeatable.
+ *
+ * admission.ts limits open and waiting calls.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { BinaryReply, BinaryRequest, Once, Topology } from "../../wire/binary-messages.ts";
+import { Admission } from "./admission.ts";
+import type { Channel, OpenChannel } from "./channel.ts";
+import type { CallOptions } from "../database.ts";
+import { InvalidArgumentError, ProtocolError, ShuttingDownError, UnavailableError } from "../errors.ts";
+import { Nodes } from "./nodes.ts";
+import { Patience } from "./patience.ts";
+import { impatienceError, judge, lastError, type Outcome } from "./retry-policy.ts";
+import { Routes } from "./routes.ts";
+import { type Grant, Sessions } from "./sessions.ts";
+import { refuseEndless, type Settings } from "../settings.ts";
+
+/** Limit for closing sessions at the end. The cluster closes the others later. */
+const SESSION_CLOSE_MS = 1_000;
+
+/** The effect of a call on the data, which decides whether it may be repeated. */
+export type CallKind =
+  /** None: it may be repeated at any time. */
+  | "read"
+  /** Repeated with the same session and sequence. */
+  | "write"
+  /** Repeated only if it was certainly not executed. */
+  | "admin";
+
+export interface Call {
+  readonly kind: CallKind;
+  /** Bytes of keys and values. */
+  readonly byteCount: number;
+  /** The node that can answer without forwarding; null if any will do. */
+  leader(): string | null;
+  request(deadlineMs: number, once: Once | null): BinaryRequest;
+  /** The first error among the results of the batch, other than TOO_LARGE, counts as the reply, so the call may be repeated. */
+  readonly failsAsWhole?: true;
+}
+
+export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
+
+/** Called before a request that has failed on this channel is sent again. */
+export type Retrying = (error: EnvelopeError, channel: Channel) => void;
+
+export class Caller {
+  readonly settings: Settings;
+  readonly routes: Routes;
+  readonly nodes: Nodes;
+  readonly sessions: Sessions;
+  readonly admission: Admission;
+  readonly #retrying: Retrying | undefined;
+  #isClosed = false;
+
+  private constructor(settings: Settings, open: OpenChannel, retrying: Retrying | undefined) {
+    this.#retrying = retrying;
+    this.settings = settings;
+    this.admission = new Admission(settings);
+    this.routes = new Routes((bucket) => this.#askSeed(bucket));
+    this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
+    this.sessions = new Sessions(
+      { open: () => this.#openSession(), close: (session) => this.#closeSession(session) },
+      settings.sessionTtlMs,
+    );
+  }
+
+  /** Resolves when a node has answered the greeting; rejects when all have failed. */
+  static async connect(settings: Settings, open: OpenChannel, retrying?: Retrying): Promise<Caller> {
+    const caller = new Caller(settings, open, retrying);
+    const timeoutMs = settings.connectTimeoutMs;
+    const patience = caller.patience({ timeoutMs });
+    const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
+    if (found !== null && !(found instanceof Error)) return caller;
+    await caller.close();
+    throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** INVALID_ARGUMENT for a time that no timer can wait for. */
+  patience({ timeoutMs, signal, traceparent }: CallOptions): Patience {
+    if (timeoutMs !== undefined) refuseEndless("timeoutMs", timeoutMs);
+    // Also accept an AbortSignal of another realm or of a library.
+    if (signal != null && typeof signal.addEventListener !== "function") {
+      throw new InvalidArgumentError("signal is an AbortSignal");
+    }
+    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
+  }
+
+  /** Returns a reply of one of these types. Any other result is thrown: an error of the node or of the connection. */
+  async perform<Type extends BinaryReply["type"]>(
+    call: Call,
+    options: CallOptions,
+    types: readonly Type[],
+  ): Promise<ReplyOf<Type>> {
+    if (this.#isClosed) throw new ShuttingDownError("the database was closed");
+    const patience = this.patience(options);
+    let isAdmitted = false;
+    try {
+      isAdmitted = this.admission.enters(call.byteCount) || (await this.admission.waits(call.byteCount, patience));
+      if (!isAdmitted) throw impatienceError(patience, false, null);
+      const reply = await (call.kind === "write" && this.settings.exactlyOnce
+        ? this.#performOnce(call, patience)
+        : this.#attempts(call, null, patience));
+      return expected(reply, types);
+    } finally {
+      patience.release();
+      if (isAdmitted) this.admission.leave(call.byteCount);
+    }
+  }
+
+  /** An open channel. Throws if there is none before the timeout. */
+  async channel(leader: string | null, avoided: Channel | null, patience: Patience): Promise<Channel> {
+    return this.nodes.channelTo(leader, avoided) ?? (await this.#anyChannel(patience, null));
+  }
+
+  /** Open calls may end within their timeout; then every channel is closed. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    await this.admission.drained();
+    await this.sessions.close();
+    this.nodes.close();
+  }
+
+  /** Writes under a session. If the session is lost and the write was certainly not executed, uses a new one. */
+  async #performOnce(call: Call, patience: Patience): Promise<BinaryReply> {
+    for (;;) {
+      const granted = await this.sessions.acquire(patience);
+      if (granted === null) throw impatienceError(patience, false, null);
+      if (granted instanceof Error) throw granted;
+      try {
+        return await this.#attempts(call, granted, patience);
+      } catch (cause) {
+        if (!(cause instanceof SessionLost)) throw cause;
+        this.sessions.gone(granted.session);
+      } finally {
+        this.sessions.release(granted);
+      }
+    }
+  }
+
+  async #attempts(call: Call, granted: Grant | null, patience: Patience): Promise<BinaryReply> {
+    const isRepeatable = call.kind === "read" || granted !== null;
+    let avoided: Channel | null = null;
+    /** The error of an attempt that may have been executed. */
+    let doubt: EnvelopeError | null = null;
+    let last: EnvelopeError | null = null;
+    for (let attempt = 0; ; attempt++) {
+      const channel: Channel =
+        this.nodes.channelTo(call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
+      const outcome = await exchange(channel, call.request(patience.remainingMs, granted?.once ?? null), patience);
+      if (outcome.kind === "impatient") {
+        const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
+        throw impatienceError(patience, isLeftOpen, last);
+      }
+      const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
+      if (verdict.kind === "done") return verdict.reply;
+      const { error } = verdict;
+      if (error.code === "SESSION_GONE" && granted !== null && doubt === null) throw new SessionLost();
+      if (verdict.kind === "failed") throw lastError(error, doubt);
+      if (verdict.inDoubt && call.kind !== "read") doubt = error;
+      if (granted !== null && performance.now() > granted.session.endsAt) throw lastError(error, doubt);
+      last = error;
+      avoided = channel;
+      this.#retrying?.(error, channel);
+      await patience.sleep(this.nodes.pauseMs(attempt));
+      if (patience.over !== null) throw impatienceError(patience, doubt !== null, last);
+    }
+  }
+
+  /** `doubt`: the error of an earlier attempt that may have been executed; the thrown error then says so. */
+  async #anyChannel(patience: Patience, doubt: EnvelopeError | null): Promise<Channel> {
+    const found = await this.nodes.wait(patience, false);
+    if (found === null) throw impatienceError(patience, doubt !== null, doubt);
+    if (!(found instanceof Error)) return found;
+    throw lastError(found, doubt);
+  }
+
+  async #askSeed(bucket: string): Promise<number | null> {
+    try {
+      const { buckets } = await this.#ask(
+        (deadlineMs) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }),
+        this.settings.timeoutMs,
+        "buckets",
+      );
+      return buckets[0]?.seed ?? null;
+    } catch (cause) {
+      // A call for the bucket itself will report the error.
+      if (cause instanceof EnvelopeError) return null;
+      throw cause;
+    }
+  }
+
+  async #openSession(): Promise<number> {
+    const ttlMs = this.settings.sessionTtlMs;
+    const request = (deadlineMs: number): BinaryRequest => ({ type: "openSession", deadlineMs, ttlMs });
+    return (await this.#ask(request, this.settings.timeoutMs, "session")).session;
+  }
+
+  async #closeSession(session: number): Promise<void> {
+    try {
+      await this.#ask((deadlineMs) => ({ type: "closeSession", deadlineMs, session }), SESSION_CLOSE_MS, "done");
+    } catch (cause) {
+      // The cluster closes the session after its lifetime.
+      if (!(cause instanceof EnvelopeError)) throw cause;
+    }
+  }
+
+  /** A call of the client itself, outside the limits for its users. */
+  async #ask<Type extends BinaryReply["type"]>(
+    request: (deadlineMs: number) => BinaryRequest,
+    timeoutMs: number,
+    type: Type,
+  ): Promise<ReplyOf<Type>> {
+    const patience = this.patience({ timeoutMs });
+    try {
+      const reply = await this.#attempts({ kind: "read", byteCount: 0, leader: () => null, request }, null, patience);
+      return expected(reply, [type]);
+    } finally {
+      patience.release();
+    }
+  }
+}
+
+function asWhole(outcome: Outcome): Outcome {
+  if (outcome.kind !== "reply" || outcome.reply.type !== "results") return outcome;
+  const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE");
+  return reply === undefined ? outcome : { kind: "reply", reply };
+}
+
+/** Internal to a call: its session has been lost, and the call was not executed under it. */
+class SessionLost extends Error {}
+
+/** `impatient`: the call had timed out before it was sent. */
+async function exchange(
+  channel: Channel,
+  request: BinaryRequest,
+  patience: Patience,
+): Promise<Outcome | { readonly kind: "impatient"; readonly wasSent: boolean }> {
+  if (patience.over !== null) return { kind: "impatient", wasSent: false };
+  let id = 0;
+  const outcome = await patience.until<Outcome>((finish) => {
+    id = channel.send(request, {
+      traceparent: patience.traceparent,
+      replied: (reply) => finish({ kind: "reply", reply }),
+      lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent }),
+    });
+  });
+  return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
+}
+
+export function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): ReplyOf<Type> {
+  if (types.some((type) => type === reply.type)) return reply as ReplyOf<Type>;
+  throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
+}

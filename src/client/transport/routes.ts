@@ -1,0 +1,71 @@
+/**
+ * Which node leads the shard of a key, as far as known from the nodes' reports and the seeds of buckets. It may be wrong, because
+ * nodes forward requests for shards that they do not lead.
+ */
+import { TokenTable } from "../../core/token-table.ts";
+import type { Topology } from "../../wire/binary-messages.ts";
+
+/** A bucket that was dropped and created again has another seed. */
+const SEED_AGE_MS_MAX = 60_000;
+/** Limit of the ring's size. */
+const POINTS_DRAWN_MAX = 256 * 1024;
+
+interface KnownSeed {
+  /** Null while the request for it is open. */
+  seed: number | null;
+  askedAt: number;
+}
+
+export class Routes {
+  readonly #ask: (bucket: string) => Promise<number | null>;
+  readonly #seeds = new Map<string, KnownSeed>();
+  #topology: Topology | null = null;
+  #tokens: TokenTable | null = null;
+
+  /** `ask` returns the seed of a bucket; null if there is no such bucket, or it is unknown. */
+  constructor(ask: (bucket: string) => Promise<number | null>) {
+    this.#ask = ask;
+  }
+
+  learn(topology: Topology): void {
+    this.#topology = topology;
+    const { shardCount, pointsPerShard } = topology;
+    const isKnown = this.#tokens?.shardCount === shardCount && this.#tokens.pointsPerShard === pointsPerShard;
+    if (isKnown) return;
+    // Without the ring any node is used.
+    const isDrawn = pointsPerShard >= 1 && shardCount * pointsPerShard <= POINTS_DRAWN_MAX;
+    this.#tokens = isDrawn ? new TokenTable(shardCount, pointsPerShard) : null;
+  }
+
+  /** The name of the node that leads the key's shard; null if unknown. Requests the bucket's seed for later calls. */
+  leaderOf(bucket: string, key: Uint8Array): string | null {
+    const shard = this.shardOf(bucket, key);
+    return shard === null ? null : this.leaderOfShard(shard);
+  }
+
+  shardOf(bucket: string, key: Uint8Array): number | null {
+    if (this.#tokens === null) return null;
+    if (this.#tokens.shardCount === 1) return 0;
+    const seed = this.#seedOf(bucket);
+    return seed === null ? null : this.#tokens.shardOf(seed, key, 0, key.length);
+  }
+
+  leaderOfShard(shard: number): string | null {
+    const place = this.#topology?.leaders[shard] ?? -1;
+    return this.#topology?.members[place]?.name ?? null;
+  }
+
+  #seedOf(bucket: string): number | null {
+    const now = performance.now();
+    const known = this.#seeds.get(bucket);
+    if (known !== undefined && now - known.askedAt < SEED_AGE_MS_MAX) return known.seed;
+    const entry = known ?? { seed: null, askedAt: now };
+    entry.askedAt = now;
+    this.#seeds.set(bucket, entry);
+    void this.#ask(bucket).then((seed) => {
+      entry.seed = seed;
+      if (seed === null) this.#seeds.delete(bucket);
+    });
+    return entry.seed;
+  }
+}

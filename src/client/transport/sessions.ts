@@ -1,0 +1,153 @@
+/**
+ * Sessions and sequences for writes that must be executed once. A session permits SESSION_WINDOW unanswered writes: a sequence is
+ * used only after the one lower by that number has ended. So there are several sessions, and a new one is opened when the others
+ * are full.
+ *
+ * A session is replaced long before the cluster could forget it. After half of its lifetime it takes no new writes, and after all
+ * of it its writes are not repeated any more.
+ */
+
+import type { EnvelopeError } from "../../core/errors.ts";
+import { SESSION_WINDOW } from "../../core/session-window.ts";
+import type { Once } from "../../wire/binary-messages.ts";
+import type { Patience } from "./patience.ts";
+
+const SESSIONS_MAX = 16;
+
+export interface SessionCalls {
+  open(): Promise<number>;
+  close(session: number): Promise<void>;
+}
+
+type Waiter = (granted: Grant | EnvelopeError) => void;
+
+/** Permission to send one write any number of times until `endsAt` (monotonic). */
+export interface Grant {
+  readonly session: OpenSession;
+  readonly once: Once;
+}
+
+export interface OpenSession {
+  readonly number: number;
+  readonly openedAt: number;
+  /** Until then its writes may be repeated. */
+  readonly endsAt: number;
+  nextSequence: number;
+  readonly busy: Uint8Array;
+  busyCount: number;
+}
+
+export class Sessions {
+  readonly #calls: SessionCalls;
+  readonly #ttlMs: number;
+  /** Sessions for new writes. */
+  #sessions: OpenSession[] = [];
+  /** Sessions without new writes, until their last write has ended. */
+  readonly #retired = new Set<OpenSession>();
+  readonly #waiters = new Set<Waiter>();
+  #isOpening = false;
+
+  constructor(calls: SessionCalls, ttlMs: number) {
+    this.#calls = calls;
+    this.#ttlMs = ttlMs;
+  }
+
+  /** Null after the timeout. An error if no session could be opened. */
+  async acquire(patience: Patience): Promise<Grant | EnvelopeError | null> {
+    const granted = this.#grant();
+    if (granted !== null) return granted;
+    let waiter: Waiter | null = null;
+    const outcome = await patience.until<Grant | EnvelopeError>((finish) => {
+      waiter = finish;
+      this.#waiters.add(waiter);
+      this.#openAnother();
+    });
+    if (waiter !== null) this.#waiters.delete(waiter);
+    return outcome;
+  }
+
+  /** The write has ended and will not be repeated. */
+  release({ session, once }: Grant): void {
+    session.busy[once.sequence % SESSION_WINDOW] = 0;
+    session.busyCount -= 1;
+    if (this.#retired.has(session)) this.#closeIfDone(session);
+    this.#serve();
+  }
+
+  /** The cluster has forgotten the session. */
+  gone(session: OpenSession): void {
+    this.#sessions = this.#sessions.filter((other) => other !== session);
+  }
+
+  /** Closes all sessions. `acquire` must not be called afterwards. */
+  async close(): Promise<void> {
+    const sessions = [...this.#sessions, ...this.#retired];
+    this.#sessions = [];
+    this.#retired.clear();
+    await Promise.all(sessions.map((session) => this.#calls.close(session.number)));
+  }
+
+  #grant(): Grant | null {
+    this.#retireOld();
+    for (const session of this.#sessions) {
+      const sequence = session.nextSequence;
+      const place = sequence % SESSION_WINDOW;
+      if (session.busy[place] !== 0) continue;
+      session.busy[place] = 1;
+      session.busyCount += 1;
+      session.nextSequence += 1;
+      return { session, once: { session: session.number, sequence } };
+    }
+    return null;
+  }
+
+  #retireOld(): void {
+    const oldest = performance.now() - this.#ttlMs / 2;
+    if (!this.#sessions.some((session) => session.openedAt < oldest)) return;
+    const old = this.#sessions.filter((session) => session.openedAt < oldest);
+    this.#sessions = this.#sessions.filter((session) => session.openedAt >= oldest);
+    for (const session of old) {
+      this.#retired.add(session);
+      this.#closeIfDone(session);
+    }
+  }
+
+  #closeIfDone(session: OpenSession): void {
+    if (session.busyCount > 0) return;
+    this.#retired.delete(session);
+    void this.#calls.close(session.number);
+  }
+
+  #serve(): void {
+    for (const waiter of this.#waiters) {
+      const granted = this.#grant();
+      if (granted === null) {
+        this.#openAnother();
+        return;
+      }
+      this.#waiters.delete(waiter);
+      waiter(granted);
+    }
+  }
+
+  #openAnother(): void {
+    if (this.#isOpening || this.#sessions.length >= SESSIONS_MAX) return;
+    this.#isOpening = true;
+    const openedAt = performance.now();
+    this.#calls.open().then(
+      (number) => {
+        this.#isOpening = false;
+        const endsAt = openedAt + this.#ttlMs;
+        const busy = new Uint8Array(SESSION_WINDOW);
+        this.#sessions.push({ number, openedAt, endsAt, nextSequence: 1, busy, busyCount: 0 });
+        this.#serve();
+      },
+      (error: EnvelopeError) => {
+        this.#isOpening = false;
+        const waiters = [...this.#waiters];
+        this.#waiters.clear();
+        for (const waiter of waiters) waiter(error);
+      },
+    );
+  }
+}

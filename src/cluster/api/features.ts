@@ -1,0 +1,86 @@
+/**
+ * Features of the protocol and the log that older builds lack. A node announces the numbers of its features when it introduces
+ * itself to a peer. Every frame type, command type, command flag or new meaning that older builds reject is a feature, and is not
+ * sent or proposed before all members have announced it.
+ *
+ * To add one, give it the next free number here. Ask `isAgreed` before proposing the new command, or `peerHas` before sending the
+ * new frame to one peer. Do not ask when applying or receiving, because another node may have agreed earlier.
+ */
+import type { NodeId } from "../../core/ids.ts";
+
+/** Persisted and sent to peers; a number is never reused. */
+export const Feature = {
+  /** Limits that influence results are commands of the log. */
+  limitsInLog: 1,
+  /** The number of replicas of a shard is an entry of the catalog. */
+  replicationChange: 2,
+  /** A user may have two valid passwords, the new one and the former one. */
+  formerPassword: 3,
+  /** One entry of the catalog revokes all tokens of a user. */
+  userRevocation: 4,
+  /** Commands on integers inside values, and on the bits of several values. */
+  bitOperations: 5,
+  /** The leader of a shard notices that a watched key was created and removed again. */
+  watchedKeys: 6,
+  /** A forwarded write can ask for its version. */
+  versionsOfWrites: 7,
+  /** A user may have a first bucket for new connections. */
+  userBucket: 8,
+  /** Transactions over several shards; forwarded operations name their connection, and may be leader calls. */
+  twoPhaseCommit: 9,
+  /** Leaders keep the locks of interactive transactions. */
+  interactiveTransactions: 10,
+  /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
+  moments: 11,
+  /** Change feeds, notices of writes for other nodes, and published messages. */
+  changes: 13,
+  /** A node answers questions about itself (node-questions.ts). */
+  questions: 16,
+  /** Settings that concern the whole cluster are an entry of the catalog. */
+  clusterSettings: 17,
+  /** The read of backups, and their reports in the catalog. */
+  backups: 19,
+  /**
+   * A dropped bucket can leave its quota to the next one of its name, and a user's first snapshots are never refused.
+   */
+  tenantShares: 20,
+  /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
+  commitAtLocks: 21,
+} as const;
+export type Feature = (typeof Feature)[keyof typeof Feature];
+
+/** The largest number; also limits lists from peers. */
+const FEATURES_MAX = 1000;
+
+/** What this build announces, in ascending order. */
+export const OWN_FEATURES: readonly number[] = Object.values(Feature).sort((a, b) => a - b);
+
+export interface Features {
+  /** Whether every member of the cluster has announced it. Once true it stays true, even after restarts. */
+  isAgreed(feature: Feature): boolean;
+  /** Whether this one peer has it. */
+  peerHas(node: NodeId, feature: Feature): boolean;
+}
+
+/** For a shard without a cluster. */
+export const ALL_FEATURES: Features = { isAgreed: () => true, peerHas: () => true };
+
+/** Whether a value from a file or a peer is a list of feature numbers. */
+export function isFeatureList(value: unknown): value is readonly number[] {
+  if (!Array.isArray(value) || value.length > FEATURES_MAX) return false;
+  return value.every((feature) => Number.isInteger(feature) && feature >= 1 && feature <= FEATURES_MAX);
+}
+
+/** The features that this build lacks. */
+export function unknownFeatures(features: readonly number[]): readonly number[] {
+  return features.filter((feature) => !OWN_FEATURES.includes(feature));
+}
+
+/** Names for operators. A feature of a newer build has only a number. */
+export function featureNames(features: readonly number[]): string {
+  return features.map(nameOf).join(", ");
+}
+
+function nameOf(feature: number): string {
+  return Object.entries(Feature).find(([, number]) => number === feature)?.[0] ?? `feature ${feature}`;
+}

@@ -1,0 +1,96 @@
+/**
+ * Keeps the order of one connection's operations while it has transactions in two phases, which may need several attempts. A later
+ * write of one command waits until they are answered. Reads and further transactions in two phases wait only for earlier
+ * operations on their own keys, so that a connection can have many under way. The port limits the unanswered requests of a
+ * connection, and so the length of these queues. Main thread only.
+ */
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { ByteRange } from "../../record/command-format.ts";
+
+/** Submits an operation, and calls `done` when later ones on its keys may follow. */
+type Start = (done: () => void) => void;
+
+interface Entry {
+  readonly hashes: readonly number[];
+  readonly start: Start;
+  readonly followers: Entry[];
+  awaitedCount: number;
+}
+
+/** Calls `start` when all earlier entries of the connection with one of these keys are done; with `followsAll`, with any. */
+export function inKeyOrder(
+  connection: { keyOrder: KeyOrder | null },
+  keys: readonly Uint8Array[],
+  start: Start,
+  followsAll = false,
+): void {
+  connection.keyOrder ??= new KeyOrder(() => {
+    connection.keyOrder = null;
+  });
+  connection.keyOrder.add(keys, start, followsAll);
+}
+
+export class KeyOrder {
+  /** The last entry with each key, by its hash. */
+  readonly #last = new Map<number, Entry>();
+  /** The open entries from the last one on that follows all. */
+  readonly #recent = new Set<Entry>();
+  readonly #ready: Entry[] = [];
+  readonly #emptied: () => void;
+  #openCount = 0;
+  #isStarting = false;
+
+  constructor(emptied: () => void) {
+    this.#emptied = emptied;
+  }
+
+  /** Whether an operation on this key has to be added. The operation that is being started does not wait for itself. */
+  holds({ bytes, start, end }: ByteRange): boolean {
+    return !this.#isStarting && this.#last.has(murmur3(bytes, start, end, 0) | 0);
+  }
+
+  /** The same for a write of one command, on any key. */
+  get holdsWrites(): boolean {
+    return !this.#isStarting;
+  }
+
+  add(keys: readonly Uint8Array[], start: Start, followsAll: boolean): void {
+    const hashes = keys.map((key) => murmur3(key, 0, key.length, 0) | 0);
+    const entry: Entry = { hashes, start, followers: [], awaitedCount: 0 };
+    this.#openCount += 1;
+    for (const hash of hashes) {
+      follow(entry, this.#last.get(hash));
+      this.#last.set(hash, entry);
+    }
+    if (followsAll) {
+      for (const earlier of this.#recent) follow(entry, earlier);
+      this.#recent.clear();
+    }
+    this.#recent.add(entry);
+    if (entry.awaitedCount === 0) this.#ready.push(entry);
+    this.#startReady();
+  }
+
+  #end(entry: Entry): void {
+    this.#recent.delete(entry);
+    for (const hash of entry.hashes) if (this.#last.get(hash) === entry) this.#last.delete(hash);
+    for (const follower of entry.followers) if (--follower.awaitedCount === 0) this.#ready.push(follower);
+    if (--this.#openCount === 0) this.#emptied();
+    this.#startReady();
+  }
+
+  /** A loop, because a long queue would overflow the stack. */
+  #startReady(): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    for (const entry of this.#ready) entry.start(() => this.#end(entry));
+    this.#ready.length = 0;
+    this.#isStarting = false;
+  }
+}
+
+function follow(entry: Entry, earlier: Entry | undefined): void {
+  if (earlier === undefined || earlier === entry || earlier.followers.at(-1) === entry) return;
+  earlier.followers.push(entry);
+  entry.awaitedCount += 1;
+}

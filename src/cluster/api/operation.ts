@@ -1,0 +1,150 @@
+/**
+ * An operation that cannot be carried out on the spot: it waits for a leader, or travels to one. It owns its bytes.
+ * Most operations never become one, because this node leads their shard. Main thread only.
+ */
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
+import { errorResult } from "../../record/result.ts";
+import type { KeyOrder } from "./key-order.ts";
+import type { BucketRef, Ordering, ReadMode, Waiter } from "./coordinator.ts";
+import type { Proof } from "../reads/pending-reads.ts";
+import { Write } from "./write.ts";
+
+/** A request to the main thread of a shard's leader (leader-calls.ts). */
+export interface LeaderCall {
+  readonly kind: "call";
+  readonly type: number;
+  readonly body: Uint8Array;
+}
+
+export type Work =
+  | Write
+  | LeaderCall
+  | { readonly kind: "read"; readonly read: ReadRequest }
+  /** The index from which on a replica shows everything that was acknowledged by now. Its result is an integer. */
+  | { readonly kind: "index" };
+
+export interface Operation {
+  /** Order of arrival at this node, over all shards. */
+  readonly sequence: number;
+  readonly shard: number;
+  readonly work: Work;
+  /** The bucket by name, to find its id again when the one used turns out to be gone; null in the system bucket. */
+  readonly bucket: BucketRef | null;
+  readonly ordering: ConnectionOrdering | null;
+  /** A read that has to see a write of the same connection that is still on its way. */
+  readonly afterOwnWrite: boolean;
+  /** Of a read: its consistency, and the permitted age in the mode `stale`. */
+  readonly readMode: ReadMode;
+  readonly staleMs: number;
+  readonly waiter: Waiter;
+  readonly tag: number;
+  /** On the monotonic clock. It begins anew when the operation has waited for the shard and not for a leader. */
+  deadlineMs: number;
+}
+
+const NO_FLOATS = new Float64Array(0);
+const NO_COUNTS = new Int32Array(0);
+
+/**
+ * What one connection has written and may not have seen committed, per shard. With a thousand shards that is tens of
+ * kilobytes, so nothing is there before the first use.
+ */
+export class ConnectionOrdering implements Ordering {
+  declare readonly __ordering: never;
+  readonly #shardCount: number;
+  #indexes = NO_FLOATS;
+  #terms = NO_FLOATS;
+  #underway = NO_COUNTS;
+  #followerReads = NO_COUNTS;
+  /** The connection is closed, so its waiting operations are dropped. */
+  hasEnded = false;
+  /** How its reads are answered, and how old what they show may be in the mode `stale`. */
+  readMode: ReadMode = "linearizable";
+  proof: Proof = "round";
+  staleMs = 0;
+
+  /** Not null while it has transactions in two phases, or operations that wait for them. */
+  keyOrder: KeyOrder | null = null;
+  /** A u32 that tells it from this node's other connections; 0 stands for none. */
+  readonly id: number;
+
+  constructor(shardCount: number, id: number) {
+    this.id = id;
+    this.#shardCount = shardCount;
+  }
+
+  /** A write of this connection stands, or will stand, at this index in this term's log. */
+  wrote(shard: number, index: number, term: number): void {
+    if (this.#indexes.length === 0) {
+      this.#indexes = new Float64Array(this.#shardCount);
+      this.#terms = new Float64Array(this.#shardCount);
+    }
+    this.#indexes[shard] = index;
+    this.#terms[shard] = term;
+  }
+
+  /** The newest of its writes in the leader's own term; an older term's log is not what this leader appends to. */
+  ownWriteIndex(shard: number, term: number): number {
+    return this.#terms.length > 0 && this.#terms[shard] === term ? this.#indexes[shard]! : 0;
+  }
+
+  /** Counts writes that are held or forwarded. */
+  underway(shard: number, change: 1 | -1): void {
+    if (this.#underway.length === 0) this.#underway = new Int32Array(this.#shardCount);
+    this.#underway[shard]! += change;
+  }
+
+  hasUnderway(shard: number): boolean {
+    return this.#underway.length > 0 && this.#underway[shard]! > 0;
+  }
+
+  /** Counts reads that this node, a follower, is going to answer itself (follower-reads.ts). */
+  followerRead(shard: number, change: 1 | -1): void {
+    if (this.#followerReads.length === 0) this.#followerReads = new Int32Array(this.#shardCount);
+    this.#followerReads[shard]! += change;
+  }
+
+  hasFollowerReads(shard: number): boolean {
+    return this.#followerReads.length > 0 && this.#followerReads[shard]! > 0;
+  }
+}
+
+/** The result of an operation whose connection ended before it was executed. */
+export const ABANDONED = errorResult("UNAVAILABLE", "the client has gone; the operation was not executed");
+
+/** Whether the connection that submitted it has ended. */
+export function isAbandoned(operation: Operation): boolean {
+  return operation.ordering?.hasEnded === true;
+}
+
+/** Bytes of memory an operation holds, roughly. */
+export function workBytes(work: Work): number {
+  if (work.kind === "write") return encodedBytes(work) + 256;
+  if (work.kind === "index") return 128;
+  if (work.kind === "call") return work.body.length + 128;
+  const { read } = work;
+  if (read.type === "past" && "key" in read.query) return read.query.key.length + 128;
+  return (read.type === "get" || read.type === "stamped" ? read.key.length : 64) + 128;
+}
+
+/** The id of the bucket that work is on. */
+export function bucketOf(work: Work): number {
+  if (work.kind === "index" || work.kind === "call") return SYSTEM_BUCKET;
+  return work.kind === "read" ? work.read.bucket : work.bucket;
+}
+
+/** The same work on a bucket that has another id by now. */
+export function withBucket(work: Work, bucket: number): Work {
+  if (work.kind === "index" || work.kind === "call") return work;
+  if (work.kind === "read") return { kind: "read", read: { ...work.read, bucket } };
+  return Write.of({ ...work, bucket }, work.isVersioned);
+}
+
+/** The user's key; null for work on a whole shard. */
+export function keyOf(work: Work): ByteRange | null {
+  if (work.kind !== "read") return work.kind === "write" ? work.key : null;
+  if (work.read.type === "past") return "key" in work.read.query ? rangeOf(work.read.query.key) : null;
+  return work.read.type === "get" || work.read.type === "stamped" ? rangeOf(work.read.key) : null;
+}

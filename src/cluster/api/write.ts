@@ -1,0 +1,74 @@
+/**
+ * A write on its way from a client to the log. Callers fill one object again and again, with key and value still in their own
+ * buffers. It is valid during one call; a layer that keeps it longer takes a `copy`. Main thread only.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type ByteRange, type Command, CommandType, type Once, rangeOf } from "../../record/command-format.ts";
+import { SYNC } from "../../record/durability.ts";
+
+export const NO_BYTES: ByteRange = rangeOf(EMPTY_BYTES);
+
+/** How a write is executed and answered. */
+export interface WriteOptions {
+  /**
+   * A retry with the same session and sequence gets the result of the first attempt, or SESSION_GONE. Sequences count from 1, and
+   * at most SESSION_WINDOW of them may be unanswered (core/session-window.ts).
+   */
+  readonly once: Once | undefined;
+  /** The result is `written`, with the new version, unless it is an error or a member runs an older build. */
+  readonly isVersioned: boolean;
+}
+
+export class Write implements Command, WriteOptions {
+  readonly kind = "write";
+  type: CommandType = CommandType.put;
+  modifiers = 0;
+  key = NO_BYTES;
+  value = NO_BYTES;
+  /** By this node's wall clock, until the router converts it to the cluster's time; 0: none. */
+  expiryMs = 0;
+  once: Once | undefined = undefined;
+  isVersioned = false;
+  /** The router sets these two: the id of the bucket, and its promise (record/durability.ts). */
+  bucket: number = SYSTEM_BUCKET;
+  durability = SYNC;
+
+  static of({ type, modifiers, bucket, key, value, expiryMs, once }: Command, isVersioned = false): Write {
+    const write = new Write().set(type, key, value, modifiers, expiryMs).with({ once, isVersioned });
+    write.bucket = bucket;
+    return write;
+  }
+
+  /** Begins the next write, without options. The type defines the meaning of `value` and `modifiers`. */
+  set(type: CommandType, key: ByteRange, value: ByteRange, modifiers = 0, expiryMs = 0): this {
+    this.type = type;
+    this.key = key;
+    this.value = value;
+    this.modifiers = modifiers;
+    this.expiryMs = expiryMs;
+    this.once = undefined;
+    this.isVersioned = false;
+    return this;
+  }
+
+  with({ once, isVersioned }: WriteOptions): this {
+    this.once = once;
+    this.isVersioned = isVersioned;
+    return this;
+  }
+
+  /** A write that owns its bytes. It is synced before it is answered, whatever its bucket promises. */
+  copy(): Write {
+    const { key, value } = this;
+    const keyBytes = key.end - key.start;
+    const bytes = new Uint8Array(keyBytes + value.end - value.start);
+    copyBytes(key.bytes, key.start, key.end, bytes, 0);
+    copyBytes(value.bytes, value.start, value.end, bytes, keyBytes);
+    const copy = Write.of(this, this.isVersioned);
+    copy.key = { bytes, start: 0, end: keyBytes };
+    copy.value = { bytes, start: keyBytes, end: bytes.length };
+    return copy;
+  }
+}

@@ -1,0 +1,71 @@
+/** A node's part in backups, which run in another process: it reads their pages, and keeps their reports. Main thread only. */
+import type { BackupRead } from "../../bridge/backup-read-format.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { decodeRunList, RUN_LIST_KEY, runKey } from "../../record/system/backup-runs-format.ts";
+import { CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+
+const CATALOG_SHARD = 0;
+
+type Done = (result: Result) => void;
+
+/** The dispatcher. */
+interface Shards {
+  readonly shardCount: number;
+  submitOwn(shard: number, work: { readonly kind: "read"; readonly read: BackupRead }, done: Done): void;
+  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
+  get(shard: number, key: Uint8Array, done: Done): void;
+}
+
+/** All methods except `runs` need Feature.backups. */
+export class BackupAdmin {
+  readonly #shards: Shards;
+
+  constructor(shards: Shards) {
+    this.#shards = shards;
+  }
+
+  /** The leader first waits for the transactions that have locks in the bucket, so the page has all of each or nothing. */
+  read(shard: number, read: BackupRead, done: Done): void {
+    this.#shards.submitOwn(shard, { kind: "read", read }, done);
+  }
+
+  /** Result: bytes, one for each shard of each bucket; 0 if `read` would find nothing there. */
+  probe(buckets: readonly number[], span: Pick<BackupRead, "stamp" | "since">, done: Done): void {
+    const { shardCount } = this.#shards;
+    const bytes = new Uint8Array(buckets.length * shardCount);
+    let failure: Result | null = null;
+    let waiting = bytes.length;
+    for (const index of bytes.keys()) {
+      const bucket = buckets[Math.floor(index / shardCount)]!;
+      this.read(index % shardCount, { type: "backup", bucket, ...span, place: null, bytesMax: 0 }, (result) => {
+        if (result.kind === "error") failure = result;
+        bytes[index] = result.kind === "nil" ? 0 : 1;
+        if (--waiting === 0) done(failure ?? { kind: "bytes", bytes });
+      });
+    }
+  }
+
+  /** Result: bytes, which identify the database. */
+  report(id: string, run: string, done: Done): void {
+    this.#shards.command(CATALOG_SHARD, CommandType.reportBackup, utf8(id), utf8(run), done);
+  }
+
+  /** The stored reports in any order, or an error. */
+  runs(done: (runs: string[] | Result) => void): void {
+    this.#shards.get(CATALOG_SHARD, RUN_LIST_KEY, (list) => {
+      if (list.kind !== "version") return done(list.kind === "error" ? list : []);
+      const { ids } = decodeRunList(list.value);
+      const runs: string[] = [];
+      let failure: Result | null = null;
+      let waiting = ids.length;
+      for (const id of ids) {
+        this.#shards.get(CATALOG_SHARD, runKey(id), (result) => {
+          if (result.kind === "error") failure = result;
+          else if (result.kind === "version") runs.push(text(result.value));
+          if (--waiting === 0) done(failure ?? runs);
+        });
+      }
+    });
+  }
+}

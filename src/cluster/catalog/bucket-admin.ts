@@ -1,0 +1,277 @@
+/**
+ * Creates, drops and empties buckets. The catalog command commits on shard 0, then the old id is fenced in every shard, then the
+ * catalog records that the fence is everywhere, and only then the client gets its answer. If a node crashes in between, the
+ * leader of shard 0 completes the work, because fences are idempotent. Main thread only.
+ */
+import { encode } from "@msgpack/msgpack";
+import { type BucketKeeps, keepFields } from "../../core/bucket-keeps.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import type { Clock } from "../../env/clock.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
+import { quotaFields } from "./bucket-quota.ts";
+import type { BucketChanges } from "../api/coordinator.ts";
+import { BUCKET_PREFIX, bucketKey, type Catalog, PENDING_PREFIX } from "./catalog.ts";
+import { encodeFence } from "./fence-set.ts";
+import { SettingsSpread } from "./settings-spread.ts";
+import { SharedRun } from "./shared-run.ts";
+
+/** Access to shards: linearizable, wherever their leaders are. */
+export interface SystemAccess {
+  readonly shardCount: number;
+  /** A command on the system bucket of a shard. */
+  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: (result: Result) => void): void;
+  /** A key of the system bucket of a shard. */
+  get(shard: number, key: Uint8Array, done: (result: Result) => void): void;
+  /** A page of the system bucket's keys. */
+  page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: (result: Result) => void): void;
+}
+
+const CATALOG_SHARD = 0;
+const FOLLOW_PAUSE_FACTOR = 50;
+const FOLLOW_PAUSE_MS_MAX = 10_000;
+
+const UNFINISHED: Result = errorResult(
+  "UNKNOWN_OUTCOME",
+  "the bucket is dropped or emptied, but not every shard has confirmed it in time; it is being finished",
+);
+
+const UNREAD = errorResult("UNKNOWN_OUTCOME", "the bucket is created, but its settings could not be read in time");
+
+interface Fenced {
+  readonly result: Result;
+  /** Former ids of the name whose fence may not be everywhere; null if this node does not know them. */
+  readonly older: readonly number[] | null;
+}
+
+export class BucketAdmin {
+  readonly settings: SettingsSpread;
+  readonly #catalog: Catalog;
+  readonly #access: SystemAccess;
+  /** The fences under way, by bucket id, with their waiting callers. */
+  readonly #fencing = new Map<number, ((fenced: Fenced) => void)[]>();
+  /** The buckets that are being emptied, by name. */
+  readonly #renewals = new Map<string, SharedRun<Result>>();
+  #nextFollowMs = 0;
+  readonly #pendingIds: SharedRun<readonly number[] | Result>;
+
+  constructor(catalog: Catalog, access: SystemAccess) {
+    this.#catalog = catalog;
+    this.#access = access;
+    this.settings = new SettingsSpread(access);
+    this.#pendingIds = new SharedRun((done) =>
+      this.#list(PENDING_PREFIX, null, [], (ids) => done(isList(ids) ? ids.map(Number) : ids)),
+    );
+  }
+
+  create(
+    name: string,
+    durability: number | null,
+    done: (result: Result) => void,
+    keeps: Partial<BucketKeeps> = {},
+  ): void {
+    const profile = { consistency: "raft", ...(durability === null ? {} : { durability }), ...keeps };
+    this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
+      if (result.kind === "integer") {
+        this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
+        // The bucket may have got the quota of an earlier one.
+        return this.lookUp(name, (found) => {
+          if (found.kind === "error" && found.code !== "NO_BUCKET") done(UNREAD);
+          else this.settings.ensure(this.#catalog.ref(name), done);
+        });
+      }
+      // Another node may have created it, and this node may not know it yet.
+      const isThere = result.kind === "error" && result.code === "BUCKET_EXISTS";
+      if (isThere) this.lookUp(name, () => done(result));
+      else done(result);
+    });
+  }
+
+  alter(name: string, changes: BucketChanges, done: (result: Result) => void): void {
+    const { selects } = changes;
+    const keeps = keepFields(changes.historyMs, changes.changesMs);
+    const fields = encode({ ...quotaFields(changes), ...keeps, ...(selects === undefined ? {} : { selects }) });
+    this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), fields, (result) => {
+      if (result.kind !== "integer") return done(result);
+      // Shard 0 has decided; the next caller here must see the result.
+      this.lookUp(name, (found) => {
+        if (found.kind === "error" || Object.keys(keeps).length === 0) done(found);
+        else this.settings.ensure(this.#catalog.ref(name), done);
+      });
+    });
+  }
+
+  drop(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    this.#retire(CommandType.dropBucket, name, done, terms);
+  }
+
+  /** Calls that arrive while the bucket is being emptied share the next run, unless they have a condition. */
+  renew(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    if (terms.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, terms);
+    const renewal =
+      this.#renewals.get(name) ?? new SharedRun<Result>((ended) => this.#retire(CommandType.renewBucket, name, ended));
+    this.#renewals.set(name, renewal);
+    renewal.join((result) => {
+      if (renewal.isIdle) this.#renewals.delete(name);
+      done(result);
+    });
+  }
+
+  /** Reads a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
+  lookUp(name: string, done: (result: Result) => void): void {
+    const { id } = this.#catalog.ref(name);
+    this.#access.get(CATALOG_SHARD, bucketKey(name), (result) => {
+      if (result.kind === "error") return done(result);
+      if (result.kind === "version") this.#catalog.learnEntry(name, result.value);
+      else this.#catalog.forget(name, id);
+      done(this.#catalog.ref(name).id === 0 ? errorResult("NO_BUCKET", `no such bucket: ${name}`) : OK);
+    });
+  }
+
+  /** Updates the whole view: all names of shard 0, and no others. */
+  refresh(done: (result: Result) => void): void {
+    const known = this.#catalog.list();
+    this.#list(BUCKET_PREFIX, null, [], (names) => {
+      if (!isList(names)) return done(names);
+      const found = new Set(names);
+      for (const { name, id } of known) if (!found.has(name)) this.#catalog.forget(name, id);
+      let waiting = found.size;
+      if (waiting === 0) return done(OK);
+      let failure: Result | null = null;
+      for (const name of found) {
+        this.lookUp(name, (result) => {
+          if (result.kind === "error" && result.code !== "NO_BUCKET") failure = result;
+          waiting -= 1;
+          if (waiting === 0) done(failure ?? OK);
+        });
+      }
+    });
+  }
+
+  /**
+   * Called regularly on a node without a replica of the catalog. Its shards' quotas and its clients' transactions need
+   * the settings of buckets that no client of this node has named. Many buckets take long to read, so they are read
+   * less often.
+   */
+  follow(clock: Pick<Clock, "monotonicMs">): void {
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextFollowMs) return;
+    this.#nextFollowMs = Number.POSITIVE_INFINITY;
+    this.refresh((result) => {
+      const durationMs = result.kind === "error" ? 0 : clock.monotonicMs() - beganMs;
+      this.#nextFollowMs = clock.monotonicMs() + Math.min(FOLLOW_PAUSE_FACTOR * durationMs, FOLLOW_PAUSE_MS_MAX);
+    });
+  }
+
+  /** The keys of the catalog that begin with a prefix, without it. */
+  #list(
+    prefix: string,
+    after: Uint8Array | null,
+    found: readonly string[],
+    done: (names: readonly string[] | Result) => void,
+  ): void {
+    this.#access.page(CATALOG_SHARD, after, utf8(`${prefix}*`), (result) => {
+      if (result.kind !== "page") return done(result);
+      const names = [...found, ...result.keys.map((key) => text(key).slice(prefix.length))];
+      if (result.next === null) done(names);
+      else this.#list(prefix, result.next.slice(), names, done);
+    });
+  }
+
+  /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */
+  resume(): void {
+    for (const bucket of this.#catalog.withKeeps()) this.settings.ensure(bucket);
+    for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
+  }
+
+  #retire(type: CommandType, name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+    this.#access.command(CATALOG_SHARD, type, utf8(name), encodeRetirement(terms), (result) => {
+      if (result.kind !== "integer") return done(result);
+      const id = Number(result.value);
+      if (type === CommandType.dropBucket) this.#catalog.forget(name, id);
+      this.#fenceWithOlder(id, (fenced) => {
+        // The change of the catalog is final. The rest is completed later, so the caller must not get "not done".
+        if (fenced.kind === "error") return done(UNFINISHED);
+        if (type === CommandType.dropBucket) return done(OK);
+        this.lookUp(name, (found) =>
+          found.kind === "error" ? done(UNFINISHED) : this.settings.ensure(this.#catalog.ref(name), done),
+        );
+      });
+    });
+  }
+
+  /**
+   * Fences also earlier retired ids, not only the last one: the node that retired them may have died before their fences were
+   * everywhere, and a node that is far behind would still read them. A node without a current replica of the catalog asks for all
+   * ids that are not fenced everywhere.
+   */
+  #fenceWithOlder(id: number, done: (result: Result) => void): void {
+    this.#fence(id, ({ result, older }) => {
+      if (result.kind === "error") return done(result);
+      if (older !== null) return this.#fenceEach(older, done);
+      this.#pendingIds.join((ids) => {
+        if (isList(ids))
+          this.#fenceEach(
+            ids.filter((other) => other !== id),
+            done,
+          );
+        else done(ids);
+      });
+    });
+  }
+
+  #fenceEach(ids: readonly number[], done: (result: Result) => void): void {
+    let waiting = ids.length;
+    if (waiting === 0) return done(OK);
+    let failure: Result | null = null;
+    for (const id of ids) {
+      this.#fence(id, ({ result }) => {
+        if (result.kind === "error") failure = result;
+        waiting -= 1;
+        if (waiting === 0) done(failure ?? OK);
+      });
+    }
+  }
+
+  /** Fences the id in every shard and records that in the catalog. Concurrent callers share one run. */
+  #fence(id: number, done: (fenced: Fenced) => void): void {
+    const known = this.#fencing.get(id);
+    if (known !== undefined) {
+      known.push(done);
+      return;
+    }
+    const callers = [done];
+    this.#fencing.set(id, callers);
+    const finish = (result: Result, older: readonly number[] | null): void => {
+      this.#fencing.delete(id);
+      if (result.kind !== "error") this.#catalog.fencedEverywhere(id);
+      for (const caller of callers) caller({ result, older });
+    };
+    this.#fenceShards(id, (fenced) => {
+      // The catalog can forget the id now.
+      const older = this.#catalog.retiredBefore(id);
+      if (fenced.kind === "error") return finish(fenced, older);
+      this.#access.command(CATALOG_SHARD, CommandType.fenceDone, utf8(`pending/${id}`), encodeFence(id), (noted) =>
+        finish(noted.kind === "error" ? noted : OK, older),
+      );
+    });
+  }
+
+  #fenceShards(id: number, done: (result: Result) => void): void {
+    const { shardCount } = this.#access;
+    let waiting = shardCount;
+    let failure: Result | null = null;
+    for (let shard = 0; shard < shardCount; shard++) {
+      this.#access.command(shard, CommandType.fence, utf8(`fence/${id}`), encodeFence(id), (result) => {
+        if (result.kind === "error") failure = result;
+        waiting -= 1;
+        if (waiting === 0) done(failure ?? OK);
+      });
+    }
+  }
+}
+
+function isList<Item>(answer: readonly Item[] | Result): answer is readonly Item[] {
+  return Array.isArray(answer);
+}

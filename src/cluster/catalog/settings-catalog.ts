@@ -1,0 +1,64 @@
+/**
+ * The settings that were changed for the whole cluster, as this node knows them: from its replica of shard 0, from the result of
+ * its own change, or by asking. The highest revision applies. Main thread only.
+ */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { CommandType } from "../../record/command-format.ts";
+import {
+  decodeSettings,
+  encodeSettings,
+  NO_SETTINGS,
+  SETTINGS_KEY,
+  type SettingChanges,
+} from "../../record/system/cluster-settings-format.ts";
+import type { SystemAccess } from "./bucket-admin.ts";
+
+const CATALOG_SHARD = 0;
+
+export class SettingsCatalog {
+  onChange: (() => void) | null = null;
+  readonly #system: () => SystemAccess;
+  #record = NO_SETTINGS;
+
+  /** `system` is not called before the node is complete. */
+  constructor(system: () => SystemAccess) {
+    this.#system = system;
+  }
+
+  get values(): SettingChanges {
+    return this.#record.values;
+  }
+
+  /** Applied entries of this node's replica of shard 0. */
+  learn(changes: readonly SystemChange[]): void {
+    for (const { key, value } of changes) {
+      if (value !== null && key.length === SETTINGS_KEY.length && text(key) === SETTINGS_KEY) this.#adopt(value);
+    }
+  }
+
+  /** Needs the feature `clusterSettings`. After a success the changes are in `values`. */
+  change(values: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
+    const changes = encodeSettings({ revision: 0, values });
+    this.#system().command(CATALOG_SHARD, CommandType.changeSettings, EMPTY_BYTES, changes, (result) => {
+      if (result.kind === "bytes") this.#adopt(result.bytes);
+      done(result.kind === "error" ? new EnvelopeError(result.code, result.message) : null);
+    });
+  }
+
+  /** Asks shard 0. After an error the known values stay. */
+  refresh(done: () => void): void {
+    this.#system().get(CATALOG_SHARD, utf8(SETTINGS_KEY), (result) => {
+      if (result.kind === "version") this.#adopt(result.value);
+      done();
+    });
+  }
+
+  #adopt(bytes: Uint8Array): void {
+    const record = decodeSettings(bytes);
+    if (record === null || record.revision <= this.#record.revision) return;
+    this.#record = record;
+    this.onChange?.();
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Copies the settings `history` and `changes` of a bucket from the catalog into the log of every shard. The node that changes them
+ * does this before it answers. If it crashes, the leader of shard 0 completes the work. The command is idempotent. Main thread only.
+ */
+import { encodeWhole } from "../../core/bytes/whole-message.ts";
+import { SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+
+type Done = (result: Result) => void;
+
+interface ShardCommands {
+  readonly shardCount: number;
+  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
+}
+
+interface Spreading {
+  readonly id: number;
+  readonly revision: number;
+  /** Null once every shard has the settings. */
+  waiting: Done[] | null;
+}
+
+const UNFINISHED = errorResult(
+  "UNKNOWN_OUTCOME",
+  "the bucket's settings are stored, but not every shard has confirmed them in time; it is being finished",
+);
+
+export class SettingsSpread {
+  readonly #shards: ShardCommands;
+  readonly #latest = new WeakMap<BucketRef, Spreading>();
+
+  constructor(shards: ShardCommands) {
+    this.#shards = shards;
+  }
+
+  /** Calls `done` when every shard has the settings that this node knows. */
+  ensure(bucket: BucketRef, done?: Done): void {
+    const { id, keeps } = bucket;
+    if (keeps === undefined || id === 0) return done?.(OK);
+    const known = this.#latest.get(bucket);
+    if (known?.id === id && known.revision === keeps.revision) {
+      if (known.waiting === null) done?.(OK);
+      else if (done !== undefined) known.waiting.push(done);
+      return;
+    }
+    const waiting = done === undefined ? [] : [done];
+    const spreading: Spreading = { id, revision: keeps.revision, waiting };
+    this.#latest.set(bucket, spreading);
+    this.#send(id, encodeWhole(SET_BUCKET, { bucket: id, ...keeps }), (result) => {
+      spreading.waiting = null;
+      if (result.kind === "error" && this.#latest.get(bucket) === spreading) this.#latest.delete(bucket);
+      for (const caller of waiting) caller(result);
+    });
+  }
+
+  /** History ends by the time of the last flushed write. So before a compaction, this gives idle shards a write of the present. */
+  advance(buckets: readonly BucketRef[], done: () => void): void {
+    const bucket = buckets.find(({ keeps }) => (keeps?.historyMs ?? 0) > 0);
+    if (bucket?.keeps === undefined) done();
+    else this.#send(bucket.id, encodeWhole(SET_BUCKET, { bucket: bucket.id, ...bucket.keeps }), done);
+  }
+
+  #send(id: number, value: Uint8Array, done: Done): void {
+    const { shardCount } = this.#shards;
+    let left = shardCount;
+    let outcome = OK;
+    for (let shard = 0; shard < shardCount; shard++) {
+      this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, (result) => {
+        if (result.kind === "error") outcome = UNFINISHED;
+        left -= 1;
+        if (left === 0) done(outcome);
+      });
+    }
+  }
+}

@@ -1,0 +1,28 @@
+/**
+ * How a follower fetches a snapshot from its leader: the bodies of `snapshotAsk` and `snapshotGiven` frames. It asks for the
+ * description, then for one piece of a file after the other. Each question is answered once; if a broken connection loses an
+ * answer, the follower asks again.
+ *
+ *   snapshotAsk     u64 snapshot, u8 0                                               the description
+ *                   u64 snapshot, u8 1, u32 file, u64 offset, u32 bytes              a piece of the file at this place of the description
+ *   snapshotGiven   u64 snapshot, u8 0, description                                  storage/snapshot-format.ts
+ *                   u64 snapshot, u8 1, u32 file, u64 offset, bytes to the end       the piece
+ *                   u64 snapshot, u8 2                                               the snapshot does not exist any more
+ *
+ * The frame's checksum covers each piece, and those in the description cover each file as a whole.
+ */
+import { nullable, record, rest, u32, u64, type ValueOf, variants } from "../../core/bytes/message-fields.ts";
+
+/** `piece` null: the description. */
+export const SNAPSHOT_ASK = record({
+  snapshot: u64,
+  piece: nullable(record({ file: u32, offset: u64, byteCount: u32 })),
+});
+export type SnapshotAsk = ValueOf<typeof SNAPSHOT_ASK>;
+
+export const SNAPSHOT_GIVEN = variants(
+  "kind",
+  { snapshot: u64 },
+  { description: [0, { description: rest }], piece: [1, { file: u32, offset: u64, bytes: rest }], gone: [2, {}] },
+);
+export type SnapshotGiven = ValueOf<typeof SNAPSHOT_GIVEN>;

@@ -1,0 +1,244 @@
+/**
+ * The one place where the leader of a shard admits an operation: from a client of this node, after a wait, or from a peer. A plain
+ * put is answered before it is applied, so everything that may refuse or delay a write is decided here, before it is proposed.
+ * Rights are checked earlier, by the node that holds the connection.
+ *
+ *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
+ *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
+ *   #refusal                fence, disk room, size, backlog, quota; the caller delivers the error
+ *
+ * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
+ */
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Clock } from "../../env/clock.ts";
+import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
+import { endsCommit, isCommitStep } from "../../record/system/commit-format.ts";
+import { errorResult, integerResult, type Result } from "../../record/result.ts";
+import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
+import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
+import { StepAdmission } from "./step-admission.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import { FENCED } from "../catalog/fence-set.ts";
+import type { GroupCore } from "./group-core.ts";
+import type { GroupContext, GroupEvents } from "./group-events.ts";
+import type { GroupState } from "./group-state.ts";
+import { bucketOf, type Work } from "../api/operation.ts";
+import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
+import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
+import type { Write } from "../api/write.ts";
+
+/** Bytes that may wait in an entry that Raft does not take. */
+const OPEN_BYTES_MAX = 32 * 1024 * 1024;
+
+export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
+const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
+const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
+
+export class Admission implements UsageGroup {
+  readonly #group: GroupState;
+  readonly #core: GroupCore;
+  readonly #clock: Clock;
+  readonly #events: GroupEvents;
+  readonly #usage: BucketUsage;
+  readonly #load: ApplyLoad;
+  readonly #watched: WatchedKeys;
+  /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
+  #isWeighed = false;
+  readonly #commitSteps: StepAdmission;
+  /** The entry with the last transaction of one command. */
+  #transactionIndex = 0;
+
+  constructor(group: GroupState, core: GroupCore, { clock, events, options }: GroupContext) {
+    this.#group = group;
+    this.#core = core;
+    this.#clock = clock;
+    this.#events = events;
+    this.#watched = new WatchedKeys(options.catalog);
+    this.#usage = new BucketUsage(this, clock, options.usage);
+    this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
+    this.#load = new ApplyLoad(group.port.memtables);
+  }
+
+  get term(): number {
+    return this.#core.raft.term;
+  }
+
+  /** Whether a queued operation stays queued. In a congested group a read would wait together with writes that came after it. */
+  mustWait(work: Work): boolean {
+    if (this.#group.isPaused && work.kind === "write") return true;
+    return this.#group.congested || this.#group.fences.awaits(bucketOf(work));
+  }
+
+  /**
+   * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or
+   * because its quota cannot be judged yet. Ask directly before each write, which then counts what it copies.
+   */
+  isTooHeavy(work: Work): boolean {
+    if (work.kind !== "write") return false;
+    if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
+    this.#isWeighed = mayBeHeavy(work);
+    const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work) : 0;
+    return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
+  }
+
+  /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or the refusal. */
+  write(write: Write, waiter: Waiter, tag: number): number | Result {
+    const refusal = this.#refusal(write.bucket, write);
+    if (refusal !== null) return refusal;
+    const { proposer } = this.#core;
+    this.#events.gathered();
+    const concernsWatches = write.type === CommandType.transaction || this.#watched.any;
+    if (concernsWatches && !this.#watched.admits(this.term, write)) {
+      waiter.resolve(tag, WATCHED_CHANGED);
+      return proposer.openIndex;
+    }
+    if (write.bucket === SYSTEM_BUCKET && isCommitStep(write.type)) {
+      const objection = this.#commitSteps.admit(write);
+      if (objection !== null) return objection;
+    }
+    const fenced = write.type === CommandType.fence ? fencedBucket(write) : null;
+    if (fenced !== null) this.#group.fences.expect(fenced);
+    if (fenced !== null) this.#watched.emptied(fenced);
+    const index = proposer.write(write, waiter, tag);
+    if (write.type === CommandType.transaction) this.#transactionIndex = index;
+    if (this.#isWeighed) this.#load.added(index);
+    if (proposer.entryIsFull) {
+      if (proposer.isDue) proposer.propose(this.#clock.monotonicMs());
+      this.#events.wake();
+    }
+    return index;
+  }
+
+  /** Reads one key in the next turn, or at `executeReads`. `terms.minIndex`: the connection's last write. Returns the refusal. */
+  get(read: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
+    const refusal = this.#refusal(read.bucket, null);
+    if (refusal !== null) return refusal;
+    const isLocal = terms.asker === this.#group.self;
+    if (terms.minIndex > this.#group.appliedIndex)
+      terms.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(terms.minIndex));
+    // This node's own clients call `executeReads` after plain reads, so those need no turn.
+    if (this.#core.reader.get(read, terms, waiter, tag) && isLocal && read.isStamped !== true) this.#events.touched();
+    else this.#events.wake();
+    return null;
+  }
+
+  /** As `get`, for any read that owns its bytes. */
+  read(work: Exclude<Work, Write>, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
+    if (work.kind === "read" && (work.read.type === "get" || (work.read.type === "stamped" && !work.read.isWatched))) {
+      const { type, bucket, key, metadataOnly } = work.read;
+      return this.get({ bucket, key: rangeOf(key), metadataOnly, isStamped: type === "stamped" }, terms, waiter, tag);
+    }
+    // A pinned moment outlives a fence, so the shard decides about reads of the past.
+    const isPast = work.kind === "read" && (work.read.type === "past" || work.read.type === "backup");
+    const refusal = isPast ? null : this.#refusal(bucketOf(work), null);
+    if (refusal !== null) return refusal;
+    const { reader, proposer } = this.#core;
+    const minIndex = proposer.awaitedIndex(terms.minIndex);
+    if (work.kind === "call") this.#events.called(this.#group.shard, work, (result) => waiter.resolve(tag, result));
+    else if (work.kind === "index") reader.readIndex({ ...terms, minIndex }, waiter, tag);
+    else if (work.read.type === "stamped") {
+      const watcher = this.#watch(work.read.bucket, work.read.key, waiter);
+      // Writes proposed before a watch do not end it, so it has to see them all.
+      reader.read(work.read, { ...terms, minIndex: this.#closedAt(proposer.openIndex) }, watcher, tag);
+    } else reader.read(work.read, { ...terms, minIndex: this.#closedAt(minIndex) }, waiter, tag);
+    this.#events.wake();
+    return null;
+  }
+
+  readLatest(read: ReadRequest, waiter: Waiter): boolean {
+    const { accepting, openIndex: minIndex, self: asker } = this.#group;
+    return accepting && this.read({ kind: "read", read }, { minIndex, asker, proof: "round" }, waiter, 0) === null;
+  }
+
+  /**
+   * Starts the reads that the quota check of a queued write needs, so that they overlap with those of earlier writes.
+   */
+  foresee(work: Work): void {
+    if (work.kind === "write" && this.#usage.hasQuotas) this.#usage.mustWait(work);
+  }
+
+  lockedGrowth(bucket: number): Amount {
+    return this.#commitSteps.lockedGrowth(bucket);
+  }
+
+  /** Answers an integer once a majority has confirmed that this node leads at the time of this call, or else an error. */
+  confirm(answer: (result: Result) => void): void {
+    const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
+    this.read({ kind: "index" }, terms, { resolve: (_, result) => answer(result) }, 0);
+  }
+
+  /** Whether a transaction could be applied between two reads that are made now. */
+  get isTransactionPending(): boolean {
+    return this.#transactionIndex > this.#group.appliedIndex;
+  }
+
+  /** The time by which a read that is made now judges expiry. */
+  readingMs(): number {
+    return this.#core.proposer.readingMs(this.#clock.wallMs());
+  }
+
+  /** Keys that have expired by this time stay expired, whatever is proposed or locked at present. */
+  settledMs(): number {
+    const { extensions } = this.#core.proposer;
+    extensions.forgetApplied();
+    const locks = this.#group.locks.writersOf(EMPTY_BUCKET);
+    return locks.reduce((ms, { sinceMs }) => Math.min(ms, sinceMs), Math.min(this.readingMs(), extensions.limitMs(0)));
+  }
+
+  beginTurn(): void {
+    this.#load.beginTurn(this.#group.appliedIndex);
+  }
+
+  tick(): void {
+    if (this.#watched.any) this.#watched.tick(this.#clock.monotonicMs());
+  }
+
+  leadershipLost(): void {
+    this.#group.fences.forgetExpected();
+    this.#core.reader.leaderLost();
+    this.#load.forget();
+    this.#group.locks.forgetProposed();
+    this.#transactionIndex = 0;
+  }
+
+  #awaitsQuota(write: Write): boolean {
+    const isLock = write.type === CommandType.lockPart && write.bucket === SYSTEM_BUCKET;
+    return isLock ? this.#commitSteps.awaitsCount(write) : this.#usage.mustWait(write);
+  }
+
+  /** Why an operation on this bucket is not executed; `write` is null for a read. An admitted write counts towards its quota. */
+  #refusal(bucket: number, write: Write | null): Result | null {
+    const { fences, port, hasQuorumRoom } = this.#group;
+    if (fences.has(bucket)) return FENCED;
+    if (write === null) return null;
+    // Locked keys cannot be read, so the end of a transaction may use the reserve.
+    if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type)) return DISK_FULL;
+    // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is applied.
+    if (encodedBytes(write) > port.memtables.commandBytesMax && write.type !== CommandType.transaction)
+      return TOO_LARGE;
+    const { proposer } = this.#core;
+    if (proposer.entryIsFull && proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
+    return this.#usage.refusal(write);
+  }
+
+  /** A read that waits for the open entry closes it, so that later writes do not come before the read. */
+  #closedAt(index: number): number {
+    if (index > this.#core.raft.lastIndex) {
+      this.#core.proposer.propose(this.#clock.monotonicMs());
+      this.#events.wake();
+    }
+    return index;
+  }
+
+  /** Watches a key that is about to be read. If it is absent, the waiter gets its mark. */
+  #watch(bucket: number, key: Uint8Array, waiter: Waiter): Waiter {
+    const mark = this.#watched.watch(this.term, bucket, key, this.#clock.monotonicMs());
+    return {
+      resolve: (tag, result) => {
+        if (result.kind !== "nil") this.#watched.release(bucket, key);
+        waiter.resolve(tag, result.kind === "nil" ? integerResult(mark) : result);
+      },
+    };
+  }
+}

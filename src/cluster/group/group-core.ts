@@ -1,0 +1,53 @@
+/** The parts of a group that exist once its shard has recovered: the Raft core and what works for it. Main thread only. */
+import type { ShardBoot } from "../../bridge/shard-protocol.ts";
+import { logIndex } from "../../core/ids.ts";
+import { Random } from "../../core/random.ts";
+import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
+import { Raft } from "../../raft/raft.ts";
+import type { RaftBoot } from "../../raft/ready.ts";
+import { emptyEntry } from "../../record/entry-format.ts";
+import { DiskRequests } from "../link/disk-requests.ts";
+import { Gathering } from "../writes/gathering.ts";
+import type { GroupContext } from "./group-events.ts";
+import { LocalReader } from "../reads/local-reader.ts";
+import { PendingExtensions } from "../locks/pending-extensions.ts";
+import { Proposer } from "../writes/proposer.ts";
+import { configurationIn } from "../peers/raft-message-format.ts";
+import type { ShardPort } from "../link/shard-port.ts";
+import { WritePace } from "../writes/write-pace.ts";
+
+export interface GroupCore {
+  readonly raft: Raft;
+  readonly proposer: Proposer;
+  readonly reader: LocalReader;
+  readonly disk: DiskRequests;
+}
+
+/** Converts the recovered state of a shard for the core. Throws CORRUPTION. */
+export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot {
+  const logged = boot.configurations.map(({ index, body }) => ({
+    index,
+    configuration: configurationIn(body, "a configuration of the shard"),
+  }));
+  // A replica that has deleted its log is a member only if it has been added again.
+  const first = boot.votesFrom > 0 ? NO_MEMBERS : firstMembers;
+  const configurations = [{ index: logIndex(0), configuration: first }, ...logged];
+  return { ...boot, term: boot.hardTerm, vote: boot.hardVote, configurations };
+}
+
+export function openGroupCore(context: GroupContext, boot: ShardBoot, port: ShardPort, seed: number): GroupCore {
+  const { options, clock, events } = context;
+  const { shard, firstMembers, logRetainBytes, usage, ...limits } = options;
+  const raft = new Raft(
+    { ...limits, emptyEntry, preVote: true },
+    raftBoot(boot, firstMembers),
+    new Random(seed + shard),
+  );
+  const gathering = new Gathering(clock, events.wake);
+  const pace = new WritePace(port.state, clock, events.wake);
+  const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
+  proposer.clock.observe(boot.stampHigh, boot.stampLow);
+  const disk = new DiskRequests(port.link, boot.commitIndex, logRetainBytes);
+  const reader = new LocalReader(raft, port, clock, proposer, disk);
+  return { raft, proposer, reader, disk };
+}

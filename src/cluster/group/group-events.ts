@@ -1,0 +1,58 @@
+/** The options of a group, and the callbacks to its node. Main thread only. */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { Configuration } from "../../raft/configuration.ts";
+import type { RaftMessage } from "../../raft/messages.ts";
+import type { RaftOptions } from "../../raft/ready.ts";
+import type { Result } from "../../record/result.ts";
+import type { FrameType } from "../../wire/peer-frame-format.ts";
+import type { UsageLimits } from "../writes/bucket-usage.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { LeaderCall } from "../api/operation.ts";
+
+/** The options of the core, except those that the driver itself provides. */
+export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
+  readonly shard: number;
+  /** The members of the group before its log names others. */
+  readonly firstMembers: Configuration;
+  /** Log that is kept for members that are behind, once it is in tables. */
+  readonly logRetainBytes: number;
+  readonly usage: UsageLimits;
+  /** Without it, emptying a bucket ends the watches of its absent keys. */
+  readonly catalog?: Pick<Catalog, "isSameBucket">;
+};
+
+export interface GroupEvents {
+  send(shard: number, message: RaftMessage): void;
+  /** Sends another frame to a peer; lost if it cannot be sent now. */
+  readonly frame: (to: NodeId, type: FrameType, shard: number, write: (writer: ByteWriter) => void) => void;
+  /** The group has work for the next turn, whenever that is. */
+  readonly touched: () => void;
+  /** The group has work and needs a turn soon. */
+  readonly wake: () => void;
+  /** As `wake`, for a write that has joined the open entry and cannot have congested the group. */
+  readonly gathered: () => void;
+  /** The shard has sent a reply. During a turn it is handled before the turn ends. */
+  replied(): void;
+  /** Wall-clock milliseconds at which the first event of this turn came. */
+  readonly turnWallMs: () => number;
+  /** This node has begun or stopped to lead the shard and accept operations. */
+  leadershipChanged(): void;
+  /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
+  systemChanged(shard: number, changes: readonly SystemChange[], isWhole: boolean): void;
+  /** A leader call has arrived, and this node accepts operations. */
+  called(shard: number, call: LeaderCall, answer: (result: Result) => void): void;
+  failed(shard: number, code: ErrorCode, message: string): void;
+}
+
+/** What all parts of a group share. */
+export interface GroupContext {
+  readonly options: GroupOptions;
+  readonly events: GroupEvents;
+  readonly clock: Clock;
+  readonly log: Logger;
+}

@@ -1,0 +1,208 @@
+/**
+ * The state of one shard's group on this node, as routing, health and status read it. Until the shard has recovered it is that of
+ * a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
+ */
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
+import { type Configuration, isMember, NO_MEMBERS } from "../../raft/configuration.ts";
+import type { Role } from "../../raft/ready.ts";
+import type { ByteRange } from "../../record/command-format.ts";
+import { LockGate } from "../locks/lock-gate.ts";
+import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
+import { NO_LATENCIES } from "../../core/reports/histogram.ts";
+import type { Latencies } from "../../core/reports/node-figures.ts";
+import { ElectionCounts } from "./election-counts.ts";
+import { FenceSet } from "../catalog/fence-set.ts";
+import type { GroupCore } from "./group-core.ts";
+import type { GroupContext } from "./group-events.ts";
+import type { ShardPort } from "../link/shard-port.ts";
+
+const NO_READS = { memoryCount: 0, shardCount: 0 };
+
+export abstract class GroupState {
+  readonly shard: number;
+  /** This node. */
+  readonly self: NodeId;
+  abstract readonly port: ShardPort;
+  readonly fences = new FenceSet();
+  readonly locks = new LockGate(this);
+  readonly electionCounts = new ElectionCounts();
+  appliedIndex = 0;
+  /** False: so many other voters have full disks that no majority takes more. Kept by node-health.ts. */
+  hasQuorumRoom = true;
+  /** This node is about to stop. */
+  isLeaving = false;
+  /** Writes wait, because a moment is being taken (moments/barrier.ts). */
+  isPaused = false;
+  /** Null until the shard has recovered. */
+  protected core: GroupCore | null = null;
+  protected readonly latency: DiskLatency;
+  protected hasFailed = false;
+  protected hasStopped = false;
+
+  constructor({ options, clock, log }: GroupContext) {
+    this.shard = options.shard;
+    this.self = options.id;
+    this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);
+  }
+
+  get opened(): boolean {
+    return this.core !== null;
+  }
+
+  get isStopped(): boolean {
+    return this.hasStopped || this.hasFailed;
+  }
+
+  get role(): Role {
+    return this.core?.raft.role ?? "follower";
+  }
+
+  get term(): number {
+    return this.core?.raft.term ?? 0;
+  }
+
+  /** The node that leads, NO_NODE while none is known. */
+  get leader(): NodeId {
+    return this.hasFailed ? NO_NODE : (this.core?.raft.leader ?? NO_NODE);
+  }
+
+  /** Who belongs to the group, as far as this node knows. */
+  get configuration(): Configuration {
+    return this.core?.raft.configuration ?? NO_MEMBERS;
+  }
+
+  /** As `configuration`, without a change that is not committed yet. */
+  get committedConfiguration(): Configuration {
+    return this.core?.raft.committedConfiguration ?? NO_MEMBERS;
+  }
+
+  /** Whether this node belongs to it. */
+  get isMember(): boolean {
+    return isMember(this.configuration, this.self);
+  }
+
+  get commitIndex(): number {
+    return this.core?.raft.commitIndex ?? 0;
+  }
+
+  get commitTimes(): Latencies {
+    return this.core?.proposer.commitTimes ?? NO_LATENCIES;
+  }
+
+  /**
+   * On the leader: the committed entries that each other replica has not confirmed. A new leader knows nothing
+   * about the log of a replica that it has not heard from, such as its dead predecessor, so that one is left out.
+   */
+  get lags(): readonly { readonly id: NodeId; readonly entries: number }[] {
+    const { voters, learners } = this.configuration;
+    return [...voters, ...learners].flatMap((id) => {
+      const progress = id === this.self ? null : (this.core?.raft.progressOf(id) ?? null);
+      if (progress === null || (progress.matchIndex === 0 && !Number.isFinite(progress.silentTicks))) return [];
+      return [{ id, entries: Math.max(0, this.commitIndex - progress.matchIndex) }];
+    });
+  }
+
+  get quarantinedCount(): number {
+    return this.port.state.quarantinedCount;
+  }
+
+  /** Whether this node carries out operations of the shard itself. What comes while it hands over is the next leader's. */
+  get accepting(): boolean {
+    return !this.hasFailed && this.core?.raft.accepts(this.appliedIndex) === true;
+  }
+
+  /** Whether it leads and has applied its own first entry: it answers reads. */
+  get isLeading(): boolean {
+    return !this.hasFailed && this.core?.raft.leads(this.appliedIndex) === true;
+  }
+
+  get isHandingOver(): boolean {
+    return !this.hasFailed && this.core?.raft.isTransferring === true;
+  }
+
+  get congested(): boolean {
+    return this.port.link.congested || this.core?.proposer.full === true;
+  }
+
+  get pendingCount(): number {
+    const core = this.core;
+    return core === null ? 0 : core.proposer.pendingCount + core.reader.pendingCount;
+  }
+
+  /** Reads of single keys answered from memory, and those that went through the link, which is a ring where there are workers. */
+  get readCounts(): { readonly memoryCount: number; readonly shardCount: number } {
+    return this.core?.reader ?? NO_READS;
+  }
+
+  /** Whether the bucket is gone in this shard, or is to be gone as soon as the fence under way is applied. */
+  isFenced(bucket: number): boolean {
+    return this.fences.has(bucket);
+  }
+
+  /** Whether an undecided or unfinished transaction may change the key. */
+  isLocked(bucket: number, key: ByteRange): boolean {
+    return this.locks.any && this.locks.blocksRead(bucket, key, 0);
+  }
+
+  /** Whether this node's disk has room for more. */
+  get hasRoom(): boolean {
+    return this.port.state.writable;
+  }
+
+  /** Whether the leader of this term is known to answer reads: something of the term is committed. */
+  get hasCommittedInTerm(): boolean {
+    const raft = this.core?.raft;
+    return raft !== undefined && raft.termAt(raft.commitIndex) === raft.term;
+  }
+
+  /** Of the disk: full, or so slow lately that an election could begin meanwhile. */
+  get diskCondition(): DiskCondition {
+    return this.hasRoom ? this.latency.condition : "full";
+  }
+
+  /** How far flushes and compactions are behind. */
+  get pressure(): { readonly debtBytes: number; readonly writeDelayMicros: number; readonly stallCount: number } {
+    return this.port.state;
+  }
+
+  get openIndex(): number {
+    return this.core?.proposer.openIndex ?? 0;
+  }
+
+  /** The newest stamp that this node has given or seen here. */
+  get newestStamp(): Stamp {
+    const { high, low } = this.core?.proposer.clock ?? ZERO_STAMP;
+    return { high, low };
+  }
+
+  get changeCount(): number {
+    return this.core?.proposer.changeCount ?? 0;
+  }
+
+  /** Later commands get larger stamps than this one. */
+  observeStamp({ high, low }: Stamp): void {
+    this.core?.proposer.clock.observe(high, low);
+  }
+
+  /** The time in the newest stamp that this node has seen here. */
+  get newestStampMs(): number {
+    const clock = this.core?.proposer.clock;
+    return clock === undefined ? 0 : stampMilliseconds(clock.high, clock.low);
+  }
+
+  /** Whether what has been applied here can be read here. */
+  get isWhole(): boolean {
+    return this.core !== null && !this.hasFailed && this.quarantinedCount === 0;
+  }
+
+  /** Whether this is a whole replica that follows a leader. */
+  get isFollowing(): boolean {
+    return this.isWhole && this.followedTerm > 0 && this.isMember;
+  }
+
+  /** The term in which this member follows a leader that has spoken to it, 0 while it follows none. */
+  get followedTerm(): number {
+    return this.role === "follower" && this.leader !== NO_NODE ? this.term : 0;
+  }
+}

@@ -1,0 +1,41 @@
+/**
+ * Requests that the main thread of a shard's leader answers from its memory. `Dispatcher.call` sends one. It travels like a read:
+ * it waits for a leader, and fails with UNAVAILABLE if its answer is lost or takes longer than `requestTimeoutMs`. The node that
+ * serves it may have been deposed; `Admission.confirm` rules that out. Main thread only.
+ */
+import { assert } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import type { CallType } from "../api/call-type.ts";
+import type { ShardGroup } from "./shard-group.ts";
+
+export interface ArrivedCall {
+  /** It accepts operations while the handler runs. */
+  readonly group: ShardGroup;
+  readonly body: Uint8Array;
+  /** To be called once, now or later. */
+  readonly answer: (result: Result) => void;
+}
+
+/** It may throw an EnvelopeError before it has answered. */
+type CallHandler = (call: ArrivedCall) => void;
+
+export class LeaderCalls {
+  readonly #handlers = new Map<number, CallHandler>();
+
+  serve(type: CallType, handler: CallHandler): void {
+    assert(!this.#handlers.has(type), "a type of call has one handler");
+    this.#handlers.set(type, handler);
+  }
+
+  run(type: number, call: ArrivedCall): void {
+    const handler = this.#handlers.get(type);
+    if (handler === undefined) return call.answer(errorResult("PROTOCOL", `a leader call of unknown type ${type}`));
+    try {
+      handler(call);
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      call.answer(errorResult(cause.code, cause.message));
+    }
+  }
+}

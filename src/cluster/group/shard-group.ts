@@ -1,0 +1,393 @@
+/**
+ * One shard on one node: the driver of its Raft core. It passes ticks, messages and the shard's replies to the core, and carries
+ * out what the core's `Ready` asks: disk through the link, messages through the transport. The node drives all its groups together
+ * (turns.ts). Operations enter through admission.ts.
+ *
+ * Invariants: a group accepts operations only as a leader whose own first entry is applied, so its clock is above every
+ * stamp of the log and it knows every fence of the log; and not while it hands over. Main thread only.
+ */
+import type { ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
+import { assert, unreachable } from "../../core/assert.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import type { RaftMessage } from "../../raft/messages.ts";
+import { settingsIn } from "../../record/system/bucket-settings-format.ts";
+import type { Result } from "../../record/result.ts";
+import { Admission } from "./admission.ts";
+import { beginAnswers, endAnswers } from "../api/answer-times.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import { openGroupCore, raftBoot } from "./group-core.ts";
+import type { GroupContext, GroupEvents } from "./group-events.ts";
+import { GroupMembers, type Neighbours } from "./group-members.ts";
+import { GroupRepair } from "./group-repair.ts";
+import { GroupSnapshots } from "./group-snapshots.ts";
+import { GroupState } from "./group-state.ts";
+import { raftEntry } from "../peers/raft-message-format.ts";
+import type { KeyRead } from "../reads/read-batch.ts";
+import type { Aim } from "../members/reconciler.ts";
+import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
+import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
+import { Succession } from "./succession.ts";
+
+export class ShardGroup extends GroupState {
+  readonly port: ShardPort;
+  /** Runs when more has been applied. */
+  onApplied: (() => void) | null = null;
+  onNotices: (batch: Uint8Array) => void = () => undefined;
+  /** Whether a bucket may have a change feed here. The sweep clears it. */
+  hasFeeds = false;
+  /** The parts are null until the shard has recovered. */
+  snapshots: GroupSnapshots | null = null;
+  repair: GroupRepair | null = null;
+  members: GroupMembers | null = null;
+  succession: Succession | null = null;
+  #admission: Admission | null = null;
+  readonly #context: GroupContext;
+  readonly #events: GroupEvents;
+  readonly #seed: number;
+  readonly #questions: ShardQuestions;
+  #wasLeading = false;
+
+  constructor(context: GroupContext, seed: number, open: OpenShard) {
+    super(context);
+    this.#context = context;
+    this.#events = context.events;
+    this.#seed = seed;
+    // A shard on this thread replies while it is being opened, when the port is not there yet.
+    let early: ShardBoot | null = null;
+    let hasPort = false;
+    this.port = open(this.shard, (reply) => {
+      if (reply.type === "opened" && !hasPort) early = reply.boot;
+      else this.#onReply(reply);
+    });
+    hasPort = true;
+    this.#questions = new ShardQuestions(this.port.link, this.#events.wake);
+    if (early !== null) this.#open(early);
+  }
+
+  /** The way in for operations; null unless this node accepts them. Do not keep it. */
+  get admission(): Admission | null {
+    return this.accepting ? this.#admission : null;
+  }
+
+  /** Executes the gathered reads; those that memory can answer are answered now. */
+  executeReads(): void {
+    if (this.core?.reader.executeGathered() === false) this.#events.wake();
+  }
+
+  /** In any role: reads one key as of what is applied here, and at least of `minIndex`. `limitMs`: see ReadTerms. */
+  getApplied(read: KeyRead, minIndex: number, waiter: Waiter, tag: number, limitMs = Number.POSITIVE_INFINITY): void {
+    assert(this.core !== null, "only a whole replica is read");
+    if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", limitMs }, waiter, tag))
+      this.#events.touched();
+    else this.#events.wake();
+  }
+
+  ask(question: Question, done: (answer: Answer) => void): void {
+    this.#questions.ask(question, done);
+  }
+
+  /** Has everything flushed or compacted. */
+  maintain(what: "flush" | "compact", done: (result: Result) => void): void {
+    this.#questions.ask({ type: what }, (answer) => {
+      assert(answer.type === "done", "a shard says when it is done");
+      done(answer.result);
+    });
+  }
+
+  /** Figures of its storage; null: the shard has failed. */
+  stats(done: (stats: ShardStats | null) => void): void {
+    this.#questions.ask({ type: "stats" }, (answer) => done(answer.type === "stats" ? answer.stats : null));
+  }
+
+  step(message: RaftMessage): void {
+    if (this.core === null || this.hasFailed) return;
+    this.core.raft.step(message, this.port.state.isTight);
+    this.#events.wake();
+  }
+
+  tick(requestTimeoutMs: number): void {
+    if (this.core === null || this.hasFailed) return;
+    const { raft, proposer, reader, disk } = this.core;
+    this.succession?.tick();
+    this.latency.tick();
+    this.#admission?.tick();
+    const hasWork = raft.tick();
+    const hasReleased = disk.release(raft.releaseIndex);
+    const isAwaited = this.pendingCount > 0 || proposer.openBytes > 0;
+    if (isAwaited) {
+      const nowMs = this.#context.clock.monotonicMs();
+      const longAgo = nowMs - requestTimeoutMs;
+      proposer.expire(nowMs, longAgo);
+      reader.expire(longAgo);
+    }
+    this.snapshots?.tick();
+    this.repair?.tick(this.quarantinedCount > 0 && !this.isLeaving);
+    if (hasWork || hasReleased || isAwaited) this.#events.wake();
+  }
+
+  /** This node's groups send their heartbeats now. */
+  beat(): void {
+    if (this.core?.raft.beat() === true) this.#events.wake();
+  }
+
+  /** The steps of a shard that runs on this thread; null if it has a worker or has failed. */
+  get steps(): ShardSteps | null {
+    return this.hasFailed ? null : this.port.steps;
+  }
+
+  /** This node is about to stop: it does not campaign any more, and hands over to a connected voter. */
+  leave(isConnected: (peer: NodeId) => boolean): void {
+    this.isLeaving = true;
+    this.succession?.restrain();
+    this.succession?.handOver(isConnected);
+  }
+
+  /** Moves the shard's replicas towards their placement. Called at every tick. */
+  reconcile(aim: Aim, neighbours: Neighbours): void {
+    if (this.members === null || this.hasFailed) return;
+    const successor = this.members.tick(this.accepting, aim, neighbours);
+    if (successor !== NO_NODE) this.succession?.handOverTo(successor);
+  }
+
+  stop(): void {
+    if (this.hasFailed) return;
+    this.port.link.send({ type: "stop" });
+    this.port.link.flush();
+    this.port.link.applyCommitted();
+  }
+
+  // ---- the turn --------------------------------------------------------------------------------------------------
+
+  /** A turn begins: whatever was read from memory has been copied. */
+  beginTurn(): void {
+    this.#admission?.beginTurn();
+    this.port.state.noteReaderTurn();
+    this.#returnArenas();
+  }
+
+  /** Gives the open entry to Raft, if there is one and Raft takes it. */
+  propose(): void {
+    if (this.core === null) return;
+    if (this.isLeading) this.core.proposer.propose(this.#context.clock.monotonicMs());
+    else this.core.proposer.abandon();
+  }
+
+  /** Answers what is committed, proposes what has gathered, and carries out Raft's work. New work touches the group again. */
+  drive(): void {
+    if (this.core === null || this.hasFailed) return;
+    const { raft, proposer, reader, disk } = this.core;
+    if (proposer.pendingCount > 0) proposer.answerCommitted(this.#context.clock.monotonicMs());
+    if (proposer.isDue) this.propose();
+    // A Ready begins the round of the reads executed by now. Later ones must not join it, not even those that are caused by the
+    // answers below: their round has to begin after them.
+    reader.executeGathered();
+    reader.closeGate();
+    const nowMs = this.#context.clock.monotonicMs();
+    const ready = raft.ready(nowMs);
+    if (ready !== null) {
+      const hasEntries = ready.entries.length > 0;
+      const isAlone = hasEntries && raft.isAlone;
+      const wantResults = hasEntries && raft.role === "leader";
+      // A node without others has no leadership to lose by a slow disk.
+      if (hasEntries && !isAlone) this.latency.begun(nowMs);
+      disk.send(ready, wantResults, wantResults && isAlone);
+      for (const message of ready.messages) this.#events.send(this.shard, message);
+      this.snapshots?.carryOut(ready);
+      // Entries that stay longer are freed only by a full collection.
+      raft.evictReleased();
+      beginAnswers("round", nowMs);
+      for (const state of ready.readStates) reader.confirmed(state.context);
+      for (const context of ready.readFailures) reader.failed(context);
+      endAnswers();
+    }
+    this.electionCounts.watch(raft, this.shard, this.#context.log);
+    this.members?.driven();
+    this.#watchLeadership();
+  }
+
+  flush(): void {
+    this.port.link.flush();
+  }
+
+  /** A shard on this thread applies now, after the answers of the turn have left. */
+  endTurn(): void {
+    this.port.link.applyCommitted();
+  }
+
+  // ---- private parts ---------------------------------------------------------------------------------------------
+
+  #watchLeadership(): void {
+    const isLeading = this.isLeading;
+    if (!isLeading && this.role !== "leader") this.core?.proposer.abandon();
+    if (isLeading === this.#wasLeading) return;
+    this.#wasLeading = isLeading;
+    if (!isLeading) this.#admission?.leadershipLost();
+    const { shard, term, diskCondition: disk } = this;
+    if (isLeading) this.#context.log.info("leading the shard", { shard, term });
+    else this.#context.log.info("no longer leading the shard", { shard, term, ...(disk === "well" ? {} : { disk }) });
+    this.#events.leadershipChanged();
+    this.#events.wake();
+  }
+
+  #onReply(reply: ShardReply): void {
+    const core = this.core;
+    switch (reply.type) {
+      case "opened":
+        this.#open(reply.boot);
+        break;
+      case "persisted":
+        core?.raft.persisted(reply.lastIndex, reply.lastTerm);
+        core?.proposer.synced(reply.lastIndex, this.#context.clock.monotonicMs());
+        this.latency.ended(core?.raft.isAllPersisted ?? true);
+        break;
+      case "hardStateSaved":
+        core?.raft.hardStateSaved(reply.term, reply.vote);
+        break;
+      case "applied":
+        this.#onApplied(reply);
+        break;
+      case "readResult":
+        core?.reader.answered(reply.requestId, reply.result);
+        break;
+      case "values":
+        core?.reader.answered(reply.requestId, { kind: "bytes", bytes: reply.bytes }, reply.isLast);
+        break;
+      case "entriesRead":
+        core?.raft.entriesRead(reply.from, reply.entries.map(raftEntry));
+        break;
+      case "done":
+      case "stats":
+      case "swept":
+      case "snapshotMade":
+      case "snapshotPiece":
+      case "installBegun":
+      case "installed":
+      case "repairWanted":
+      case "repairTaken":
+      case "rangeOpened":
+      case "rangePiece":
+      case "emptied":
+        this.#questions.answered(reply);
+        break;
+      case "notices":
+        // The reply that comes with it wakes the node.
+        return this.onNotices(reply.batch);
+      case "arenaRetired":
+        this.port.memtables.noteFlushed(reply.arena);
+        this.#returnArenas();
+        break;
+      case "logReleased":
+        core?.raft.logReleased(reply.firstIndex, reply.previousTerm);
+        break;
+      case "arenasRecalled":
+        for (const arena of this.port.memtables.recall()) this.port.link.send({ type: "returnArena", arena });
+        break;
+      case "failed":
+        this.hasFailed = true;
+        this.#questions.fail();
+        core?.proposer.giveUp();
+        core?.reader.expire(Number.POSITIVE_INFINITY);
+        this.#events.failed(this.shard, reply.code, reply.message);
+        break;
+      case "logWhole":
+        if (this.succession !== null) this.succession.lostEnd = null;
+        break;
+      case "stopped":
+        this.hasStopped = true;
+        break;
+      default:
+        unreachable(reply);
+    }
+    const { steps } = this.port;
+    steps?.stir();
+    // The writers of plain puts have their answers already, so a worker's report of these can wait for the next turn.
+    if (steps === null && reply.type === "applied" && reply.results.length === 0) this.#events.touched();
+    else this.#events.replied();
+  }
+
+  #returnArenas(): void {
+    const { memtables, link } = this.port;
+    for (let arena = memtables.retireSpare(); arena !== 0; arena = memtables.retireSpare()) {
+      link.send({ type: "returnArena", arena });
+    }
+  }
+
+  #open(boot: ShardBoot): void {
+    const context = this.#context;
+    const core = openGroupCore(context, boot, this.port, this.#seed);
+    const { raft } = core;
+    const questions = this.#questions;
+    const succession = new Succession(this, core, context);
+    this.core = core;
+    this.appliedIndex = boot.appliedIndex;
+    this.#learn(boot.system, true);
+    this.#admission = new Admission(this, core, context);
+    this.succession = succession;
+    this.snapshots = new GroupSnapshots(raft, context, questions, this.port.link, (next) => this.#onInstalled(next));
+    this.repair = new GroupRepair(raft, context, questions, this.port.link, (node) => succession.handToWhole(node));
+    const closesEntry = (): boolean => {
+      this.propose();
+      return this.openIndex === raft.lastIndex;
+    };
+    this.members = new GroupMembers(raft, context, questions, closesEntry, (next) => this.#onEmptied(next));
+    succession.lostEnd = boot.lostEnd;
+    succession.restrain();
+    if (raft.isAlone) raft.campaign();
+    this.#events.wake();
+  }
+
+  /** The shard holds nothing. What this node has learned of the catalog there it knows still, as one without a replica does. */
+  #onEmptied(boot: ShardBoot): void {
+    const core = this.core;
+    assert(core !== null, "a shard that is emptied has been opened");
+    core.proposer.giveUp();
+    core.reader.expire(Number.POSITIVE_INFINITY);
+    this.locks.learn([], true);
+    core.raft.gaveUp(raftBoot(boot, this.#context.options.firstMembers));
+    core.disk.restart(boot.commitIndex);
+    this.appliedIndex = boot.appliedIndex;
+    this.#events.wake();
+  }
+
+  /** The shard holds a snapshot of the leader, and nothing of what it held before. */
+  #onInstalled(boot: ShardBoot): void {
+    const core = this.core;
+    assert(core !== null, "a shard that installs has been opened");
+    // A waiting read would see the whole snapshot, with writes that its connection has sent later.
+    core.reader.expire(Number.POSITIVE_INFINITY);
+    core.raft.snapshotInstalled(raftBoot(boot, this.#context.options.firstMembers));
+    core.disk.restart(boot.commitIndex);
+    core.proposer.clock.observe(boot.stampHigh, boot.stampLow);
+    this.appliedIndex = boot.appliedIndex;
+    this.#learn(boot.system, true);
+    this.#events.wake();
+  }
+
+  #onApplied(reply: Extract<ShardReply, { type: "applied" }>): void {
+    const core = this.core;
+    if (core === null) return;
+    // A single voter applies the end of its log after the start, before it leads.
+    const isOld = !this.isLeading && core.raft.isAlone;
+    this.appliedIndex = reply.appliedIndex;
+    this.onApplied?.();
+    // Operations that were held until now go on in the next turn.
+    if (this.isLeading !== this.#wasLeading) this.#events.wake();
+    core.proposer.clock.observe(reply.stampHigh, reply.stampLow);
+    this.#learn(reply.system, false, isOld);
+    if (reply.results.length === 0) return;
+    // A single voter's shard applies by itself, so results may come before the commit has been looked at here.
+    const nowMs = this.#context.clock.monotonicMs();
+    core.proposer.answerCommitted(nowMs);
+    for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result, nowMs);
+  }
+
+  #learn(all: readonly SystemChange[], isWhole: boolean, isOld = isWhole): void {
+    if (all.length === 0 && !isWhole) return;
+    const changes = this.locks.learn(all, isWhole, isOld);
+    if (changes.length === 0 && !isWhole) return;
+    for (const change of changes) this.fences.learn(change);
+    this.#events.wake();
+    this.hasFeeds ||= changes.some(({ key, value }) => settingsIn(key, value) !== null);
+    this.#events.systemChanged(this.shard, changes, isWhole);
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Decides whether this member should lead its group: when it may campaign, and when it hands the leadership to another voter.
+ *
+ * A member with damaged files, or one that is about to stop, lets others lead. It still votes, because the end of its log was
+ * verified at its start. A damaged member does campaign if it is the only voter, or if no other has been elected for a long time.
+ * A member that has lost a part of its log never campaigns until it has the part again, and votes for no candidate that may lack
+ * it. Main thread only.
+ */
+import type { LostEnd } from "../../bridge/shard-protocol.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import type { GroupCore } from "./group-core.ts";
+import type { GroupContext } from "./group-events.ts";
+import type { GroupState } from "./group-state.ts";
+import { OwnDisk } from "../link/own-disk.ts";
+
+/** Election timeouts without a leader after which a damaged member campaigns. The others have tried more than once by then. */
+const PATIENCE_ELECTIONS = 5;
+
+type VoterFilter = (voter: NodeId) => boolean;
+
+export class Succession {
+  /** Not null: entries that this member may have acknowledged are gone from its log. */
+  lostEnd: LostEnd | null = null;
+  readonly #group: GroupState;
+  readonly #core: GroupCore;
+  readonly #context: GroupContext;
+  readonly #ownDisk: OwnDisk;
+  /** The last restraint given to the core; null if that included a lost end. */
+  #mayCampaign: boolean | null = true;
+  #leaderlessTicks = 0;
+
+  constructor(group: GroupState, core: GroupCore, context: GroupContext) {
+    this.#group = group;
+    this.#core = core;
+    this.#context = context;
+    this.#ownDisk = new OwnDisk(context.options.electionTicks);
+  }
+
+  tick(): void {
+    this.#leaderlessTicks = this.#core.raft.leader === NO_NODE ? this.#leaderlessTicks + 1 : 0;
+    this.restrain();
+  }
+
+  /** Hands over to a healthy voter if this node's disk has been full or slow for long. Called at every tick. */
+  relieve(isWell: VoterFilter): void {
+    const { accepting, hasRoom, shard } = this.#group;
+    if (!accepting) return this.#ownDisk.forget();
+    const { commitIndex, persistedIndex } = this.#core.raft;
+    const disk = this.#ownDisk.obstacle(hasRoom, commitIndex, persistedIndex);
+    if (disk === null || !this.handOver(isWell)) return;
+    this.#context.log.warn("handing the shard over because of this node's disk", { shard, disk });
+  }
+
+  /** Hands over to the eligible voter that has most of the log. False if there is none. */
+  handOver(isEligible: VoterFilter): boolean {
+    const { raft, proposer } = this.#core;
+    const successor = this.#group.isLeading ? raft.successor(isEligible) : NO_NODE;
+    if (successor === NO_NODE) return false;
+    proposer.propose(this.#context.clock.monotonicMs());
+    raft.transferLeadership(successor);
+    this.#context.events.wake();
+    return true;
+  }
+
+  handOverTo(successor: NodeId): boolean {
+    return this.handOver((voter) => voter === successor);
+  }
+
+  /** This member is damaged, and that one is not. */
+  handToWhole(voter: NodeId): void {
+    const { isHandingOver, shard } = this.#group;
+    if (isHandingOver || !this.handOverTo(voter)) return;
+    this.#context.log.info("a voter without damage takes over", { shard, voter });
+  }
+
+  /** Tells the core whether it may campaign and vote. */
+  restrain(): void {
+    const { raft } = this.#core;
+    const { lostEnd } = this;
+    if (lostEnd !== null) {
+      this.#mayCampaign = null;
+      return raft.restrain({ mayCampaign: false, mayVote: lostEnd.lastIndex > 0, lostEnd });
+    }
+    const isNeeded = this.#leaderlessTicks >= this.#context.options.electionTicks * PATIENCE_ELECTIONS;
+    const mayCampaign = raft.isAlone || ((this.#group.quarantinedCount === 0 || isNeeded) && !this.#group.isLeaving);
+    // A candidate is looked at again: whether it may be elected depends on its configuration, too.
+    const campaigns = raft.role === "candidate" || raft.role === "preCandidate";
+    if (mayCampaign === this.#mayCampaign && !campaigns) return;
+    this.#mayCampaign = mayCampaign;
+    raft.restrain({ mayCampaign, mayVote: true });
+  }
+}

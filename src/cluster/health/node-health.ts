@@ -1,0 +1,349 @@
+/**
+ * What a node shows about itself and the others: statistics, members with their addresses, connections and health. It exchanges
+ * this with the others in rounds (gossip.ts). Main thread only.
+ */
+import { at } from "../../core/assert.ts";
+import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
+import type { Random } from "../../core/random.ts";
+import type { Logger } from "../../env/environment.ts";
+import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
+import { majorityOf } from "../../raft/quorum.ts";
+import type { MemberRecord } from "../../record/system/member-format.ts";
+import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
+import type { MemberStatus, ShardStatus } from "../api/coordinator.ts";
+import type { ClusterTime } from "../peers/cluster-time.ts";
+import { Gossip, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
+import type { Lane } from "../routing/lane.ts";
+import { nextHandOver, type Standing } from "../members/leader-balance.ts";
+import type { Members } from "../members/members.ts";
+import { PeerContact } from "../peers/peer-contact.ts";
+import type { PeerTransport } from "../peers/peer-transport.ts";
+import type { ShardView } from "../members/removal.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+
+/** The group of a shard, its leader, and what clients of this node can expect of it. */
+export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners">;
+
+export class NodeHealth {
+  readonly #self: NodeId;
+  readonly #members: Members;
+  readonly #transport: PeerTransport;
+  readonly #lanes: readonly Lane[];
+  readonly #gossip: Gossip;
+  readonly #nodesAhead = new Set<NodeId>();
+  readonly #time: ClusterTime;
+  readonly #contact: PeerContact;
+  /** Whether this node had room on its disk by its last report. */
+  #hadRoom = true;
+  /** This node's address for clients, which others pass on to theirs. */
+  clientAddress = "";
+  /** These two are fields of this node's report. */
+  clientPort = 0;
+  loginFrom = 0;
+  /** Called with `loginFrom` of every report of another node. */
+  onLoginFrom: (version: number) => void = () => undefined;
+  /** Whether the others need a report before the next round. */
+  hasNews = false;
+
+  /** `session` is that of this process. */
+  constructor(
+    self: NodeId,
+    members: Members,
+    transport: PeerTransport,
+    lanes: readonly Lane[],
+    time: ClusterTime,
+    log: Logger,
+    random: Random,
+    session: number,
+  ) {
+    this.#contact = new PeerContact(time.own, log);
+    this.#self = self;
+    this.#time = time;
+    this.#members = members;
+    this.#transport = transport;
+    this.#lanes = lanes;
+    this.#gossip = new Gossip(self, session, members, time.own, random, (to, body) =>
+      transport.frame(to, FrameType.report, NO_SHARD, (writer) => writer.raw(body)),
+    );
+    members.onChange(() => this.#gossip.forgetStrangers());
+  }
+
+  /** Called once a second: sends reports, and logs which members cannot be reached. */
+  round(): void {
+    const others = this.#members.list().filter(({ id }) => id !== this.#self);
+    this.#contact.look(others, (id) => this.#transport.connected(id));
+    this.#keepTime();
+    this.#gossip.round(this.#report, this.#connected);
+  }
+
+  /** Reports the shards that this node leads to all others at once. */
+  announce(): void {
+    this.hasNews = false;
+    this.#keepTime();
+    this.#gossip.announce(this.#report, this.#connected);
+  }
+
+  /**
+   * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The others
+   * learn at once when this node's disks become full or have room again.
+   */
+  lookAtRoom(): void {
+    for (const { group } of this.#lanes) group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
+    const hadRoom = this.#hadRoom;
+    this.#hadRoom = this.#hasRoom;
+    if (hadRoom !== this.#hadRoom) this.hasNews = true;
+  }
+
+  get #hasRoom(): boolean {
+    return this.#lanes.every(({ group }) => group.hasRoom);
+  }
+
+  /** False if enough voters for a majority are connected, but too few of them have room. */
+  #hasQuorumRoom(shard: number): boolean {
+    const { voters } = this.configurationOf(shard);
+    const connected = voters.filter((voter) => this.isConnected(voter));
+    const isFull = (voter: NodeId): boolean =>
+      voter === this.#self
+        ? this.#lanes[shard]?.group.hasRoom === false
+        : this.#gossip.reportOf(voter)?.isWritable === false;
+    const roomyCount = connected.filter((voter) => !isFull(voter)).length;
+    const majority = majorityOf(voters.length);
+    return connected.length < majority || roomyCount >= majority;
+  }
+
+  /** What clients of this node can expect of a shard. */
+  #serviceOf(shard: number): Pick<GroupView, "leader" | "readable" | "writable"> {
+    const { group } = at(this.#lanes, shard);
+    const leader = this.#presentLeader(group);
+    if (leader === NO_NODE) return { leader: null, readable: false, writable: false };
+    const isOwn = leader === this.#self;
+    const readable = isOwn ? group.isLeading : this.#transport.connected(leader) && this.#isServing(group, leader);
+    const hasLeaderRoom = isOwn ? group.hasRoom : this.#gossip.reportOf(leader)?.isWritable !== false;
+    const writable = readable && hasLeaderRoom && this.#hasQuorumRoom(shard);
+    return { leader: this.nameOf(leader), readable, writable };
+  }
+
+  /**
+   * The present leader, not a former one: by this node's own replica, or by the reports of others if it has none or another leader
+   * has been elected since. Both may name a removed member, because a node that does not vote does not wait for elections.
+   */
+  #presentLeader(group: ShardGroup): NodeId {
+    const { leader } = group;
+    if (leader === this.#self || (leader !== NO_NODE && this.#isThere(leader))) return leader;
+    const lead = this.leadOf(group.shard);
+    const isNews = lead !== null && (lead.term > group.term || !group.isMember);
+    return isNews && this.#isThere(lead.node) ? lead.node : NO_NODE;
+  }
+
+  /** Whether the leader answers reads. It does not if its first entry finds no majority. */
+  #isServing(group: ShardGroup, leader: NodeId): boolean {
+    const lead = this.leadOf(group.shard);
+    return group.hasCommittedInTerm || (lead?.node === leader && lead.term >= group.term);
+  }
+
+  #isThere(node: NodeId): boolean {
+    return this.#transport.connected(node) && this.#gossip.suspicionOf(node) < SUSPECT_PHI;
+  }
+
+  /** The leader of a shard by the reports of others. */
+  leadOf(shard: number): Lead | null {
+    return this.#gossip.leadOf(shard);
+  }
+
+  /** The shards with their leaders and voters, as far as this node knows. */
+  shardViews(): readonly ShardView[] {
+    return this.#lanes.map(({ group: { shard }, leader }) => ({
+      shard,
+      hasLeader: leader !== NO_NODE,
+      voters: this.configurationOf(shard).voters,
+    }));
+  }
+
+  /** A shard's group for display. */
+  groupOf(shard: number): GroupView {
+    const { voters, learners } = this.configurationOf(shard);
+    const named = (ids: readonly NodeId[]): string[] => ids.map((id) => this.#members.nameOf(id) ?? `(${id})`);
+    return { ...this.#serviceOf(shard), voters: named(voters), learners: named(learners) };
+  }
+
+  /** The members of a shard's group: by its leader's report, or by this node's own replica if that is newer. */
+  configurationOf(shard: number): Configuration {
+    const group = this.#lanes[shard]?.group;
+    const lead = this.leadOf(shard);
+    const isOwn = group?.isMember === true && group.term >= (lead?.term ?? 0) && (group.accepting || lead === null);
+    if (isOwn || lead === null) return group?.configuration ?? NO_MEMBERS;
+    return { voters: lead.voters.map(nodeId), learners: lead.learners.map(nodeId) };
+  }
+
+  isConnected(node: NodeId): boolean {
+    return node === this.#self || this.#transport.connected(node);
+  }
+
+  /**
+   * Leaving members that are in no shard's group any more. This requires a report from the leader of every shard that already
+   * knows who is leaving.
+   */
+  get departed(): readonly MemberRecord[] {
+    const leaving = this.#members.list().filter(({ state }) => state === "leaving");
+    if (leaving.length === 0) return leaving;
+    const named = new Set<number>();
+    for (const { group } of this.#lanes) {
+      const lead = group.accepting ? group.committedConfiguration : this.#knowingLeadOf(group.shard);
+      if (lead === null) return [];
+      for (const id of [...lead.voters, ...lead.learners]) named.add(id);
+    }
+    return leaving.filter(({ id }) => !named.has(id));
+  }
+
+  #knowingLeadOf(shard: number): Lead | null {
+    const lead = this.leadOf(shard);
+    if (lead === null) return null;
+    const { membersVersion = 0, leads = [] } = this.#gossip.reportOf(lead.node) ?? {};
+    const isItsLastWord = leads.some((led) => led.shard === shard && led.term === lead.term);
+    return isItsLastWord && membersVersion >= this.#members.version ? lead : null;
+  }
+
+  get #connected(): readonly NodeId[] {
+    return this.#members
+      .list()
+      .map(({ id }) => id)
+      .filter((id) => this.#transport.connected(id));
+  }
+
+  get #report(): OwnReport {
+    const groups = this.#lanes.map(({ group }) => group);
+    return {
+      membersVersion: this.#members.version,
+      leads: groups
+        .filter((group) => group.accepting)
+        .map(({ shard, term, committedConfiguration }) => ({ shard, term, ...committedConfiguration })),
+      pending: this.#pendingCount + this.#forwardedCount,
+      debtBytes: this.#debtBytes,
+      quarantined: this.#sum(({ group }) => group.quarantinedCount),
+      isWritable: this.#hasRoom,
+      clientAddress: this.clientAddress,
+      clientPort: this.clientPort,
+      loginFrom: this.loginFrom,
+      timeMs: this.#time.wallMs(),
+      aheadMs: this.#time.aheadMs,
+      stampMs: this.#newestStampMs,
+      nodesAhead: [...this.#nodesAhead],
+    };
+  }
+
+  /** Reports from another node. Throws PROTOCOL. */
+  heard(from: NodeId, body: Uint8Array): void {
+    const known = this.#gossip.reportOf(from);
+    this.#gossip.heard(from, body);
+    const report = this.#gossip.reportOf(from);
+    if (report === null || report === known) return;
+    this.onLoginFrom(report.loginFrom ?? 0);
+    const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
+    if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
+    else this.#nodesAhead.delete(from);
+    if (this.#hasTime) this.#time.stamped(stampMs);
+    else if (this.leadOf(0)?.node === from) {
+      const mayBeLate = aheadMs >= 0 && !nodesAhead.includes(this.#self);
+      // Leaders of earlier releases do not report their time; their keys expire by the wall clock.
+      this.#time.heard(timeMs > 0 ? timeMs : this.#time.own.wallMs(), mayBeLate);
+    }
+  }
+
+  /** Whether the others take their time from this node. */
+  get #hasTime(): boolean {
+    return this.#lanes[0]?.group.accepting === true;
+  }
+
+  #keepTime(): void {
+    if (this.#hasTime) this.#time.stamped(this.#newestStampMs);
+  }
+
+  get #newestStampMs(): number {
+    return this.#lanes.reduce(
+      (newest, { group }) => (group.accepting ? Math.max(newest, group.newestStampMs) : newest),
+      0,
+    );
+  }
+
+  /** Version of the list of members that a node last reported; this node's own if it has reported none. */
+  membersVersionOf(node: NodeId): number {
+    return this.#gossip.reportOf(node)?.membersVersion ?? this.#members.version;
+  }
+
+  /** The shard that this node should hand over, and the new leader; null if none. Nodes with problems are left out. */
+  get nextHandOver(): { readonly shard: number; readonly to: NodeId } | null {
+    const standings: Standing[] = [];
+    for (const { id: node } of this.#members.list()) {
+      if (this.isWell(node)) standings.push({ node, leading: this.#gossip.reportOf(node)?.leads.length ?? 0 });
+    }
+    const led = this.#lanes.filter(({ group }) => group.accepting);
+    return nextHandOver(
+      led.map(({ group: { shard, configuration } }) => ({ shard, voters: configuration.voters })),
+      standings,
+    );
+  }
+
+  /** Whether another node is connected, has room, and has no known damage. */
+  isWell(node: NodeId): boolean {
+    const report = this.#gossip.reportOf(node);
+    return this.#isThere(node) && report?.isWritable === true && report.quarantined === 0;
+  }
+
+  nameOf(id: number): string | null {
+    return this.#members.nameOf(id);
+  }
+
+  members(): readonly MemberStatus[] {
+    return this.#members.list().map(({ id, name, peerAddress, rack, state }) => {
+      const isSelf = id === this.#self;
+      return {
+        id,
+        name,
+        peerAddress,
+        rack,
+        state,
+        connected: isSelf || this.#transport.connected(id),
+        unreachableSince: this.#contact.since(id),
+        suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
+        report: isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id),
+      };
+    });
+  }
+
+  figures(turnCount: number): Readonly<Record<string, number>> {
+    const lanes = this.#lanes;
+    return {
+      shards: lanes.length,
+      leading: lanes.filter(({ group }) => group.accepting).length,
+      turns: turnCount,
+      pending_requests: this.#pendingCount,
+      forwarded_requests: this.#forwardedCount,
+      reads_from_memory: this.#sum(({ group }) => group.readCounts.memoryCount),
+      reads_from_shard: this.#sum(({ group }) => group.readCounts.shardCount),
+      reads_by_follower: this.#sum(({ followerReads }) => followerReads.followerCount),
+      reads_stale: this.#sum(({ followerReads }) => followerReads.staleCount),
+      compaction_debt_bytes: this.#debtBytes,
+      write_delay_micros_per_mib: Math.max(0, ...lanes.map(({ group }) => group.pressure.writeDelayMicros)),
+      write_stalls: this.#sum(({ group }) => group.pressure.stallCount),
+      clock_behind_ms: this.#time.aheadMs,
+      clock_steps: this.#time.stepCount,
+      clock_last_step_ms: this.#time.lastStepMs,
+    };
+  }
+
+  get #pendingCount(): number {
+    return this.#sum(({ group }) => group.pendingCount);
+  }
+
+  get #forwardedCount(): number {
+    return this.#sum(({ waitingCount }) => waitingCount);
+  }
+
+  get #debtBytes(): number {
+    return this.#sum(({ group }) => group.pressure.debtBytes);
+  }
+
+  #sum(of: (lane: Lane) => number): number {
+    return this.#lanes.reduce((total, lane) => total + of(lane), 0);
+  }
+}

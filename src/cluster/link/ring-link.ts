@@ -1,0 +1,149 @@
+/**
+ * The link to shards on a worker thread. A worker hosts one or more shards, whose requests and replies share one pair of rings.
+ * Main never waits for it: messages without room stay queued, and `congested` reports this.
+ *
+ * If a worker ends unexpectedly, its shards end with it, and the callback is called once. A worker that has stopped all its
+ * shards on request ends without it. Main thread only.
+ */
+import { Worker } from "node:worker_threads";
+import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
+import { decodeReply, decodeShard, encodeRequest } from "../../bridge/shard-codec.ts";
+import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
+import type { CompactorEnd, WorkerData, WorkerShard } from "../../bridge/worker-data.ts";
+import { NOT_KEPT, ringFill } from "../../bridge/ring.ts";
+import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
+import { assert } from "../../core/assert.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import type { ShardId } from "../../core/ids.ts";
+
+export interface ShardWorkerOptions {
+  /** The worker's entry file. */
+  readonly entry: string | URL;
+  readonly ringBytes: number;
+  /** Bytes that may wait for room in a ring, on each side. */
+  readonly queueBytesMax: number;
+  /** Size of the cache of unpacked blocks for its shards. */
+  readonly blockCacheBytes: number;
+  readonly logLevel: WorkerData<unknown>["logLevel"];
+  readonly logFields: WorkerData<unknown>["logFields"];
+  /** Gets the lines of level info and above that the worker logs. */
+  readonly onEvent?: (event: Omit<NodeEvent, "id">) => void;
+  readonly compactors: readonly CompactorEnd[];
+  readonly hold?: WorkerData<unknown>["hold"];
+}
+
+export class ShardWorker {
+  readonly #options: ShardWorkerOptions;
+  readonly #rings: ReturnType<typeof createRingPair>;
+  readonly #port: MainRingPort;
+  readonly #listeners = new Map<ShardId, (reply: ShardReply) => void>();
+  readonly #shards: WorkerShard<unknown>[] = [];
+  readonly #onDeath: (reason: string) => void;
+  readonly #onReplies: () => void;
+  readonly #reader = new ByteReader("PROTOCOL", "a shard worker");
+  #worker: Worker | null = null;
+  #hasEnded = false;
+
+  /** `onReplies` is called after each batch of replies. */
+  constructor(options: ShardWorkerOptions, onDeath: (reason: string) => void, onReplies: () => void) {
+    this.#options = options;
+    this.#rings = createRingPair(options.ringBytes);
+    this.#port = new MainRingPort(this.#rings, options.queueBytesMax);
+    this.#onDeath = onDeath;
+    this.#onReplies = onReplies;
+  }
+
+  /** Adds a shard before the start. Its replies go to `onReply`, which may keep their bytes, except those of `values`. */
+  add(shard: WorkerShard<unknown>, onReply: (reply: ShardReply) => void): RingLink {
+    assert(this.#worker === null, "shards are added before the worker starts");
+    this.#shards.push(shard);
+    this.#listeners.set(shard.shard, onReply);
+    return new RingLink(shard.shard, this.#port);
+  }
+
+  /** Starts the thread, which opens its shards. From now on replies arrive as events. */
+  start(): void {
+    assert(this.#worker === null, "a worker is started once");
+    const { entry, queueBytesMax, blockCacheBytes, logLevel, logFields, compactors, hold } = this.#options;
+    const workerData: WorkerData<unknown> = {
+      rings: this.#rings,
+      queueBytesMax,
+      blockCacheBytes,
+      logLevel,
+      logFields,
+      shards: this.#shards,
+      compactors,
+      hold,
+    };
+    const worker = new Worker(entry, { workerData, transferList: compactors.map((end) => end.port) });
+    worker.on("message", (event) => this.#options.onEvent?.(event));
+    worker.on("error", (error: unknown) => this.#ended(`a shard worker died: ${describe(error)}`));
+    worker.on("exit", (code) => this.#ended(code === 0 ? null : `a shard worker ended with code ${code}`));
+    // The thread does not keep the process alive; open ports and calls do.
+    worker.unref();
+    this.#worker = worker;
+    this.#port.listen(() => {
+      if (this.drain() > 0) this.#onReplies();
+      this.#port.flush();
+    });
+  }
+
+  get ringFigures(): RingFigures {
+    const { capacityBytes, usedBytes: requestBytes } = ringFill(this.#rings.requests);
+    return { capacityBytes, requestBytes, replyBytes: ringFill(this.#rings.replies).usedBytes };
+  }
+
+  /** Passes on the replies that have arrived; returns their number. */
+  drain(): number {
+    return this.#port.drain((bytes, start, end) => {
+      const reader = this.#reader.over(bytes, start, end);
+      const shard = decodeShard(reader);
+      const listener = this.#listeners.get(shard);
+      assert(listener !== undefined, "a worker speaks of its own shards only");
+      const reply = decodeReply(reader);
+      listener(reply);
+      return reply.type === "values" || reply.type === "persisted" ? NOT_KEPT : undefined;
+    });
+  }
+
+  #ended(reason: string | null): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.drain();
+    this.#port.stopListening();
+    if (reason !== null) this.#onDeath(reason);
+  }
+}
+
+/** One shard of a worker. */
+export class RingLink implements ShardLink {
+  readonly #shard: ShardId;
+  readonly #port: MainRingPort;
+
+  constructor(shard: ShardId, port: MainRingPort) {
+    this.#shard = shard;
+    this.#port = port;
+  }
+
+  get congested(): boolean {
+    return this.#port.congested;
+  }
+
+  send(request: ShardRequest): void {
+    this.#port.open();
+    encodeRequest(this.#shard, request, this.#port.writer);
+    this.#port.close();
+  }
+
+  flush(): void {
+    this.#port.flush();
+  }
+
+  applyCommitted(): void {
+    // The worker applies entries by itself.
+  }
+}
+
+function describe(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}

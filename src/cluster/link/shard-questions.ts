@@ -1,0 +1,51 @@
+/**
+ * This node's own questions to a shard that have not been answered yet. An answer has the number of its question: `done` with a
+ * result, or another reply. Main thread only.
+ */
+import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
+import { errorResult } from "../../record/result.ts";
+
+/** A reply that answers a question. */
+export type Answer = Extract<ShardReply, { readonly requestId: number }>;
+type Numbered = Extract<ShardRequest, { readonly requestId: number }>;
+type Unnumbered<One> = One extends Numbered ? Omit<One, "requestId"> : never;
+/** A request with an answer, without its number. */
+export type Question = Unnumbered<Numbered>;
+
+export class ShardQuestions {
+  readonly #link: ShardLink;
+  readonly #wake: () => void;
+  readonly #listeners = new Map<number, (answer: Answer) => void>();
+  #last = 0;
+
+  /** `wake` requests the turn in which the question is sent. */
+  constructor(link: ShardLink, wake: () => void) {
+    this.#link = link;
+    this.#wake = wake;
+  }
+
+  /** `done` is called once, with the answer, or with `failed` if the shard has failed. */
+  ask(question: Question, done: (answer: Answer) => void): void {
+    const requestId = ++this.#last;
+    this.#listeners.set(requestId, done);
+    this.#link.send({ ...question, requestId } as Numbered);
+    this.#wake();
+  }
+
+  answered(answer: Answer): void {
+    const listener = this.#listeners.get(answer.requestId);
+    this.#listeners.delete(answer.requestId);
+    listener?.(answer);
+  }
+
+  /** The shard has failed. */
+  fail(): void {
+    const result = errorResult("IO", "the shard has failed");
+    for (const requestId of [...this.#listeners.keys()]) this.answered({ type: "done", requestId, result });
+  }
+}
+
+/** The reason of an unexpected answer, in the shard's words if it has any. */
+export function whyNot(answer: Answer): string {
+  return answer.type === "done" && answer.result.kind === "error" ? answer.result.message : answer.type;
+}

@@ -1,0 +1,147 @@
+/**
+ * The keys and ranges that a lock or an operation needs, and a table that finds conflicts between such claims. Two claims on a key
+ * conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless wait. Main thread only.
+ */
+import { compareBytes } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
+import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/system/commit-format.ts";
+import { encodedKeys } from "../../record/transaction-format.ts";
+import { CallType } from "../api/call-type.ts";
+import { bucketOf, keyOf, type Work } from "../api/operation.ts";
+
+type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
+
+export interface Claim {
+  readonly keys: readonly KeyClaim[];
+  /** Of each key. */
+  readonly hashes: readonly number[];
+  readonly areExclusive: readonly boolean[];
+  /** Null for an operation that takes no lock. */
+  readonly lock: Lock | null;
+}
+
+export function lockClaim(lock: Lock): Claim {
+  return claimOn(lock.keys, lock);
+}
+
+/** The same claim without an object for each key. `lock` is compact. */
+export function compactClaim({ hashes, areExclusive }: Claim, lock: Lock): Claim {
+  return {
+    hashes,
+    areExclusive,
+    lock,
+    get keys() {
+      return lock.keys;
+    },
+  };
+}
+
+/** Null for work that names no key of a user. The claim points into the bytes of the work. */
+export function claimOf(work: Work): Claim | null {
+  if (work.kind === "call") return work.type === CallType.hold ? lockClaim(decodeLock(work.body)) : null;
+  const bucket = bucketOf(work);
+  const isExclusive = work.kind === "write";
+  if (isExclusive && work.type === CommandType.lockPart) return lockClaim(decodeLock(bytesIn(work.value)));
+  const key = keyOf(work);
+  if (key === null || bucket === SYSTEM_BUCKET) return null;
+  const keys = isExclusive && work.type === CommandType.transaction ? validKeys(bytesIn(work.value)) : [bytesIn(key)];
+  return claimOn(
+    keys.map((one) => ({ bucket, key: one, isExclusive })),
+    null,
+  );
+}
+
+export function readClaim(bucket: number, key: ByteRange): Claim {
+  return claimOn([{ bucket, key: bytesIn(key), isExclusive: false }], null);
+}
+
+function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
+  return {
+    keys,
+    hashes: keys.map(({ bucket, key }) => murmur3(key, 0, key.length, bucket) | 0),
+    areExclusive: keys.map(({ isExclusive }) => isExclusive),
+    lock,
+  };
+}
+
+/** An invalid transaction changes nothing. */
+export function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
+  try {
+    return encodedKeys(transaction);
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return [];
+    throw cause;
+  }
+}
+
+export class ClaimTable<Owner extends { readonly claim: Claim }> {
+  readonly owners = new Set<Owner>();
+  /** By the hash of a key. */
+  readonly #shared = new Map<number, Owner[]>();
+  readonly #exclusive = new Map<number, Owner[]>();
+  readonly #withRanges = new Set<Owner>();
+
+  /** Whether an owner has locked a whole bucket. */
+  get hasWholeBucket(): boolean {
+    const isWhole = ({ low, high }: LockedRange): boolean => low.length === 0 && high === null;
+    return this.#withRanges.values().some(({ claim }) => claim.lock!.ranges.some(isWhole));
+  }
+
+  add(owner: Owner): void {
+    const { areExclusive, hashes, lock } = owner.claim;
+    // Shared by all its keys. A list of one owner is never changed.
+    const alone = [owner];
+    this.owners.add(owner);
+    if (lock !== null && lock.ranges.length > 0) this.#withRanges.add(owner);
+    for (let i = 0; i < hashes.length; i++) {
+      const table = areExclusive[i] ? this.#exclusive : this.#shared;
+      const others = table.get(hashes[i]!);
+      if (others === undefined) table.set(hashes[i]!, alone);
+      else if (others.length === 1) table.set(hashes[i]!, [others[0]!, owner]);
+      else others.push(owner);
+    }
+  }
+
+  remove(owner: Owner): void {
+    const { areExclusive, hashes } = owner.claim;
+    this.owners.delete(owner);
+    this.#withRanges.delete(owner);
+    for (let i = 0; i < hashes.length; i++) {
+      const table = areExclusive[i] ? this.#exclusive : this.#shared;
+      const all = table.get(hashes[i]!)!;
+      if (all.length === 1) table.delete(hashes[i]!);
+      else all.splice(all.indexOf(owner), 1);
+    }
+  }
+
+  /** Some owner that conflicts with the claim and for which `counts` is true. */
+  conflict(claim: Claim, counts: (owner: Owner) => boolean): Owner | undefined {
+    if (this.owners.size === 0) return undefined;
+    const { areExclusive, hashes, lock } = claim;
+    for (let i = 0; i < hashes.length; i++) {
+      const found =
+        this.#exclusive.get(hashes[i]!)?.find(counts) ??
+        (areExclusive[i] ? this.#shared.get(hashes[i]!)?.find(counts) : undefined);
+      if (found !== undefined) return found;
+    }
+    for (const owner of this.#withRanges) if (counts(owner) && writesInto(claim, owner.claim)) return owner;
+    if (lock === null || lock.ranges.length === 0) return undefined;
+    return this.owners.values().find((owner) => counts(owner) && writesInto(owner.claim, claim));
+  }
+}
+
+function writesInto(writer: Claim, reader: Claim): boolean {
+  const ranges = reader.lock?.ranges ?? [];
+  return writer.keys.some((claim) => claim.isExclusive && ranges.some((range) => isInside(claim, range)));
+}
+
+function isInside({ bucket, key }: KeyClaim, range: LockedRange): boolean {
+  return (
+    bucket === range.bucket &&
+    compareBytes(key, range.low) >= 0 &&
+    (range.high === null || compareBytes(key, range.high) < 0)
+  );
+}

@@ -1,0 +1,263 @@
+/**
+ * Holds back the operations of one shard that meet a lock. They are parked at the leader, and the rest of the shard continues.
+ *
+ *   operation           waits for
+ *   read of a key       exclusive locks on it, until their end is applied
+ *   other reads         the exclusive locks that its bucket has when it arrives
+ *   write, lock, hold   conflicting locks, until their end is proposed; conflicting operations that were parked earlier
+ *   write               before that, and for a bounded time, the locks of interactive transactions
+ *
+ * An operation also waits for parked ones of its connection, unless it takes a lock.
+ *
+ * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait takes its locks
+ * in the order of the shards. Only one transaction at a time may have several parts in a shard, and its following parts wait for
+ * holders only. Main thread only.
+ */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { EMPTY_BUCKET } from "../../core/ids.ts";
+import type { ByteRange } from "../../record/command-format.ts";
+import { isCommitKey, Manner } from "../../record/system/commit-format.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
+import type { Write } from "../api/write.ts";
+import { ABANDONED, bucketOf, type Work, workBytes } from "../api/operation.ts";
+import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
+import { type HeldLock, LockTable } from "./commit-locks.ts";
+
+const PARKED_BYTES_MAX = 32 * 1024 * 1024;
+/** Of `requestTimeoutMs`, so that a node that has forwarded the operation still gets the answer. */
+const WAIT_SHARE = 0.8;
+
+const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for locks; it is safe to retry");
+const STILL_LOCKED = errorResult("UNAVAILABLE", "a transaction still locks the key; the operation was not executed");
+const NO_CLAIM: Claim = { keys: [], hashes: [], areExclusive: [], lock: null };
+const ANY = (): boolean => true;
+
+/** An operation that is parked. Exactly one of its last three functions is called. */
+export interface Blocked {
+  /** It owns its bytes. */
+  readonly work: Work;
+  /** Identifies its connection; 0: none. */
+  readonly source: number;
+  isAbandoned(): boolean;
+  /** Admit it now. */
+  resume(): void;
+  /** This node does not accept operations any more. */
+  redirect(): void;
+  /** It is not executed. An impatient lock gets nil. */
+  answer(result: Result): void;
+}
+
+/** Null if the write may go on. Otherwise a function that tells whether it is still delayed. */
+export type Delay = (write: Write, claim: Claim) => (() => boolean) | null;
+
+export interface Parked {
+  readonly blocked: Blocked;
+  /** A delayed write claims nothing yet, so that the commit for which it waits can pass. */
+  claim: Claim;
+  isDelayed: (() => boolean) | null;
+  /** Of a read without a key. */
+  readonly awaited: readonly HeldLock[];
+  /** Rises with the order of arrival. */
+  readonly number: number;
+  /** The first tick at which it was parked. */
+  sinceMs: number | null;
+}
+
+export class LockGate {
+  /** False: no operation needs to be checked. */
+  any = false;
+  /** Asks for a turn in which `pump` is called. */
+  wake: () => void = () => undefined;
+  readonly #table = new LockTable();
+  readonly #group: { readonly term: number };
+  readonly #parked = new ClaimTable<Parked>();
+  readonly #bySource = new Map<number, Parked[]>();
+  #delay: Delay | null = null;
+  #parkedBytes = 0;
+  #lastNumber = 0;
+  #mayProceed = false;
+  /** The term of the proposed locks and the holds. */
+  #term = 0;
+
+  constructor(group: { readonly term: number }) {
+    this.#group = group;
+  }
+
+  get waitingCount(): number {
+    return this.#parked.owners.size;
+  }
+
+  get parked(): Iterable<Parked> {
+    return this.#parked.owners;
+  }
+
+  /** The locks, without what was proposed in an earlier term. Call `changed` after a change. */
+  current(): LockTable {
+    if (this.#term !== this.#group.term) this.forgetProposed();
+    return this.#table;
+  }
+
+  forgetProposed(): void {
+    this.#term = this.#group.term;
+    this.#table.forgetProposed();
+    this.changed();
+  }
+
+  setDelay(delay: Delay | null): void {
+    this.#delay = delay;
+    this.changed();
+  }
+
+  changed(): void {
+    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
+    this.#mayProceed = true;
+    if (this.waitingCount > 0) this.wake();
+  }
+
+  /**
+   * Takes the records among changes of the system bucket, and returns the other changes. `isWhole`: no others exist. `isOld`: they
+   * were logged before this node started.
+   */
+  learn(changes: readonly SystemChange[], isWhole: boolean, isOld = isWhole): readonly SystemChange[] {
+    const others: SystemChange[] = [];
+    if (isWhole) this.#table.clear();
+    for (const change of changes) {
+      if (isCommitKey(change.key)) this.#table.learn(change, isOld);
+      else others.push(change);
+    }
+    this.changed();
+    return others;
+  }
+
+  blocks(work: Work, source: number): boolean {
+    const claim = claimOf(work) ?? NO_CLAIM;
+    if (claim.lock === null ? this.#bySource.has(source) : this.#followsDelayed(source, this.#lastNumber)) return true;
+    if (claim === NO_CLAIM) return this.#awaitedBy(work).length > 0;
+    return this.#conflicts(work, claim, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
+  }
+
+  blocksRead(bucket: number, key: ByteRange, source: number): boolean {
+    return this.#bySource.has(source) || this.current().held.conflict(readClaim(bucket, key), ANY) !== undefined;
+  }
+
+  /** The locks with an exclusive key in the bucket; for the empty bucket, in any. */
+  writersOf(bucket: number): readonly HeldLock[] {
+    return [...this.current().held.owners].filter(({ writtenBuckets }) =>
+      writtenBuckets.some((id) => id === bucket || bucket === EMPTY_BUCKET),
+    );
+  }
+
+  /** A lock for which the operation has to wait. */
+  holderAgainst(work: Work, claim: Claim): HeldLock | undefined {
+    const { held } = this.current();
+    if (work.kind === "read") return held.conflict(claim, ANY);
+    const isOther = ({ isEnding, lock }: HeldLock): boolean => !isEnding && lock.stream !== claim.lock?.stream;
+    const found = held.conflict(claim, isOther);
+    if (found !== undefined || claim.lock?.manner !== Manner.first) return found;
+    return held.owners.values().find((other) => isOther(other) && other.lock.manner === Manner.first);
+  }
+
+  park(blocked: Blocked): void {
+    const { work, source } = blocked;
+    const claim = claimOf(work) ?? NO_CLAIM;
+    if (claim.lock?.manner === Manner.impatient) return blocked.answer(NIL);
+    if (this.#parkedBytes > PARKED_BYTES_MAX) return blocked.answer(TOO_MANY);
+    const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
+    const isDelayed = this.#delayOf(work, claim);
+    const parked = {
+      blocked,
+      claim: isDelayed === null ? claim : NO_CLAIM,
+      isDelayed,
+      awaited,
+      number: ++this.#lastNumber,
+      sinceMs: null,
+    };
+    this.#parked.add(parked);
+    this.#parkedBytes += workBytes(work);
+    if (source !== 0 && claim.lock === null) {
+      const earlier = this.#bySource.get(source);
+      if (earlier === undefined) this.#bySource.set(source, [parked]);
+      else earlier.push(parked);
+    }
+    this.wake();
+  }
+
+  /** Resumes the operations that need not wait any more. `mustWait`: other reasons of the admission. */
+  pump(mustWait: (work: Work) => boolean): void {
+    if (!this.#mayProceed) return;
+    this.#mayProceed = false;
+    for (const parked of this.#parked.owners) if (parked.isDelayed?.() === false) this.#endDelay(parked);
+    for (const parked of this.#parked.owners) {
+      const { blocked } = parked;
+      if (blocked.isAbandoned()) this.#unpark(parked).answer(ABANDONED);
+      else if (!this.#isFree(parked)) continue;
+      else if (mustWait(blocked.work)) this.#mayProceed = true;
+      else this.#unpark(parked).resume();
+    }
+  }
+
+  redirectAll(): void {
+    for (const parked of this.#parked.owners) this.#unpark(parked).redirect();
+  }
+
+  expire(nowMs: number, requestTimeoutMs: number): void {
+    for (const parked of this.#parked.owners) {
+      parked.sinceMs ??= nowMs;
+      if (nowMs - parked.sinceMs < WAIT_SHARE * requestTimeoutMs) continue;
+      this.#unpark(parked).answer(STILL_LOCKED);
+      this.changed();
+    }
+  }
+
+  #delayOf(work: Work, claim: Claim): (() => boolean) | null {
+    return work.kind === "write" && claim.lock === null ? (this.#delay?.(work, claim) ?? null) : null;
+  }
+
+  /** A lock must not pass a delayed write of its connection, which may have the same key. */
+  #followsDelayed(source: number, number: number): boolean {
+    return this.#bySource.get(source)?.some((other) => other.isDelayed !== null && other.number <= number) === true;
+  }
+
+  /** It keeps its place in the queue. */
+  #endDelay(parked: Parked): void {
+    parked.isDelayed = null;
+    parked.claim = claimOf(parked.blocked.work) ?? NO_CLAIM;
+    this.#parked.add(parked);
+  }
+
+  #awaitedBy(work: Work): readonly HeldLock[] {
+    return work.kind === "read" ? this.writersOf(bucketOf(work)) : [];
+  }
+
+  #isFree(parked: Parked): boolean {
+    if (parked.isDelayed !== null) return false;
+    const { blocked, claim, awaited, number } = parked;
+    if (claim.lock === null && (this.#bySource.get(blocked.source)?.[0] ?? parked) !== parked) return false;
+    if (claim.lock !== null && this.#followsDelayed(blocked.source, number)) return false;
+    return !awaited.some((lock) => this.#table.held.owners.has(lock)) && !this.#conflicts(blocked.work, claim, number);
+  }
+
+  /** With a holder, or with an operation that was parked before this number. */
+  #conflicts(work: Work, claim: Claim, number: number): boolean {
+    if (this.holderAgainst(work, claim) !== undefined) return true;
+    const manner = claim.lock?.manner;
+    if (work.kind === "read" || manner === Manner.following) return false;
+    const isEarlier = (other: Parked): boolean => other.number < number;
+    // Its following parts will pass the queue, so it waits for all of it.
+    if (manner === Manner.first) return this.#parked.owners.values().some(isEarlier);
+    // The queue waits for the lock on a bucket, whose later parts may wait for this hold's parts in other shards.
+    if (work.kind === "call" && this.#table.held.hasWholeBucket) return false;
+    return this.#parked.conflict(claim, isEarlier) !== undefined;
+  }
+
+  #unpark(parked: Parked): Blocked {
+    const { blocked, claim } = parked;
+    this.#parked.remove(parked);
+    this.#parkedBytes -= workBytes(blocked.work);
+    const ofSource = claim.lock === null ? this.#bySource.get(blocked.source) : undefined;
+    ofSource?.splice(ofSource.indexOf(parked), 1);
+    if (ofSource?.length === 0) this.#bySource.delete(blocked.source);
+    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
+    return blocked;
+  }
+}

@@ -1,0 +1,31 @@
+/** The answer to the leader call `listLocks`: a list of these records, encoded by core/bytes/message-fields.ts. Any thread. */
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { blob, flag, list, record, u32, type ValueOf, words } from "../../core/bytes/message-fields.ts";
+
+const REPORT = record({
+  shard: u32,
+  /** The attempt of a transaction; empty for an operation that takes no lock. */
+  owner: words,
+  /** False: it waits. */
+  isHeld: flag,
+  /** An owner; empty if it waits only for earlier operations. */
+  waitsFor: words,
+  keyCount: u32,
+  /** The first ones. `bucket` is an id. */
+  keys: list(record({ bucket: u32, key: blob, isExclusive: flag }), 9),
+});
+const REPORTS = list(REPORT, 21);
+
+export type LockReport = ValueOf<typeof REPORT>;
+
+export function encodeLockReports(reports: readonly LockReport[]): Uint8Array {
+  const writer = new ByteWriter();
+  REPORTS.write(reports, writer);
+  return writer.written();
+}
+
+/** Throws PROTOCOL. */
+export function decodeLockReports(bytes: Uint8Array): readonly LockReport[] {
+  return REPORTS.read(new ByteReader("PROTOCOL", "a list of locks").over(bytes));
+}

@@ -1,0 +1,174 @@
+/**
+ * The features that the members of this cluster have announced, and those that are agreed: announced by all.
+ *
+ * Invariants: an agreed feature stays agreed, because logs may contain its commands, and a member without it is refused. Both
+ * lists are on disk (`node.meta`) before a feature counts as agreed, so that a leader that restarts while its peers are down
+ * still knows it. Nodes exchange the agreed features.
+ *
+ * Members also announce their longest value. It influences results of commands, and had to be equal on all nodes before logs
+ * contained it (log-limits.ts). The value of that time is kept, because older parts of a log are replayed with it. Main thread
+ * only.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Logger } from "../../env/environment.ts";
+import {
+  type Feature,
+  Feature as FEATURES,
+  featureNames,
+  type Features,
+  OWN_FEATURES,
+  unknownFeatures,
+} from "../api/features.ts";
+import type { Identity } from "./identity.ts";
+import type { Announcement } from "./identity-format.ts";
+import type { Members } from "./members.ts";
+import type { PeerHello } from "./peer-hello-format.ts";
+
+type Introduction = Pick<PeerHello, "nodeId" | "nodeName" | "features" | "agreed" | "wantedValueBytesMax">;
+
+/** A feature as operators see it. */
+export interface FeatureStatus {
+  readonly name: string;
+  readonly agreed: boolean;
+  /** Members whose build may lack it. */
+  readonly missingOn: readonly string[];
+}
+
+export class FeatureAgreement implements Features {
+  readonly #identity: Identity;
+  readonly #members: Members;
+  readonly #log: Logger;
+  readonly #announced: Map<number, Announcement>;
+  readonly #valueBytesMax: number;
+  #agreed: ReadonlySet<number>;
+  /** Whether changes are not on disk yet. */
+  #isUnsaved = false;
+
+  /** `valueBytesMax` is that of the settings. A node that is alone agrees at once. */
+  constructor(identity: Identity, members: Members, valueBytesMax: number, log: Logger) {
+    this.#identity = identity;
+    this.#members = members;
+    this.#log = log;
+    this.#announced = new Map(identity.features.announced.map((one) => [one.id, one]));
+    this.#agreed = new Set(identity.features.agreed);
+    this.#valueBytesMax = valueBytesMax;
+    this.#announce({ id: identity.nodeId, features: OWN_FEATURES, valueBytesMax });
+    members.onChange(() => this.#agree([]));
+    this.#agree([]);
+  }
+
+  isAgreed(feature: Feature): boolean {
+    return this.#agreed.has(feature);
+  }
+
+  peerHas(node: NodeId, feature: Feature): boolean {
+    return this.#has(node, feature);
+  }
+
+  /** The longest value for parts of logs without limits. */
+  get unloggedValueBytesMax(): number {
+    return this.#identity.features.valueBytesMax ?? this.#valueBytesMax;
+  }
+
+  /** The values by the settings of all members; null for one that has not sent it. */
+  get valueBytesMaxOfMembers(): readonly (number | null)[] {
+    return this.#members.list().map(({ id }) => this.#announced.get(id)?.valueBytesMax ?? null);
+  }
+
+  /** The smallest of those that are known. */
+  get commonValueBytesMax(): number {
+    let least = this.#valueBytesMax;
+    for (const valueBytesMax of this.valueBytesMaxOfMembers) least = Math.min(least, valueBytesMax ?? least);
+    return least;
+  }
+
+  /** For an introduction. */
+  get agreed(): readonly number[] {
+    return [...this.#agreed];
+  }
+
+  get status(): readonly FeatureStatus[] {
+    return Object.entries(FEATURES).map(([name, feature]) => ({
+      name,
+      agreed: this.#agreed.has(feature),
+      missingOn: this.missingOn(feature),
+    }));
+  }
+
+  /** The list that release 102c98d showed, and later features only while an upgrade waits for them. */
+  get shortStatus(): readonly FeatureStatus[] {
+    const numbers: Readonly<Record<string, number>> = FEATURES;
+    return this.status.filter(({ name, agreed }) => !agreed || numbers[name]! <= FEATURES.backups);
+  }
+
+  /** Names of members whose build may lack it. */
+  missingOn(feature: Feature): readonly string[] {
+    return this.#members.list().flatMap(({ id, name }) => (this.#has(id, feature) ? [] : [name]));
+  }
+
+  /** The reason why a node with only these features cannot take part; null if it can. */
+  objection(name: string, features: readonly number[]): string | null {
+    const lacking = this.agreed.filter((feature) => !features.includes(feature));
+    if (lacking.length === 0) return null;
+    return `${name} runs an older build without ${featureNames(lacking)}, which this cluster uses; start it with a newer one`;
+  }
+
+  /** Takes the announcement in a member's introduction. Returns the reason why the two cannot work together, or null. */
+  meet({ nodeId: id, nodeName, features, agreed, wantedValueBytesMax }: Introduction): string | null {
+    const unknown = unknownFeatures(agreed);
+    if (unknown.length > 0) {
+      return `the cluster uses ${featureNames(unknown)}, which this node's build lacks; start it with a newer one`;
+    }
+    const objection = this.objection(nodeName, features);
+    if (objection !== null) return objection;
+    this.#announce({ id, features, ...(wantedValueBytesMax === null ? {} : { valueBytesMax: wantedValueBytesMax }) });
+    this.#agree(agreed);
+    return null;
+  }
+
+  /** Called regularly: repeats a failed write to disk. */
+  tend(): void {
+    if (this.#isUnsaved) this.#agree([]);
+  }
+
+  #announce(one: Announcement): void {
+    const known = this.#announced.get(one.id);
+    const isKnown = known !== undefined && areSame(known.features, one.features);
+    if (isKnown && known.valueBytesMax === one.valueBytesMax) return;
+    this.#announced.set(one.id, one);
+    this.#isUnsaved = true;
+  }
+
+  /** `told`: the features that a peer knows to be agreed. */
+  #agree(told: readonly number[]): void {
+    const members = this.#members.list();
+    const common = OWN_FEATURES.filter((feature) => members.every(({ id }) => this.#has(id, feature)));
+    const news = [...new Set([...told, ...common])].filter((feature) => !this.#agreed.has(feature));
+    if (news.length === 0 && !this.#isUnsaved) return;
+    const agreed = [...this.#agreed, ...news].sort((a, b) => a - b);
+    const announced = members.flatMap(({ id }) => this.#announced.get(id) ?? []);
+    // From the agreement on the settings may change. A node that has joined got the value before that.
+    const isFixed = agreed.includes(FEATURES.limitsInLog) || this.#identity.features.valueBytesMax !== undefined;
+    const fixed = isFixed ? { valueBytesMax: this.unloggedValueBytesMax } : {};
+    this.#isUnsaved = true;
+    try {
+      this.#identity.saveFeatures({ agreed, announced, ...fixed });
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      this.#log.warn("the features of the members could not be saved; trying again", { why: cause.message });
+      return;
+    }
+    this.#isUnsaved = false;
+    this.#agreed = new Set(agreed);
+    if (news.length > 0) this.#log.info("every member knows these features now", { features: featureNames(news) });
+  }
+
+  #has(id: number, feature: number): boolean {
+    return this.#announced.get(id)?.features.includes(feature) === true;
+  }
+}
+
+function areSame(one: readonly number[], other: readonly number[]): boolean {
+  return one.length === other.length && one.every((feature, i) => feature === other[i]);
+}

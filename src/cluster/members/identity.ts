@@ -1,0 +1,304 @@
+/**
+ * Claims a data directory for a node of a cluster: creates the identity of a new one, and refuses one that belongs to another
+ * node, another cluster, or a cluster with other settings. Called once, before any shard is opened. A node that joins has its
+ * incarnation on disk before it asks, and stores the rest when it is answered. So after any crash it can ask again and is the
+ * same node. Main thread only.
+ */
+import { assert } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { type NodeId, nodeId } from "../../core/ids.ts";
+import type { Disk } from "../../env/disk.ts";
+import type { Membership } from "./join-format.ts";
+import type { MemberList, MemberRecord } from "../../record/system/member-format.ts";
+import { POINTS_PER_SHARD } from "../../core/token-table.ts";
+import { featureNames, unknownFeatures } from "../api/features.ts";
+import {
+  decodeIdentity,
+  encodeIdentity,
+  type FormerAddress,
+  NO_FEATURES,
+  type NodeIdentity,
+  type SavedFeatures,
+} from "./identity-format.ts";
+
+const FILE_NAME = "node.meta";
+/** Digits of a cluster id, and of a branch. */
+const ID_DIGITS = 32;
+
+export interface ClaimOptions {
+  readonly directory: string;
+  readonly clusterName: string;
+  readonly nodeName: string;
+  /** Names of all first members, this node's own included. */
+  readonly memberNames: readonly string[];
+  readonly shardCount: number;
+  /** Whether the number was set: then a directory with another number is refused; otherwise the directory's number applies. */
+  readonly areShardsSaid: boolean;
+  /** The node takes the identity of the directory if that one is alone. The names are for a new directory. */
+  readonly adopts: boolean;
+  /** The node is not an initial member: it joins an existing cluster, or has joined it. */
+  readonly joins: boolean;
+  /** Source of the incarnation of a new directory. */
+  readonly randomHex: string;
+}
+
+export class Identity {
+  readonly #disk: Disk;
+  readonly #directory: string;
+  #current: NodeIdentity;
+
+  private constructor(disk: Disk, directory: string, current: NodeIdentity) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#current = current;
+  }
+
+  /** Throws FOREIGN_DIRECTORY, NEWER_FORMAT or CORRUPTION; the directory must exist and be locked by the caller. */
+  static claim(disk: Disk, options: ClaimOptions): Identity {
+    const path = `${options.directory}/${FILE_NAME}`;
+    const names = [...options.memberNames].sort();
+    const clusterId = hashHex(`${options.clusterName}\n${names.join("\n")}`);
+    if (disk.exists(path)) {
+      const found = decodeIdentity(disk.readWhole(path), path);
+      if (!found.isFounded && options.joins) return Identity.#startAnew(disk, options);
+      refuseForeign(found, options, clusterId);
+      refuseNewer(found, path);
+      return new Identity(disk, options.directory, found);
+    }
+    if (disk.list(options.directory).some((name) => name.startsWith("shard-"))) {
+      throw new EnvelopeError("MISSING_FILE", `${path} is missing although the directory holds shards`);
+    }
+    const identity = new Identity(disk, options.directory, minted(options, names, clusterId));
+    identity.#save(identity.#current);
+    return identity;
+  }
+
+  /** Opens an existing directory of any owner. Throws MISSING_FILE, NEWER_FORMAT or CORRUPTION. */
+  static open(disk: Disk, directory: string): Identity {
+    const path = `${directory}/${FILE_NAME}`;
+    const found = decodeIdentity(disk.readWhole(path), path);
+    refuseNewer(found, path);
+    return new Identity(disk, directory, found);
+  }
+
+  /** The directory of an initial member whose cluster was never founded holds no data, so its node may join another cluster. */
+  static #startAnew(disk: Disk, options: ClaimOptions): Identity {
+    const { directory } = options;
+    for (const name of disk.list(directory)) if (name.startsWith("shard-")) disk.removeTree(`${directory}/${name}`);
+    const identity = new Identity(disk, directory, minted(options, [], ""));
+    identity.#save(identity.#current);
+    return identity;
+  }
+
+  /** The cluster id in all files of the shards. */
+  get clusterId(): string {
+    return this.#current.clusterId;
+  }
+
+  /** The id that peers compare. */
+  get sharedId(): string {
+    return this.#current.clusterId + this.#current.branch;
+  }
+
+  /**
+   * Identifies the data, and is equal on all members. Clusters that were created again under an old name have another first data
+   * directory. It changes when that member is removed. Empty if this node has not heard that member yet.
+   */
+  get databaseId(): string {
+    const first = this.members.members[0];
+    if (first === undefined) return "";
+    const incarnation = first.incarnation || (this.heard.get(first.id) ?? "");
+    return incarnation === "" ? "" : hashHex(`${this.sharedId}\n${incarnation}`);
+  }
+
+  get nodeName(): string {
+    return this.#current.nodeName;
+  }
+
+  get incarnation(): string {
+    return this.#current.incarnation;
+  }
+
+  get shardCount(): number {
+    return this.#current.shardCount;
+  }
+
+  /** Points of each shard on the ring of tokens. */
+  get pointsPerShard(): number {
+    return this.#current.pointsPerShard;
+  }
+
+  /** Its number among the members; NO_NODE until it has joined. */
+  get nodeId(): NodeId {
+    return nodeId(this.#current.nodeId);
+  }
+
+  /** The initial members if this node is one of them; otherwise empty. */
+  get founders(): readonly NodeId[] {
+    return this.#current.founders.map(nodeId);
+  }
+
+  /** The newest list of members that was saved. */
+  get members(): MemberList {
+    return this.#current.members;
+  }
+
+  /** The data directories from which members first connected, by id. */
+  get heard(): ReadonlyMap<number, string> {
+    return new Map(this.#current.heard.map(({ id, incarnation }) => [id, incarnation]));
+  }
+
+  /** The saved announcements of the members. */
+  get features(): SavedFeatures {
+    return this.#current.features;
+  }
+
+  /** Whether this node may vote, lead and acknowledge. */
+  get isFounded(): boolean {
+    return this.#current.isFounded;
+  }
+
+  /** All initial members know this data directory. */
+  becomeFounded(): void {
+    this.#replace({ ...this.#current, isFounded: true });
+  }
+
+  /** The cluster has admitted this node, with an id that never changes. */
+  becomeMember({
+    clusterId: sharedId,
+    nodeId: id,
+    shardCount,
+    pointsPerShard,
+    members,
+    valueBytesMax,
+  }: Membership): void {
+    assert(this.#current.nodeId === 0, "a node joins once");
+    const clusterId = sharedId.slice(0, ID_DIGITS);
+    const branch = sharedId.slice(ID_DIGITS);
+    const features = valueBytesMax === undefined ? NO_FEATURES : { ...NO_FEATURES, valueBytesMax };
+    const shape = { shardCount, pointsPerShard, features };
+    this.#replace({ ...this.#current, clusterId, branch, nodeId: id, members, ...shape });
+  }
+
+  /**
+   * From now on this directory belongs to a separate cluster. Directories that belonged together and get the same label still do.
+   */
+  branchOff(label: string): void {
+    this.#replace({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
+  }
+
+  /** Addresses of members before they moved. */
+  get formerAddresses(): readonly FormerAddress[] {
+    return this.#current.formerAddresses;
+  }
+
+  /** Saves the newest list and the former addresses that follow from it. */
+  saveMembers(members: MemberList, formerAddresses: readonly FormerAddress[]): void {
+    const isThere = ({ id }: { readonly id: number }): boolean => members.members.some((member) => member.id === id);
+    const heard = this.#current.heard.filter(isThere);
+    this.#replace({ ...this.#current, members, heard, formerAddresses: formerAddresses.filter(isThere) });
+  }
+
+  /** Binds a member to a data directory. */
+  saveHeard(id: number, incarnation: string): void {
+    this.#replace({ ...this.#current, heard: [...this.#current.heard, { id, incarnation }] });
+  }
+
+  saveFeatures(features: SavedFeatures): void {
+    this.#replace({ ...this.#current, features });
+  }
+
+  /** On disk first, because a binding that a restart forgets would be useless. */
+  #replace(identity: NodeIdentity): void {
+    this.#save(identity);
+    this.#current = identity;
+  }
+
+  #save(identity: NodeIdentity): void {
+    const path = `${this.#directory}/${FILE_NAME}`;
+    const draft = `${path}.new`;
+    if (this.#disk.exists(draft)) this.#disk.remove(draft);
+    const file = this.#disk.open(draft, "create");
+    file.write(encodeIdentity(identity), 0);
+    file.sync();
+    file.close();
+    this.#disk.rename(draft, path);
+    this.#disk.syncDirectory(this.#directory);
+  }
+}
+
+function minted(options: ClaimOptions, names: readonly string[], clusterId: string): NodeIdentity {
+  const { nodeName, shardCount, randomHex, joins } = options;
+  const incarnation = hashHex(`${randomHex}\n${nodeName}\n${joins ? "" : clusterId}`);
+  if (joins) {
+    const members = { version: 0, nextId: 1, members: [] };
+    const unknown = {
+      clusterId: "",
+      branch: "",
+      nodeId: 0,
+      shardCount: 0,
+      pointsPerShard: POINTS_PER_SHARD,
+      founders: [],
+      members,
+      heard: [],
+      formerAddresses: [],
+    };
+    return { ...unknown, nodeName, incarnation, features: NO_FEATURES, isFounded: true };
+  }
+  const members = names.map((name, position): MemberRecord => {
+    const rest = { incarnation: "", peerAddress: "", rack: "", state: "member" } as const;
+    return { id: nodeId(position + 1), name, ...rest };
+  });
+  const own = names.indexOf(nodeName) + 1;
+  return {
+    clusterId,
+    branch: "",
+    nodeName,
+    nodeId: own,
+    incarnation,
+    shardCount,
+    pointsPerShard: POINTS_PER_SHARD,
+    founders: members.map(({ id }) => id),
+    members: { version: 0, nextId: members.length + 1, members },
+    heard: [{ id: own, incarnation }],
+    formerAddresses: [],
+    features: NO_FEATURES,
+    isFounded: members.length === 1,
+  };
+}
+
+function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: string): void {
+  const refuse = (why: string): never => {
+    throw new EnvelopeError("FOREIGN_DIRECTORY", `${options.directory} ${why}`);
+  };
+  const { members } = found.members;
+  const isBorn = found.founders.length > 0 && !options.joins;
+  if (options.adopts) {
+    if (members.length !== 1) refuse("belongs to a node of a cluster, which has to be started as one");
+  } else {
+    if (found.nodeName !== options.nodeName) refuse(`belongs to node ${found.nodeName}, not to ${options.nodeName}`);
+    if (found.nodeId === 0 && !options.joins) refuse("has not joined its cluster yet: start the node with --join");
+    // A node that has joined got cluster and number of shards from a member; only initial members have them from their settings.
+    if (isBorn && found.clusterId !== clusterId) {
+      refuse(`belongs to another cluster (its members: ${members.map((member) => member.name).join(", ")})`);
+    }
+  }
+  if (isBorn && options.areShardsSaid && found.shardCount !== options.shardCount) {
+    refuse(
+      `was made with ${found.shardCount} shards; the number of shards is fixed at birth, not ${options.shardCount}`,
+    );
+  }
+}
+
+/** Refuses a directory whose logs may contain commands that this build cannot apply. */
+function refuseNewer({ features }: NodeIdentity, path: string): void {
+  const unknown = unknownFeatures(features.agreed);
+  if (unknown.length === 0) return;
+  const what = `${path} is of a cluster that uses ${featureNames(unknown)}`;
+  throw new EnvelopeError("NEWER_FORMAT", `${what}, which this build lacks; start a newer one`);
+}
+
+function hashHex(seed: string): string {
+  return new Bun.CryptoHasher("sha256").update(utf8(seed)).digest("hex").slice(0, ID_DIGITS);
+}

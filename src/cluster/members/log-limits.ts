@@ -1,0 +1,79 @@
+/**
+ * The limits in the logs of the shards (record/system/limits-format.ts), and how they follow the settings. The longest value of the
+ * cluster is the smallest `valueBytesMax` of its members, because every replica must be able to hold it. So a larger value
+ * applies when the last member has it, and a smaller one as soon as the first has it. The leader of a shard proposes the change.
+ * Main thread only.
+ */
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import type { Logger } from "../../env/environment.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { decodeLimits, encodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
+import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { FeatureAgreement } from "./feature-agreement.ts";
+import { Feature } from "../api/features.ts";
+
+const KEY = utf8(LIMITS_KEY);
+
+/** The limits of one shard, as applied by this node's replica. */
+export interface ShardLimits {
+  readonly valueBytesMax: number;
+}
+
+interface MutableLimits extends ShardLimits {
+  valueBytesMax: number;
+  isChanging: boolean;
+}
+
+/** The announcements of the members. */
+export type Announced = Pick<FeatureAgreement, "isAgreed" | "valueBytesMaxOfMembers">;
+
+export class LogLimits {
+  readonly #unlogged: number;
+  readonly #shards: readonly MutableLimits[];
+
+  /** `unlogged`: the longest value for parts of logs without limits. */
+  constructor(shardCount: number, unlogged: number) {
+    this.#unlogged = unlogged;
+    this.#shards = Array.from({ length: shardCount }, () => ({ valueBytesMax: unlogged, isChanging: false }));
+  }
+
+  /** One permanent object whose fields change. */
+  of(shard: number): ShardLimits {
+    return this.#at(shard);
+  }
+
+  /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
+  learn(shard: number, changes: readonly SystemChange[], isWhole: boolean): void {
+    const limits = this.#at(shard);
+    if (isWhole) limits.valueBytesMax = this.#unlogged;
+    for (const { key, value } of changes) {
+      if (value !== null && text(key) === LIMITS_KEY) limits.valueBytesMax = decodeLimits(value) ?? this.#unlogged;
+    }
+  }
+
+  /** Called regularly for each shard that this node leads. */
+  tend(shard: number, announced: Announced, access: Pick<SystemAccess, "command">, log: Logger): void {
+    const limits = this.#at(shard);
+    if (limits.isChanging || !announced.isAgreed(Feature.limitsInLog)) return;
+    const before = limits.valueBytesMax;
+    const wanted = leastOf(announced.valueBytesMaxOfMembers, before);
+    if (wanted === before) return;
+    limits.isChanging = true;
+    access.command(shard, CommandType.setLimits, KEY, encodeLimits(wanted), (result) => {
+      limits.isChanging = false;
+      if (result.kind !== "error") log.info("the longest value has changed", { shard, before, valueBytesMax: wanted });
+    });
+  }
+
+  #at(shard: number): MutableLimits {
+    const limits = this.#shards[shard];
+    if (limits === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return limits;
+  }
+}
+
+/** A member without an announcement may have any setting, so the limit does not grow before it has sent one. */
+function leastOf(settings: readonly (number | null)[], present: number): number {
+  return Math.min(...settings.map((setting) => setting ?? present));
+}

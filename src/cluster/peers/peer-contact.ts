@@ -1,0 +1,50 @@
+/**
+ * Reports to operators since when other members cannot be reached. An isolated node would otherwise show nothing, because its
+ * ports are open. Checked once a second. Main thread only.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { MemberRecord } from "../../record/system/member-format.ts";
+
+/** Shorter absences are not reported, because a restart takes less. */
+const PATIENCE_MS = 5_000;
+
+interface Silence {
+  readonly sinceMs: number;
+  readonly sinceWallMs: number;
+  isLogged: boolean;
+}
+
+export class PeerContact {
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #silences = new Map<NodeId, Silence>();
+
+  constructor(clock: Clock, log: Logger) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** `others`: the members without this node. */
+  look(others: readonly MemberRecord[], isConnected: (member: NodeId) => boolean): void {
+    const nowMs = this.#clock.monotonicMs();
+    const silent = others.filter(({ id }) => !isConnected(id));
+    for (const id of this.#silences.keys()) if (!silent.some((member) => member.id === id)) this.#silences.delete(id);
+    for (const { id, name, peerAddress } of silent) {
+      const silence = this.#silences.get(id);
+      if (silence === undefined) {
+        this.#silences.set(id, { sinceMs: nowMs, sinceWallMs: this.#clock.wallMs(), isLogged: false });
+      } else if (!silence.isLogged && nowMs - silence.sinceMs >= PATIENCE_MS) {
+        silence.isLogged = true;
+        this.#log.warn("a member cannot be reached", { peer: name, address: peerAddress, since: this.since(id) });
+      }
+    }
+  }
+
+  /** ISO 8601; null: the member is connected, as of the last look. */
+  since(member: NodeId): string | null {
+    const silence = this.#silences.get(member);
+    return silence === undefined ? null : new Date(silence.sinceWallMs).toISOString();
+  }
+}

@@ -1,0 +1,322 @@
+/**
+ * The reading half of a group. Reads are executed from memory if it has the answer, otherwise by the shard. Answers leave when
+ * the leader is confirmed (pending-reads.ts), or at once if a follower has learned the index from which on it may answer. Reads
+ * of single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread only.
+ *
+ * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at the
+ * clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like any other. There
+ * are no leases if the clock stands still while the machine is suspended, because another leader may have been elected meanwhile.
+ */
+
+import { GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
+import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { logIndex, NO_NODE, type NodeId } from "../../core/ids.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/result.ts";
+import { VersionKind } from "../../record/version.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import type { DiskRequests } from "../link/disk-requests.ts";
+import { PendingReads, type Proof, type ReadGate } from "./pending-reads.ts";
+import type { Proposer } from "../writes/proposer.ts";
+import { type GatheredRead, type KeyRead, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { ReadOrder } from "./read-order.ts";
+import { RowCache } from "./row-cache.ts";
+import { ShardGets } from "./shard-gets.ts";
+import type { ShardPort } from "../link/shard-port.ts";
+
+type Asked = Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
+type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions">;
+
+/** Reads that memory could not answer, and their common terms. */
+interface Misses {
+  readonly gets: ShardGets;
+  readonly requestId: number;
+  readonly minIndex: number;
+  readonly limitMs: number;
+  readonly nowMs: number;
+  readonly gate: ReadGate | null;
+  readonly onLease: boolean;
+}
+
+/** Fewer gathered reads go to the shard one by one, which costs less. */
+const GETS_MIN = 3;
+const KEPT_KEY_BYTES = 16 * 1024;
+
+export class LocalReader {
+  readonly #raft: Raft;
+  readonly #port: ShardPort;
+  readonly #clock: Clock;
+  readonly #proposer: ReadersProposer;
+  readonly #disk: Pick<DiskRequests, "sentCommit">;
+  readonly #reads = new PendingReads();
+  readonly #order = new ReadOrder(this.#reads);
+  readonly #rows: RowCache;
+  /** Statistics: reads of single keys answered from memory, and by the shard. */
+  memoryCount = 0;
+  shardCount = 0;
+  #gate: ReadGate | null = null;
+  /** The commit index when this node last led. */
+  #committedIndex = 0;
+  #gathered = new ReadBatch();
+  readonly #emptyBatches: ReadBatch[] = [];
+  #misses: Misses | null = null;
+  readonly #missedKeys = new ByteWriter();
+  /** What a read that began on a lease still waits for: nothing, if the lease holds until the end. */
+  readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
+
+  constructor(
+    raft: Raft,
+    port: ShardPort,
+    clock: Clock,
+    proposer: ReadersProposer,
+    disk: Pick<DiskRequests, "sentCommit">,
+  ) {
+    this.#raft = raft;
+    this.#port = port;
+    this.#rows = new RowCache(port, port.rowCacheBytes ?? 0);
+    this.#clock = clock;
+    this.#proposer = proposer;
+    this.#disk = disk;
+  }
+
+  get pendingCount(): number {
+    return this.#reads.count;
+  }
+
+  /** Later reads need a new round, because this turn's has been sent. */
+  closeGate(): void {
+    this.#gate = null;
+    if (this.#raft.role === "leader") this.#committedIndex = this.#raft.commitIndex;
+  }
+
+  /** Reads one key, at the next `executeGathered` or before. True if the answer needs nothing else. */
+  get(key: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): boolean {
+    const read = this.#gathered.add(key, terms, waiter, tag);
+    if (read.proof !== "index") {
+      read.minIndex = this.#minIndex(read.minIndex);
+      // Nothing newer than this index can have been acknowledged when the read arrived.
+      if (this.#raft.isConfirmedBy(read.asker)) read.proof = "index";
+    }
+    if (this.#gathered.isFull) return this.executeGathered();
+    return read.proof === "index" || this.#isOnLease(read.proof);
+  }
+
+  /** Executes all gathered reads. False if some wait for the shard or for confirmation. */
+  executeGathered(): boolean {
+    let resolved = true;
+    while (this.#gathered.count > 0) {
+      const batch = this.#gathered;
+      // A client that gets its answer may read again at once.
+      this.#gathered = this.#emptyBatches.pop() ?? new ReadBatch();
+      const { count, reads, hashes } = batch;
+      this.#proposer.extensions.forgetApplied();
+      if (count > 1) this.#port.memtables.warm(hashes, count, this.#rows);
+      for (let i = 0; i < count; i++) if (!this.#evaluate(reads[i]!, hashes[i]!, count >= GETS_MIN)) resolved = false;
+      this.#sendMisses();
+      batch.clear();
+      this.#emptyBatches.push(batch);
+    }
+    return resolved;
+  }
+
+  /** Any other read; the request owns its bytes. */
+  read(request: ReadRequest, { minIndex, asker, proof, source = 0 }: ReadTerms, waiter: Waiter, tag: number): void {
+    const onLease = this.#isOnLease(proof);
+    const gate = onLease ? null : this.#gateFor(proof, asker);
+    const { extensions } = this.#proposer;
+    extensions.forgetApplied();
+    const limitMs = extensions.limitMs(minIndex);
+    this.#ask(request, { minIndex: this.#minIndex(minIndex), limitMs, source, waiter, tag }, gate, onLease);
+  }
+
+  /**
+   * For a leader: the index from which on a replica shows everything acknowledged until now, and the extensions that are
+   * under way. It is at least `minIndex`.
+   */
+  readIndex({ minIndex, asker }: ReadTerms, waiter: Waiter, tag: number): void {
+    const proposer = this.#proposer;
+    proposer.readingMs(this.#clock.wallMs());
+    const index = Math.max(this.#minIndex(minIndex), proposer.awaitedIndex(proposer.extensions.lastIndex));
+    const result: Result = { kind: "integer", value: BigInt(index) };
+    const gate = this.#gateFor("round", asker);
+    if (gate === null) waiter.resolve(tag, result);
+    else this.#reads.evaluated(waiter, tag, gate, result);
+  }
+
+  /** The shard's answer to a read. */
+  answered(requestId: number, result: Result, isLast = true): void {
+    this.#reads.answered(requestId, result, this.#gateAfterLease, isLast);
+  }
+
+  confirmed(context: number): void {
+    this.#reads.confirmed(context);
+  }
+
+  failed(context: number): void {
+    this.#reads.failed(context);
+  }
+
+  /** This node does not lead any more: reads of committed state are still answered by the shard, the others fail. */
+  leaderLost(): void {
+    this.#reads.leaderLost(this.#committedIndex);
+  }
+
+  /**
+   * Fails reads that arrived at or before `askedMs`, and those that wait for a write with an unknown outcome. Gathered reads are
+   * executed first, with the present state.
+   */
+  expire(askedMs: number): void {
+    this.executeGathered();
+    // The open gate may be among the failed ones, so no later read may join it.
+    this.closeGate();
+    this.#reads.expire(askedMs);
+    const { commitIndex } = this.#raft;
+    this.#reads.writesGivenUp((index) => index > commitIndex && this.#proposer.awaitedIndex(index) === 0);
+  }
+
+  #evaluate(read: GatheredRead, hash: number, isOneOfMany: boolean): boolean {
+    const { bucket, key, metadataOnly, proof } = read;
+    const isProven = proof === "index";
+    const onLease = !isProven && this.#isOnLease(proof);
+    let gate = isProven || onLease ? null : this.#roundGate();
+    const { state, memtables } = this.#port;
+    if (state.readable(this.#order.indexFor(read.source, read.minIndex))) {
+      const found = memtables.find(bucket, key.bytes, key.start, key.end, hash);
+      const row = found !== null || read.isStamped ? null : this.#rows.find(read, hash);
+      const expiryMs = found?.expiryMs ?? row?.expiryMs ?? 0;
+      const hasExpired = expiryMs !== 0 && expiryMs <= this.#proposer.readingMs(this.#clock.wallMs());
+      // A key that has expired only after its limit is left to the shard, which knows the last applied stamp.
+      const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
+      if (isClear && (found !== null || row !== null || state.missIsFinal)) {
+        this.memoryCount += 1;
+        if (onLease) gate = this.#gateAfterLease();
+        if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
+        else this.#answerRow(read, row, gate);
+        return gate === null;
+      }
+    }
+    this.shardCount += 1;
+    read.limitMs = this.#limitMs(read, hash);
+    read.waiter = this.#rows.missed(read, hash, read.waiter);
+    if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
+    else
+      this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
+    return false;
+  }
+
+  #limitMs({ limitMs, minIndex }: GatheredRead, hash: number): number {
+    return Math.min(limitMs, this.#proposer.extensions.keyLimitMs(hash, minIndex));
+  }
+
+  /** The time by which the shard judges expiry, unless it has applied a later stamp. */
+  #shardTimeMs(limitMs: number): number {
+    return Math.min(limitMs, this.#proposer.readingMs(this.#clock.wallMs()));
+  }
+
+  #addMiss(read: GatheredRead, hash: number, gate: ReadGate | null, onLease: boolean): void {
+    const { minIndex, limitMs } = read;
+    const open = this.#misses;
+    const fits =
+      open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease && open.limitMs === limitMs;
+    if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
+    if (this.#misses === null) {
+      const gets = new ShardGets();
+      const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
+      this.#misses = { gets, requestId, minIndex, limitMs, nowMs: this.#shardTimeMs(limitMs), gate, onLease };
+    }
+    this.#noteSent(read, this.#misses.requestId);
+    this.#misses.gets.add(read.waiter, read.tag);
+    WantedKey.encode(hash, read, this.#missedKeys);
+  }
+
+  #sendMisses(): void {
+    if (this.#misses === null) return;
+    const { requestId, minIndex, nowMs } = this.#misses;
+    const keys = slabCopy(this.#missedKeys.written());
+    this.#misses = null;
+    this.#missedKeys.reset(KEPT_KEY_BYTES);
+    this.#port.link.send({ type: "gets", requestId, minIndex: logIndex(minIndex), nowMs, keys });
+    // A worker searches these keys while this thread gathers the next ones.
+    if (this.#port.steps === null) this.#port.link.flush();
+  }
+
+  #noteSent({ source, minIndex }: Asked, requestId: number): void {
+    const { sentCommit } = this.#disk;
+    if (source !== 0 && sentCommit > minIndex) this.#order.noteSent(source, requestId, sentCommit);
+  }
+
+  #minIndex(ownWriteIndex: number): number {
+    return Math.max(this.#raft.commitIndex, ownWriteIndex);
+  }
+
+  /** The round that the reads of this turn share; null if none is needed. */
+  #gateFor(proof: Proof, asker: NodeId): ReadGate | null {
+    return proof === "index" || this.#raft.isConfirmedBy(asker) ? null : this.#roundGate();
+  }
+
+  #isOnLease(proof: Proof): boolean {
+    return proof === "lease" && this.#leaseHolds();
+  }
+
+  #leaseHolds(): boolean {
+    return this.#clock.missesSuspension !== true && this.#raft.leaseIndex(this.#clock.monotonicMs()) !== null;
+  }
+
+  #roundGate(): ReadGate {
+    if (this.#gate !== null) return this.#gate;
+    const gate = this.#reads.openGate(this.#clock.monotonicMs());
+    if (this.#raft.readIndex(gate.context) === true) this.#gate = gate;
+    else this.#reads.failed(gate.context);
+    return gate;
+  }
+
+  #answer(
+    { metadataOnly, isStamped, asker, waiter, tag }: GatheredRead,
+    found: MemtableReader | null,
+    gate: ReadGate | null,
+  ): void {
+    let result: Result = NIL;
+    if (found !== null && found.kind !== VersionKind.tombstone) {
+      const { valueBytes, valueStart, valueEnd, expiryMs } = found;
+      if (gate === null && !metadataOnly && !isStamped)
+        return waiter.resolve(tag, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs));
+      // The answer to a peer is encoded or copied at once (forward-server.ts).
+      const isLent = gate === null && asker !== NO_NODE && asker !== this.#raft.id;
+      let value: Uint8Array = EMPTY_BYTES;
+      if (!metadataOnly)
+        value = isLent
+          ? valueBytes.subarray(valueStart, valueEnd)
+          : this.#reads.copyOf(valueBytes, valueStart, valueEnd, gate);
+      result = isStamped
+        ? stampedResult(found, value)
+        : { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
+    }
+    if (gate === null) waiter.resolve(tag, result);
+    else this.#reads.evaluated(waiter, tag, gate, result);
+  }
+
+  #answerRow({ metadataOnly, waiter, tag }: GatheredRead, row: ValueInPlace, gate: ReadGate | null): void {
+    const { source, start, end, valueBytes, expiryMs } = row;
+    let result: Result = row;
+    if (metadataOnly || gate !== null) {
+      const value = metadataOnly ? EMPTY_BYTES : this.#reads.copyOf(source, start, end, gate);
+      result = { kind: "version", valueBytes, expiryMs, value };
+    }
+    if (gate === null) waiter.resolve(tag, result);
+    else this.#reads.evaluated(waiter, tag, gate, result);
+  }
+
+  #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
+    this.#sendMisses();
+    const { waiter, tag } = asked;
+    const minIndex = logIndex(asked.minIndex);
+    const requestId = this.#reads.ask(waiter, tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
+    this.#noteSent(asked, requestId);
+    this.#port.link.send({ type: "read", requestId, minIndex, nowMs: this.#shardTimeMs(asked.limitMs), read });
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Reads that have been executed or sent to the shard, and the proof that they wait for. A linearizable read needs two things, in
+ * any order: its value as of an index that covers everything committed when it arrived, and a round of messages, begun after it
+ * arrived, in which a quorum confirms the leader (ReadIndex, Ongaro's thesis §6.4). The reads of a turn share a round, called a
+ * gate here. No round is needed with a single voter, or if the leader's lease holds from before the read until after it. Main
+ * thread only.
+ */
+import type { Result } from "../../record/result.ts";
+import { errorResult, NIL } from "../../record/result.ts";
+import type { ReadMode, Waiter } from "../api/coordinator.ts";
+import { hasLongValue, LONG_VALUE_BYTES, LongResults } from "./long-results.ts";
+import { ShardGets } from "./shard-gets.ts";
+
+const LEADER_LOST: Result = errorResult("UNAVAILABLE", "the leader changed during the read; it is safe to retry");
+const WRITE_UNKNOWN: Result = errorResult(
+  "UNAVAILABLE",
+  "a write sent before the read was not confirmed; the read is safe to retry",
+);
+const TOO_LATE: Result = errorResult("UNAVAILABLE", "the read was not confirmed in time; it is safe to retry");
+
+/** The proof that a read sees everything it must: a round, the leader's lease instead, or the index at which it is executed. */
+export type Proof = "round" | "lease" | "index";
+
+/** How a leader answers in this mode. A lease satisfies every bound on staleness. */
+export const PROOF_OF: Readonly<Record<ReadMode, Proof>> = {
+  linearizable: "round",
+  follower: "round",
+  lease: "lease",
+  stale: "lease",
+};
+
+type GateState = "waiting" | "confirmed" | "failed";
+
+/** One round of confirmation and the reads that share it. */
+export interface ReadGate {
+  readonly context: number;
+  readonly openedMs: number;
+  state: GateState;
+  readonly evaluated: PendingRead[];
+}
+
+interface PendingRead {
+  readonly waiter: Waiter;
+  readonly tag: number;
+  /** Null: it needs no confirmation. */
+  readonly gate: ReadGate | null;
+  /** It has no gate, because the leader's lease held at its start. */
+  readonly isOnLease: boolean;
+  readonly askedMs: number;
+  /** The shard answers it after applying this entry. */
+  readonly minIndex: number;
+  result: Result | null;
+}
+
+export class PendingReads {
+  /** Reads that wait for the shard, by request id. */
+  readonly #asked = new Map<number, PendingRead>();
+  readonly #gates = new Map<number, ReadGate>();
+  readonly #long = new LongResults();
+  #lastRequest = 0;
+  #lastContext = 0;
+
+  get count(): number {
+    let count = this.#gates.size;
+    for (const { waiter } of this.#asked.values()) count += waiter instanceof ShardGets ? waiter.count : 1;
+    return count;
+  }
+
+  openGate(nowMs: number): ReadGate {
+    const gate: ReadGate = { context: ++this.#lastContext, openedMs: nowMs, state: "waiting", evaluated: [] };
+    this.#gates.set(gate.context, gate);
+    return gate;
+  }
+
+  /** A copy of a value for a result. Reads that wait for a gate share the copy of a long one. */
+  copyOf(bytes: Uint8Array, start: number, end: number, gate: ReadGate | null): Uint8Array {
+    const isShared = end - start > LONG_VALUE_BYTES && gate?.state === "waiting";
+    return isShared ? this.#long.copyOf(bytes.subarray(start, end)) : bytes.slice(start, end);
+  }
+
+  /** A read whose value is known and only waits for its gate. `result` must own its bytes. */
+  evaluated(waiter: Waiter, tag: number, gate: ReadGate, result: Result): void {
+    if (gate.state === "failed") waiter.resolve(tag, LEADER_LOST);
+    else gate.evaluated.push({ waiter, tag, gate, isOnLease: false, askedMs: gate.openedMs, minIndex: 0, result });
+  }
+
+  /** A read by the shard, as of `minIndex`; returns the request id of the answer. */
+  ask(
+    waiter: Waiter,
+    tag: number,
+    gate: ReadGate | null,
+    isOnLease: boolean,
+    askedMs: number,
+    minIndex: number,
+  ): number {
+    const requestId = ++this.#lastRequest;
+    this.#asked.set(requestId, { waiter, tag, gate, isOnLease, askedMs, minIndex, result: null });
+    return requestId;
+  }
+
+  /** Whether the shard still has to answer this request. */
+  isAsked(requestId: number): boolean {
+    return this.#asked.has(requestId);
+  }
+
+  /** `gateAfterLease`: the gate for a read whose lease has ended meanwhile. Only `gets` have several answers. */
+  answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null, isLast = true): void {
+    const read = this.#asked.get(requestId);
+    if (read === undefined) return;
+    if (isLast) this.#asked.delete(requestId);
+    const gate = read.isOnLease ? gateAfterLease() : read.gate;
+    if (gate === null || gate.state === "confirmed") read.waiter.resolve(read.tag, result);
+    else if (gate.state === "failed") read.waiter.resolve(read.tag, LEADER_LOST);
+    else if (hasLongValue(result)) gate.evaluated.push({ ...read, result: this.#long.keep(result) });
+    else if (read.waiter instanceof ShardGets && result.kind === "bytes" && result.bytes.length > LONG_VALUE_BYTES) {
+      gate.evaluated.push({ ...read, waiter: read.waiter.keep(result.bytes, this.#long), result: NIL });
+    } else {
+      // The bytes of a reply `values` are only lent.
+      const kept = result.kind === "bytes" ? { ...result, bytes: result.bytes.slice() } : result;
+      gate.evaluated.push({ ...read, result: kept });
+    }
+  }
+
+  confirmed(context: number): void {
+    this.#endRound(context, "confirmed", null);
+  }
+
+  failed(context: number): void {
+    this.#endRound(context, "failed", LEADER_LOST);
+  }
+
+  /**
+   * This node does not lead any more. A read that waits for its connection's own write would be answered as of that write's index,
+   * but the log of another leader may contain later writes of the connection there. Any read can be sent again, so these fail. Up
+   * to `committedIndex`, which was committed while this node led, all logs are equal, and those reads are answered.
+   */
+  leaderLost(committedIndex: number): void {
+    for (const [requestId, { waiter, tag, minIndex }] of this.#asked) {
+      if (minIndex <= committedIndex) continue;
+      this.#asked.delete(requestId);
+      waiter.resolve(tag, LEADER_LOST);
+    }
+  }
+
+  /**
+   * Fails the reads that wait for a write with an unknown outcome. Later reads of the same connection do not wait for it. If it is
+   * committed after all, the earlier read would show it, and the later one an older value.
+   */
+  writesGivenUp(isGivenUp: (index: number) => boolean): void {
+    for (const [requestId, read] of this.#asked) {
+      if (!isGivenUp(read.minIndex)) continue;
+      this.#asked.delete(requestId);
+      read.waiter.resolve(read.tag, WRITE_UNKNOWN);
+    }
+  }
+
+  /** Fails reads that arrived at or before `askedMs`; a read can always be sent again. */
+  expire(askedMs: number): void {
+    for (const gate of this.#gates.values()) {
+      if (gate.openedMs > askedMs) break;
+      this.#endRound(gate.context, "failed", TOO_LATE);
+    }
+    for (const [requestId, read] of this.#asked) {
+      if (read.askedMs > askedMs) break;
+      this.#asked.delete(requestId);
+      read.waiter.resolve(read.tag, TOO_LATE);
+    }
+  }
+
+  #endRound(context: number, state: GateState, failure: Result | null): void {
+    const gate = this.#gates.get(context);
+    if (gate === undefined) return;
+    this.#gates.delete(context);
+    gate.state = state;
+    this.#long.clear();
+    for (const read of gate.evaluated) {
+      const result = failure ?? read.result;
+      if (result !== null) read.waiter.resolve(read.tag, result);
+    }
+    gate.evaluated.length = 0;
+  }
+}

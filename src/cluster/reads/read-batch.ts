@@ -1,0 +1,102 @@
+/**
+ * Reads of single keys that will be looked up together, so that their independent waits for memory overlap (`MemtableSet.warm`).
+ * The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread only.
+ */
+import { GETS_MAX } from "../../bridge/gets-format.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { ByteRange } from "../../record/command-format.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import type { Proof } from "./pending-reads.ts";
+
+const KEY_BYTES_MAX = 8 * 1024;
+const NO_WAITER: Waiter = { resolve: () => undefined };
+
+/** A read of one key. Callers may reuse the object and its bytes after the call that takes it. */
+export interface KeyRead {
+  bucket: number;
+  key: ByteRange;
+  metadataOnly: boolean;
+  /** The result is `stamped` instead of `version`. */
+  isStamped?: boolean;
+}
+
+/** Which state a read must see, and the proof that it does. */
+export interface ReadTerms {
+  /** The read sees this entry. At a leader it also sees all committed ones. */
+  minIndex: number;
+  /** The voter that has forwarded the read to this leader, or this node. */
+  asker: NodeId;
+  proof: Proof;
+  /** The connection, whose reads keep their order (read-order.ts). 0 stands for none. */
+  source?: number;
+  /** A follower knows the state of this time only, and must not judge expiry by a later one. */
+  limitMs?: number;
+}
+
+export class GatheredRead implements KeyRead, ReadTerms {
+  bucket = 0;
+  readonly key = { bytes: EMPTY_BYTES as Uint8Array, start: 0, end: 0 };
+  metadataOnly = false;
+  isStamped = false;
+  minIndex = 0;
+  asker = NO_NODE;
+  proof: Proof = "round";
+  source = 0;
+  limitMs = Number.POSITIVE_INFINITY;
+  waiter = NO_WAITER;
+  tag = 0;
+}
+
+export class ReadBatch {
+  count = 0;
+  isFull = false;
+  readonly reads: readonly GatheredRead[] = Array.from({ length: GETS_MAX }, () => new GatheredRead());
+  readonly hashes = new Uint32Array(GETS_MAX);
+  readonly #keys = new Uint8Array(KEY_BYTES_MAX);
+  #keyBytes = 0;
+
+  /** Takes a copy of the read. A key that does not fit gets its own array and fills the batch. */
+  add(
+    { bucket, key, metadataOnly, isStamped = false }: KeyRead,
+    terms: ReadTerms,
+    waiter: Waiter,
+    tag: number,
+  ): GatheredRead {
+    const read = this.reads[this.count]!;
+    const own = read.key;
+    const byteCount = key.end - key.start;
+    const fits = this.#keyBytes + byteCount <= KEY_BYTES_MAX;
+    own.bytes = fits ? this.#keys : new Uint8Array(byteCount);
+    own.start = fits ? this.#keyBytes : 0;
+    own.end = own.start + byteCount;
+    copyBytes(key.bytes, key.start, key.end, own.bytes, own.start);
+    read.bucket = bucket;
+    read.metadataOnly = metadataOnly;
+    read.isStamped = isStamped;
+    read.minIndex = terms.minIndex;
+    read.asker = terms.asker;
+    read.proof = terms.proof;
+    read.source = terms.source ?? 0;
+    read.limitMs = terms.limitMs ?? Number.POSITIVE_INFINITY;
+    read.waiter = waiter;
+    read.tag = tag;
+    this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);
+    this.#keyBytes += byteCount;
+    this.isFull = !fits || this.count === GETS_MAX;
+    return read;
+  }
+
+  clear(): void {
+    for (let i = 0; i < this.count; i++) {
+      const read = this.reads[i]!;
+      read.waiter = NO_WAITER;
+      read.key.bytes = EMPTY_BYTES;
+    }
+    this.count = 0;
+    this.#keyBytes = 0;
+    this.isFull = false;
+  }
+}

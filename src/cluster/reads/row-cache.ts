@@ -1,0 +1,154 @@
+/**
+ * Values that the shard has read from its tables, kept where main can answer the next read without it. Main thread only.
+ *
+ * The cache is searched after the memtables, so a write need not remove a row: its version hides the row for as long as main
+ * reads that arena. Everything is dropped when that may stop being true (`MemtableSet.epoch`), and when the memory is full. A key
+ * gets a row at its second miss, so reads that never repeat copy nothing.
+ *
+ *   set, one cache line    next way to replace · unused · 7 hashes · 7 rows (word offsets; 0: only seen)
+ *   row                    bucket · key bytes · value bytes · expiry low, high · key, value, padded to a word
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { copyOf } from "../../record/command-format.ts";
+import { ValueInPlace, type VersionResult } from "../../record/result.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import type { KeyRead } from "./read-batch.ts";
+import type { ShardPort } from "../link/shard-port.ts";
+
+const SET_WORDS = 16;
+const SET_HAND = 0;
+const SET_HASHES = 2;
+const WAYS = 7;
+/** The sets take up to a sixteenth of the memory. */
+const BYTES_PER_SET = 1024;
+
+const ROW_BUCKET = 0;
+const ROW_KEY_BYTES = 1;
+const ROW_VALUE_BYTES = 2;
+const ROW_EXPIRY = 3;
+const ROW_KEY = 5;
+/** A row takes at most this part of the memory. */
+const ROW_SHARE_MAX = 1 / 1024;
+const ROW_BYTES_ALWAYS = 256;
+const TWO_32 = 0x1_0000_0000;
+
+export class RowCache {
+  readonly #port: Pick<ShardPort, "state" | "memtables">;
+  readonly #bytesMax: number;
+  /** The sets, then the rows. Empty until the first read goes to tables. */
+  #words = new Int32Array(0);
+  #bytes = EMPTY_BYTES;
+  #setMask = 0;
+  #endWord = 0;
+  #epoch = 0;
+  /** Prevents the optimizer from removing the loads of `warm`. */
+  readonly #warmth = new Int32Array(1);
+
+  constructor(port: Pick<ShardPort, "state" | "memtables">, bytesMax: number) {
+    this.#port = port;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Loads the memory that `find` with these hashes will need, for all of them at once. */
+  warm(hashes: Int32Array, count: number): void {
+    const words = this.#words;
+    if (words.length === 0) return;
+    let sum = 0;
+    for (let i = 0; i < count; i++) sum ^= words[this.#setOf(hashes[i]!)]!;
+    for (let i = 0; i < count; i++) {
+      const row = this.#rowOf(hashes[i]!);
+      sum ^= words[row]! ^ words[Math.min(row + SET_WORDS, words.length - 1)]!;
+    }
+    this.#warmth[0] = sum;
+  }
+
+  /** The value of a key that no memtable had a moment ago, or null. It may have expired. Valid until the next call of any kind. */
+  find({ bucket, key }: KeyRead, hash: number): ValueInPlace | null {
+    const words = this.#words;
+    const row = words.length === 0 ? 0 : this.#rowOf(hash);
+    if (row === 0 || words[row + ROW_BUCKET] !== (bucket | 0) || words[row + ROW_KEY_BYTES] !== key.end - key.start)
+      return null;
+    let at = (row + ROW_KEY) << 2;
+    for (let i = key.start; i < key.end; i++) if (this.#bytes[at++] !== key.bytes[i]) return null;
+    if (this.#port.memtables.epoch !== this.#epoch) return null;
+    const expiryMs = words[row + ROW_EXPIRY + 1]! * TWO_32 + (words[row + ROW_EXPIRY]! >>> 0);
+    return new ValueInPlace(this.#bytes, at, at + words[row + ROW_VALUE_BYTES]!, expiryMs);
+  }
+
+  /** A read goes to the shard. Returns the waiter for it, which may keep the value on its way. */
+  missed(read: KeyRead, hash: number, waiter: Waiter): Waiter {
+    const { state, memtables } = this.#port;
+    const { epoch } = memtables;
+    if (this.#bytesMax < BYTES_PER_SET || state.missIsFinal || state.quarantinedCount > 0) return waiter;
+    if (epoch !== this.#epoch) this.#clear(epoch);
+
+    const words = this.#words;
+    const set = this.#setOf(hash);
+    if (read.metadataOnly || read.isStamped === true) return waiter;
+    if (this.#wayOf(hash) !== 0) return this.#rowOf(hash) === 0 ? this.#keeping(read, hash, waiter) : waiter;
+
+    const hand = words[set + SET_HAND]!;
+    words[set + SET_HAND] = (hand + 1) % WAYS;
+    words[set + SET_HASHES + hand] = hash | 1;
+    words[set + SET_HASHES + hand + WAYS] = 0;
+    return waiter;
+  }
+
+  #keeping({ bucket, key }: KeyRead, hash: number, waiter: Waiter): Waiter {
+    const epoch = this.#epoch;
+    const ownKey = copyOf(key);
+    return {
+      resolve: (tag, result) => {
+        if (result.kind === "version" && epoch === this.#epoch) this.#keep(bucket, ownKey, hash, result);
+        waiter.resolve(tag, result);
+      },
+    };
+  }
+
+  #keep(bucket: number, key: Uint8Array, hash: number, { value, expiryMs }: VersionResult): void {
+    const words = this.#words;
+    const way = this.#wayOf(hash);
+    const byteCount = key.length + value.length;
+    if (way === 0 || words[way + WAYS] !== 0) return;
+    if (byteCount > Math.max(ROW_BYTES_ALWAYS, this.#bytesMax * ROW_SHARE_MAX)) return;
+
+    const row = this.#endWord;
+    this.#endWord += ROW_KEY + ((byteCount + 3) >>> 2);
+    if (this.#endWord > words.length) return this.#clear(this.#epoch);
+    words[row + ROW_BUCKET] = bucket;
+    words[row + ROW_KEY_BYTES] = key.length;
+    words[row + ROW_VALUE_BYTES] = value.length;
+    words[row + ROW_EXPIRY] = expiryMs;
+    words[row + ROW_EXPIRY + 1] = expiryMs / TWO_32;
+    this.#bytes.set(key, (row + ROW_KEY) << 2);
+    this.#bytes.set(value, ((row + ROW_KEY) << 2) + key.length);
+    words[way + WAYS] = row;
+  }
+
+  #clear(epoch: number): void {
+    if (this.#words.length === 0) {
+      this.#words = new Int32Array(this.#bytesMax >>> 2);
+      this.#bytes = new Uint8Array(this.#words.buffer);
+      this.#setMask = (1 << Math.log2(this.#bytesMax / BYTES_PER_SET)) - 1;
+    }
+    this.#epoch = epoch;
+    this.#endWord = (this.#setMask + 1) * SET_WORDS;
+    this.#words.fill(0, 0, this.#endWord);
+  }
+
+  #setOf(hash: number): number {
+    return (hash & this.#setMask) * SET_WORDS;
+  }
+
+  /** The word that holds this hash, or 0. Its lowest bit is set, so that no hash matches an empty way. */
+  #wayOf(hash: number): number {
+    const first = this.#setOf(hash) + SET_HASHES;
+    for (let way = first; way < first + WAYS; way++) if (this.#words[way] === (hash | 1)) return way;
+    return 0;
+  }
+
+  #rowOf(hash: number): number {
+    const way = this.#wayOf(hash);
+    return way === 0 ? 0 : this.#words[way + WAYS]!;
+  }
+}

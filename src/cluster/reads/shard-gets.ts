@@ -1,0 +1,59 @@
+/**
+ * Reads of single keys that go to the shard in one request `gets`. They need the same index and proof, so they wait as one read
+ * (pending-reads.ts), whose waiter is this object. It answers each of them exactly once. Main thread only.
+ */
+import { decodeAnswer } from "../../bridge/gets-format.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { NIL, type Result } from "../../record/result.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import { hasValue, type LongResults } from "./long-results.ts";
+
+export class ShardGets implements Waiter {
+  /** Reads without an answer. */
+  count = 0;
+  readonly #waiters: (Waiter | null)[] = [];
+  readonly #tags: number[] = [];
+
+  add(waiter: Waiter, tag: number): void {
+    this.#waiters.push(waiter);
+    this.#tags.push(tag);
+    this.count += 1;
+  }
+
+  /** Takes the bytes of a reply `values`, or an error for all reads without an answer. */
+  resolve(_tag: number, result: Result): void {
+    if (result.kind === "bytes") {
+      const from = new ByteReader("PROTOCOL", "a shard").over(result.bytes);
+      for (let i = from.u32(), answer = NIL; from.remaining > 0; i++) {
+        answer = decodeAnswer(from, answer);
+        this.#answer(i, answer);
+      }
+    } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
+  }
+
+  /** Copies the answers in the bytes of a reply `values`. The returned waiter passes them on, unless it gets an error. */
+  keep(bytes: Uint8Array, long: LongResults): Waiter {
+    const from = new ByteReader("PROTOCOL", "a shard").over(bytes);
+    const first = from.u32();
+    const answers: Result[] = [];
+    while (from.remaining > 0) {
+      const previous = answers.at(-1) ?? NIL;
+      const answer = decodeAnswer(from, previous);
+      answers.push(answer !== previous && hasValue(answer) ? long.keep(answer) : answer);
+    }
+    return {
+      resolve: (tag, result) => {
+        if (result.kind === "error") return this.resolve(tag, result);
+        for (const [i, answer] of answers.entries()) this.#answer(first + i, answer);
+      },
+    };
+  }
+
+  #answer(i: number, result: Result): void {
+    const waiter = this.#waiters[i];
+    if (!waiter) return;
+    this.#waiters[i] = null;
+    this.count -= 1;
+    waiter.resolve(this.#tags[i]!, result);
+  }
+}

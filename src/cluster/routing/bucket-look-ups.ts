@@ -1,0 +1,146 @@
+/**
+ * Operations that must wait because the id of their bucket is in question: this node does not know the name, a shard has refused
+ * the id as fenced, or a newer id has just become known. If no newer id is known, shard 0 is asked. Then the operations are
+ * submitted again in the order of their arrival.
+ *
+ * When the id of a name changes, the operations of one connection must not overtake each other: one with the old id may be
+ * refused and sent again, after a later one has been executed with the new id. So operations that may be submitted again are
+ * counted while they are *under way*. As soon as an id is refused or a newer one is known, all further operations on the bucket
+ * wait until the count is zero, together with the refused ones. Meanwhile none gets under way, so this ends. Writes that this
+ * node proposes itself need no count: they are in the shard's log and never submitted again.
+ *
+ * Main thread only.
+ */
+import { errorResult, type Result } from "../../record/result.ts";
+import type { BucketRef } from "../api/coordinator.ts";
+import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
+
+/** Bytes of operations that may wait for the id of their bucket. */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024;
+
+const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for the catalog; it is safe to retry");
+
+export interface LookUpEvents {
+  /** Reads the id of a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
+  ask(name: string, done: (result: Result) => void): void;
+  /** The id is known: submit this again with it. */
+  resubmit(operation: Operation): void;
+}
+
+interface LookUp {
+  readonly bucket: BucketRef;
+  readonly waiting: Operation[];
+  /** The newest id that was refused, or 0. If a newer one is known, shard 0 need not be asked. */
+  refusedId: number;
+  /** Number of waiting operations that the current question covers; 0 if there is none. */
+  askedCount: number;
+}
+
+export class BucketLookUps {
+  readonly #events: LookUpEvents;
+  readonly #lookUps = new Map<BucketRef, LookUp>();
+  /** Number of operations under way, by bucket; a missing bucket has none. */
+  readonly #underway = new Map<BucketRef, number>();
+  #waitingBytes = 0;
+
+  constructor(events: LookUpEvents) {
+    this.#events = events;
+  }
+
+  /** Whether any bucket's id is in question. */
+  get any(): boolean {
+    return this.#lookUps.size > 0;
+  }
+
+  /** Whether operations on this bucket have to wait. */
+  holds(bucket: BucketRef): boolean {
+    return bucket.id === 0 || this.#lookUps.has(bucket);
+  }
+
+  /**
+   * Lets an operation wait; `bucket` is its own. `refusedId` is the fenced id with which it has come back (`ended` will still be
+   * called), or 0.
+   */
+  add(operation: Operation, bucket: BucketRef, refusedId: number): void {
+    if (this.#waitingBytes > WAITING_BYTES_MAX) {
+      operation.waiter.resolve(operation.tag, TOO_MANY);
+      return;
+    }
+    this.#waitingBytes += workBytes(operation.work);
+    const lookUp = this.#lookUpOf(bucket);
+    lookUp.waiting.push(operation);
+    lookUp.refusedId = Math.max(lookUp.refusedId, refusedId);
+    this.#proceed(lookUp);
+  }
+
+  /** The operation gets under way, with the present id of its bucket. */
+  begun({ bucket, ordering }: Operation): void {
+    if (bucket === null || ordering === null) return;
+    this.#underway.set(bucket, (this.#underway.get(bucket) ?? 0) + 1);
+  }
+
+  /** The operation has come back, with any outcome. */
+  ended({ bucket, ordering }: Operation): void {
+    if (bucket === null || ordering === null) return;
+    const count = (this.#underway.get(bucket) ?? 0) - 1;
+    if (count > 0) {
+      this.#underway.set(bucket, count);
+      return;
+    }
+    this.#underway.delete(bucket);
+    const lookUp = this.#lookUps.get(bucket);
+    if (lookUp !== undefined) this.#proceed(lookUp);
+  }
+
+  /** The catalog has learned a new id for the name. */
+  renewed(bucket: BucketRef): void {
+    if (this.#underway.has(bucket)) this.#lookUpOf(bucket);
+  }
+
+  #lookUpOf(bucket: BucketRef): LookUp {
+    const known = this.#lookUps.get(bucket);
+    if (known !== undefined) return known;
+    const lookUp: LookUp = { bucket, waiting: [], refusedId: 0, askedCount: 0 };
+    this.#lookUps.set(bucket, lookUp);
+    return lookUp;
+  }
+
+  /** Takes the next step when nothing is under way any more. */
+  #proceed(lookUp: LookUp): void {
+    const { bucket, waiting } = lookUp;
+    if (lookUp.askedCount > 0 || this.#underway.has(bucket)) return;
+    if (bucket.id > lookUp.refusedId || waiting.length === 0) {
+      this.#release(lookUp);
+      return;
+    }
+    lookUp.askedCount = waiting.length;
+    this.#events.ask(bucket.name, (result) => this.#answered(lookUp, result));
+  }
+
+  #answered(lookUp: LookUp, result: Result): void {
+    const { waiting, askedCount } = lookUp;
+    lookUp.askedCount = 0;
+    if (result.kind !== "error") {
+      this.#release(lookUp);
+      return;
+    }
+    // Operations that arrived after the question may know that the bucket has been created since.
+    const told = waiting.splice(0, result.code === "NO_BUCKET" ? askedCount : waiting.length);
+    this.#forget(told);
+    this.#proceed(lookUp);
+    for (const { waiter, tag } of told) waiter.resolve(tag, result);
+  }
+
+  #release({ bucket, waiting }: LookUp): void {
+    this.#lookUps.delete(bucket);
+    this.#forget(waiting);
+    for (const operation of waiting.sort((a, b) => a.sequence - b.sequence)) {
+      if (isAbandoned(operation)) operation.waiter.resolve(operation.tag, ABANDONED);
+      else this.#events.resubmit(operation);
+    }
+  }
+
+  #forget(operations: readonly Operation[]): void {
+    for (const { work } of operations) this.#waitingBytes -= workBytes(work);
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * The long way of an operation: it owns its bytes, gets a deadline and goes to the lane of its shard. If the name of its bucket is
+ * unknown, or the id turns out to be fenced, the name is looked up in shard 0 and the operation is sent again. The node's own
+ * operations on system buckets take this way too. Main thread only.
+ */
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import type { Random } from "../../core/random.ts";
+import type { TokenTable } from "../../core/token-table.ts";
+import { type CommandType, rangeOf } from "../../record/command-format.ts";
+import { NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
+import { BucketLookUps } from "./bucket-look-ups.ts";
+import type { CallType } from "../api/call-type.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { ClusterTime } from "../peers/cluster-time.ts";
+import type { Features } from "../api/features.ts";
+import type { Lane } from "./lane.ts";
+import { bucketOf, isAbandoned, keyOf, type Operation, withBucket, type Work } from "../api/operation.ts";
+import { splitRefusal } from "./transaction-command.ts";
+import { Write } from "../api/write.ts";
+
+export const PAGE_BYTES_MAX = 256 * 1024;
+const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null };
+
+/** The client's side of an operation. */
+export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag">;
+type Done = (result: Result) => void;
+
+/** The parts of a node that routing needs. */
+export interface RoutingParts {
+  readonly lanes: readonly Lane[];
+  readonly tokens: TokenTable;
+  readonly catalog: Catalog;
+  readonly time: ClusterTime;
+  readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "valueBytesMax">;
+  readonly features: Features;
+  readonly random: Random;
+  /** The longest value that every member takes. */
+  readonly commonValueBytesMax: number;
+  /** Calls `run` in a later turn, when no shard is congested. */
+  later(run: () => void): void;
+}
+
+export class Dispatcher implements SystemAccess {
+  readonly shardCount: number;
+  readonly buckets: BucketAdmin;
+  readonly lookUps: BucketLookUps;
+  readonly #node: RoutingParts;
+  #sequence = 0;
+
+  constructor(node: RoutingParts) {
+    this.#node = node;
+    this.shardCount = node.lanes.length;
+    this.buckets = new BucketAdmin(node.catalog, this);
+    this.lookUps = new BucketLookUps({
+      ask: (name, done) => this.buckets.lookUp(name, done),
+      resubmit: (operation) => this.#resubmit(operation),
+    });
+    node.catalog.onNewId = (bucket) => {
+      // The settings enter each lane before this node's first write with the new id.
+      this.buckets.settings.ensure(bucket);
+      this.lookUps.renewed(bucket);
+    };
+  }
+
+  submit(work: Work, shard: number, { bucket, ordering, waiter, tag }: Origin): void {
+    this.#dispatch({
+      sequence: ++this.#sequence,
+      shard,
+      work,
+      bucket,
+      ordering,
+      afterOwnWrite: ordering === null || ordering.hasUnderway(shard),
+      readMode: ordering?.readMode ?? "linearizable",
+      staleMs: ordering?.staleMs ?? 0,
+      waiter,
+      tag,
+      deadlineMs: this.#node.time.monotonicMs() + this.#node.settings.requestTimeoutMs,
+    });
+  }
+
+  /** Submits work of the node itself. */
+  submitOwn(shard: number, work: Work, done: Done): void {
+    this.submit(work, shard, {
+      bucket: null,
+      ordering: null,
+      waiter: { resolve: (_, result) => done(result) },
+      tag: 0,
+    });
+  }
+
+  /** Sends a request to the main thread of the shard's leader (leader-calls.ts). `body` must not change afterwards. */
+  call(shard: number, type: CallType, body: Uint8Array, done: Done): void {
+    this.submitOwn(shard, { kind: "call", type, body }, done);
+  }
+
+  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void {
+    this.submitOwn(shard, new Write().set(type, rangeOf(key), rangeOf(value)).copy(), done);
+  }
+
+  get(shard: number, key: Uint8Array, done: Done): void {
+    const read = { type: "get", bucket: SYSTEM_BUCKET, key, metadataOnly: false } as const;
+    // Decoded entries of the catalog may keep views of the value.
+    this.submitOwn(shard, { kind: "read", read }, (result) =>
+      done(
+        result instanceof ValueInPlace
+          ? new ValueInPlace(result.value.slice(), 0, result.valueBytes, result.expiryMs)
+          : result,
+      ),
+    );
+  }
+
+  page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void {
+    const limits = { examineMax: 1000, bytesMax: PAGE_BYTES_MAX };
+    const read = { type: "page", bucket: SYSTEM_BUCKET, after, pattern, mode: "keys", ...limits } as const;
+    this.submitOwn(shard, { kind: "read", read }, (result) => done(result === NIL ? NO_KEYS : result));
+  }
+
+  /** Gets the result of every operation that took the long way. */
+  answered(operation: Operation, result: Result): void {
+    const fenced = result.kind === "error" && result.code === "FENCED";
+    const mayGoOn = fenced && !isAbandoned(operation) && this.#node.time.monotonicMs() < operation.deadlineMs;
+    if (mayGoOn && operation.bucket !== null) {
+      this.lookUps.add(operation, operation.bucket, bucketOf(operation.work));
+    } else operation.waiter.resolve(operation.tag, result);
+    this.lookUps.ended(operation);
+  }
+
+  #dispatch(operation: Operation): void {
+    const { bucket, shard } = operation;
+    if (bucket !== null && this.lookUps.holds(bucket)) {
+      this.lookUps.add(operation, bucket, 0);
+      return;
+    }
+    this.lookUps.begun(operation);
+    this.#node.lanes[shard]!.submit(operation);
+  }
+
+  #resubmit(operation: Operation): void {
+    const { ordering, bucket } = operation;
+    const work = withBucket(operation.work, bucket?.id ?? 0);
+    if (work.kind === "write" && bucket !== null) {
+      const refusal = splitRefusal(this.#node.tokens, bucket.seed, work);
+      if (refusal !== null) return operation.waiter.resolve(operation.tag, refusal);
+    }
+    const key = keyOf(work);
+    const shard =
+      key === null ? operation.shard : this.#node.tokens.shardOf(bucket?.seed ?? 0, key.bytes, key.start, key.end);
+    // The connection's writes that waited for the same name are under way since a moment ago.
+    const afterOwnWrite = ordering === null || ordering.hasUnderway(shard);
+    this.#dispatch({ ...operation, work, shard, afterOwnWrite });
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Reads that a follower answers itself. For all reads of a turn it asks the leader one question, forwarded like an operation:
+ * from which index on does a replica show everything acknowledged until now (Ongaro's thesis §6.4)? When that index is applied
+ * here, the reads are executed here. This is linearizable and does not depend on clocks.
+ *
+ *   gathering ──pump──► asked ──the leader's answer──► index known ──applied──► read here
+ *
+ * The answer is remembered: everything acknowledged when the question was *made* is applied here. So a read that may show older
+ * state is answered at once while that moment is recent enough. The arrival time of a leader's message says nothing about the age
+ * of its content, because the message may have been delayed and its sender deposed. Only an answer that a majority has confirmed
+ * is certainly newer than the question.
+ *
+ * The commands of a connection keep their order. A read after a write of the same connection that is still on its way takes the
+ * same way. All later operations of a connection wait for its reads that wait here, because they might otherwise be applied
+ * before these are executed. Batches are read in the order of their questions.
+ *
+ * If a replica does not apply a known index within an election timeout, its reads go to the leader until it has caught up. Main
+ * thread only.
+ */
+import { assert } from "../../core/assert.ts";
+import type { Clock } from "../../env/clock.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import { FENCED } from "../catalog/fence-set.ts";
+import { ABANDONED, bucketOf, type ConnectionOrdering, isAbandoned, keyOf, type Operation } from "../api/operation.ts";
+import type { KeyRead } from "../reads/read-batch.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+
+/** The used part of the group. */
+export type FollowingGroup = Pick<
+  ShardGroup,
+  "shard" | "isWhole" | "isFollowing" | "commitIndex" | "appliedIndex" | "isFenced" | "isLocked" | "getApplied"
+>;
+
+export interface FollowerReadEvents {
+  /** Sends an operation to the leader, or executes it here if this node leads. */
+  forward(operation: Operation): void;
+  /** Releases operations that have waited for reads of their connection. */
+  resume(operation: Operation): void;
+  answered(operation: Operation, result: Result): void;
+  /** Requests another turn. */
+  wake(): void;
+}
+
+/** Reads that share a question. */
+interface Batch {
+  readonly reads: Operation[];
+  /** When the question was made, on the monotonic clock: everything acknowledged before is visible at `index`. */
+  readonly madeMs: number;
+  /**
+   * The cluster's time when the question was sent. Expiry is judged by this time, because the leader may have extended
+   * a key's life since.
+   */
+  askedWallMs: number;
+  /** The index, 0 until it is known, and when it became known. */
+  index: number;
+  knownMs: number;
+  /** Whether its reads have been passed on. */
+  isOver: boolean;
+}
+
+export class FollowerReads {
+  readonly #group: FollowingGroup;
+  readonly #clock: Clock;
+  readonly #timeoutMs: number;
+  readonly #events: FollowerReadEvents;
+  #gathering: Batch | null = null;
+  /** In the order of their questions. */
+  #asked: Batch[] = [];
+  readonly #behind = new Map<ConnectionOrdering, Operation[]>();
+  #count = 0;
+  /** Number of the operation that arrived last. */
+  #lastSequence = 0;
+  /** At this index, everything acknowledged at that time is applied here. */
+  #freshMs = Number.NEGATIVE_INFINITY;
+  #freshIndex = 0;
+  /** No new question is sent before this index is applied. */
+  #missedIndex = 0;
+  /** Statistics: reads answered here, after a question of their own and without one. */
+  followerCount = 0;
+  staleCount = 0;
+
+  /** `timeoutMs`: how long a question may wait for its answer. */
+  constructor(group: FollowingGroup, clock: Clock, timeoutMs: number, events: FollowerReadEvents) {
+    this.#group = group;
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+    this.#events = events;
+  }
+
+  /** Whether operations wait here; then later ones must not take a shorter way. */
+  get busy(): boolean {
+    return this.#gathering !== null || this.#asked.length > 0 || this.#behind.size > 0;
+  }
+
+  /** Operations that wait here. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** True if the operation is accepted here, or waits for others of its connection. */
+  take(operation: Operation): boolean {
+    const { ordering, work, readMode } = operation;
+    if (ordering === null) return false;
+    const { shard } = this.#group;
+    const queue = this.#behind.get(ordering);
+    if (queue !== undefined) {
+      queue.push(operation);
+      this.#count += 1;
+      return true;
+    }
+    const isOwn = (readMode === "follower" || readMode === "stale") && work.kind === "read" && work.read.type === "get";
+    if (isOwn && !ordering.hasUnderway(shard) && this.#mayAsk) {
+      this.#lastSequence = operation.sequence;
+      this.#gather().reads.push(operation);
+      ordering.followerRead(shard, 1);
+      this.#count += 1;
+      return true;
+    }
+    if (!ordering.hasFollowerReads(shard)) return false;
+    this.#behind.set(ordering, [operation]);
+    this.#count += 1;
+    return true;
+  }
+
+  /** Reads one key at once if the known state is at most `staleMs` old; otherwise returns false. */
+  readStale(read: KeyRead, staleMs: number, waiter: Waiter, tag: number): boolean {
+    if (!this.#group.isWhole || this.#group.isFenced(read.bucket) || !this.#isFresh(staleMs)) return false;
+    if (this.#group.isLocked(read.bucket, read.key)) return false;
+    this.staleCount += 1;
+    this.#group.getApplied(read, this.#freshIndex, waiter, tag);
+    return true;
+  }
+
+  /** Executes the reads that are ready, and sends a question for the new ones. */
+  pump(): void {
+    const { appliedIndex } = this.#group;
+    while (this.#asked.length > 0) {
+      const batch = this.#asked[0]!;
+      if (batch.index === 0 || batch.index > appliedIndex) break;
+      // The transaction may have been acknowledged already. The leader waits for its outcome.
+      if (batch.reads.some(({ work }) => this.#group.isLocked(bucketOf(work), keyOf(work)!)))
+        return this.#giveToLeader();
+      this.#asked.shift();
+      this.#readBatch(batch);
+    }
+    const batch = this.#gathering;
+    if (batch === null) return;
+    this.#gathering = null;
+    batch.askedWallMs = this.#clock.wallMs();
+    this.#asked.push(batch);
+    this.#events.forward(this.#question(batch));
+  }
+
+  /** Called at every tick. `graceMs`: how long a known committed index may take to be applied here. */
+  expire(graceMs: number): void {
+    const batch = this.#asked[0];
+    if (batch === undefined || batch.index === 0) return;
+    const isLate = batch.knownMs + graceMs <= this.#clock.monotonicMs() || !this.#group.isFollowing;
+    if (!isLate || batch.index <= this.#group.appliedIndex) return;
+    this.#missedIndex = batch.index;
+    this.#giveToLeader();
+  }
+
+  get #mayAsk(): boolean {
+    return this.#group.isFollowing && this.#group.appliedIndex >= this.#missedIndex;
+  }
+
+  /** Whether the known state is no older than that. It is renewed early while such reads continue. */
+  #isFresh(staleMs: number): boolean {
+    const ageMs = this.#clock.monotonicMs() - this.#freshMs;
+    if (ageMs * 2 > staleMs && this.#asked.length === 0 && this.#mayAsk) this.#gather();
+    // The replica may have been removed, and its data deleted.
+    const isRecent = ageMs <= staleMs && this.#group.appliedIndex >= this.#freshIndex;
+    return isRecent && this.#clock.missesSuspension !== true;
+  }
+
+  #gather(): Batch {
+    if (this.#gathering !== null) return this.#gathering;
+    const madeMs = this.#clock.monotonicMs();
+    this.#gathering = { reads: [], madeMs, askedWallMs: 0, index: 0, knownMs: 0, isOver: false };
+    this.#events.wake();
+    return this.#gathering;
+  }
+
+  #question(batch: Batch): Operation {
+    return {
+      sequence: this.#lastSequence,
+      shard: this.#group.shard,
+      work: { kind: "index" },
+      bucket: null,
+      ordering: null,
+      afterOwnWrite: false,
+      readMode: "linearizable",
+      staleMs: 0,
+      waiter: { resolve: (_, result) => this.#answered(batch, result) },
+      tag: 0,
+      deadlineMs: batch.madeMs + this.#timeoutMs,
+    };
+  }
+
+  #answered(batch: Batch, result: Result): void {
+    if (batch.isOver) return;
+    if (result.kind === "integer") {
+      batch.index = Number(result.value);
+      batch.knownMs = this.#clock.monotonicMs();
+      this.#events.wake();
+      return;
+    }
+    this.#asked = this.#asked.filter((one) => one !== batch);
+    for (const operation of batch.reads) this.#answer(operation, result);
+  }
+
+  #readBatch({ reads, index, madeMs, askedWallMs }: Batch): void {
+    this.#freshMs = madeMs;
+    this.#freshIndex = index;
+    this.followerCount += reads.length;
+    for (const operation of reads) this.#read(operation, index, askedWallMs);
+  }
+
+  #read(operation: Operation, index: number, limitMs: number): void {
+    const { work } = operation;
+    assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
+    const { bucket, key, metadataOnly } = work.read;
+    if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
+    if (this.#group.isFenced(bucket)) return this.#answer(operation, FENCED);
+    const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
+    // Not before everything sent to the shard: the next read of the connection, from memory, might otherwise see less.
+    const minIndex = Math.max(index, this.#group.commitIndex);
+    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly }, minIndex, waiter, 0, limitMs);
+  }
+
+  #answer(operation: Operation, result: Result): void {
+    this.#events.answered(operation, result);
+    this.#leave(operation);
+  }
+
+  /** Passes on all reads: one that stayed would be answered before earlier ones. */
+  #giveToLeader(): void {
+    const batches = this.#gathering === null ? this.#asked : [...this.#asked, this.#gathering];
+    this.#gathering = null;
+    this.#asked = [];
+    for (const batch of batches) {
+      batch.isOver = true;
+      for (const operation of batch.reads) this.#events.forward(operation);
+    }
+    for (const { reads } of batches) for (const operation of reads) this.#leave(operation);
+  }
+
+  /** The operation does not wait here any more. After the last one of a connection, those behind it continue. */
+  #leave({ ordering }: Operation): void {
+    this.#count -= 1;
+    if (ordering === null) return;
+    const { shard } = this.#group;
+    ordering.followerRead(shard, -1);
+    if (ordering.hasFollowerReads(shard)) return;
+    const waiting = this.#behind.get(ordering);
+    if (waiting === undefined) return;
+    this.#behind.delete(ordering);
+    this.#count -= waiting.length;
+    for (const operation of waiting) this.#events.resume(operation);
+  }
+}

@@ -1,0 +1,267 @@
+/**
+ * The leader's side of forwarding: passes the operations of one peer to the admission, and gathers the results of a turn into
+ * frames of bounded size. Operations wait here while the admission delays them, or while this node is elected but not ready, and
+ * never longer than the peer waits. If this node does not lead, it refuses an operation and the rest of its round (forwarder.ts).
+ * Main thread only.
+ */
+
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { CommandReader } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import { type Admission, OVERLOADED } from "../group/admission.ts";
+import type { Waiter } from "../api/coordinator.ts";
+import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
+import type { ForwardTransport } from "./forwarder.ts";
+import { hasLongValue, LongResults, type ValueResult } from "../reads/long-results.ts";
+import { workBytes } from "../api/operation.ts";
+import type { ReadTerms } from "../reads/read-batch.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+
+const KEEP_BYTES_MAX = 1024 * 1024;
+/** Bytes of results in one frame; a single one may be larger and then travels alone or at the end. */
+const ANSWER_BYTES_MAX = 1024 * 1024;
+/** Bytes of results that may wait for the way to the asking node; those beyond are lost to it, their outcome unknown. */
+const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
+/** While more bytes wait for the way to the asking node, long values are held back and other results pass them. */
+const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+/** Bytes of different long values that may be held back; reads of further ones are refused. */
+const HELD_BYTES_MAX = 96 * 1024 * 1024;
+/** Bytes of operations that may wait for the shard; more are refused. */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024;
+
+/** What a server needs of the group it serves. */
+type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped">;
+
+interface WaitingOperation {
+  readonly round: number;
+  /** In which the asking node followed this one. */
+  readonly followedTerm: number;
+  readonly operation: Forwarded;
+  /** The first tick at which it was waiting; null if there was none. */
+  sinceMs: number | null;
+}
+
+interface HeldAnswer extends Pick<WaitingOperation, "sinceMs"> {
+  readonly requestId: number;
+  readonly result: ValueResult;
+}
+
+export class ForwardServer {
+  readonly #group: ServedGroup;
+  readonly peer: NodeId;
+  readonly session: number;
+  /** The peer does not wait for answers any more. */
+  isLost = false;
+  readonly #transport: ForwardTransport;
+  readonly #wake: () => void;
+  readonly #reader = new ByteReader("PROTOCOL", "a forwarded operation");
+  readonly #command = new CommandReader();
+  readonly #outcomes = new ByteWriter(4096);
+  readonly #waiter: Waiter;
+  /** Where the asking node's newest write stands: its reads that follow a write of their own wait for it. */
+  #lastWriteIndex = 0;
+  /** The term of that write. In a later term it is committed or lost before any read. */
+  #lastWriteTerm = 0;
+  /**
+   * The newest of these writes that a read has waited for in this term. No later read may wait for less: it may
+   * come from the same connection, which would then see an older state after a newer one.
+   */
+  #readFloorIndex = 0;
+  /** The newest round of which something was refused. */
+  #refusedRound = -1;
+  /** In order of arrival. */
+  #waiting: WaitingOperation[] = [];
+  #waitingBytes = 0;
+  /** In order of arrival. */
+  #held: HeldAnswer[] = [];
+  readonly #long = new LongResults();
+
+  /** `session` is the asking process; answers to it are of no use to another one. */
+  constructor(group: ServedGroup, peer: NodeId, session: number, transport: ForwardTransport, wake: () => void) {
+    this.#group = group;
+    this.peer = peer;
+    this.session = session;
+    this.#transport = transport;
+    this.#wake = wake;
+    this.#waiter = { resolve: (requestId, result) => this.#answer(requestId, result) };
+  }
+
+  /** Carries out a frame of operations. Throws PROTOCOL when it does not parse. */
+  onForward(body: Uint8Array): void {
+    const reader = this.#reader.over(body);
+    if (reader.u32() !== this.session) return;
+    const round = reader.u32();
+    const followedTerm = reader.u64();
+    while (reader.remaining > 0) {
+      this.#take({ round, followedTerm, operation: decodeForwarded(reader, this.#command), sinceMs: null });
+    }
+  }
+
+  /** Carries out what has waited, as far as the shard keeps up with it. */
+  pump(): void {
+    if (this.#waiting.length === 0) return;
+    let count = 0;
+    for (; count < this.#waiting.length && this.#execute(this.#waiting[count]!); count++) {
+      this.#waitingBytes -= workBytes(this.#waiting[count]!.operation.work);
+    }
+    this.#waiting.splice(0, count);
+  }
+
+  /** Whether something waits for the shard, or its result for the way back. */
+  get awaitsTurn(): boolean {
+    return this.isWaiting || this.#outcomes.length > 0;
+  }
+
+  /** Whether operations wait for the shard, or long values for the way back. */
+  get isWaiting(): boolean {
+    return this.#waiting.length > 0 || this.#held.length > 0;
+  }
+
+  /**
+   * Gives up what has waited since `longAgoMs`, as long as its asker waits at most: that one has told its client that the
+   * outcome is unknown, and it must not take effect behind what the client has sent since, perhaps by another node.
+   */
+  expire(nowMs: number, longAgoMs: number): void {
+    for (const answer of this.#held) answer.sinceMs ??= nowMs;
+    this.#held = this.#held.filter(({ sinceMs }) => sinceMs! > longAgoMs);
+    if (this.#held.length === 0) this.#long.clear();
+    for (const waiting of this.#waiting) waiting.sinceMs ??= nowMs;
+    const kept = this.#waiting.findIndex(({ sinceMs }) => sinceMs === null || sinceMs > longAgoMs);
+    for (const { operation } of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
+      this.#waitingBytes -= workBytes(operation.work);
+      this.#answer(operation.requestId, OVERLOADED);
+    }
+  }
+
+  /** Hands the results gathered so far to the transport; if they cannot leave now, with a later call. */
+  flush(): void {
+    while (this.#held.length > 0 && this.#hasRoom) {
+      const { requestId, result } = this.#held.shift()!;
+      this.#encode(requestId, result);
+      if (this.#held.length === 0) this.#long.clear();
+    }
+    this.#send();
+  }
+
+  get #hasRoom(): boolean {
+    return this.#transport.backlogBytes(this.peer) + this.#outcomes.length <= BACKLOG_BYTES_MAX;
+  }
+
+  #send(): void {
+    const outcomes = this.#outcomes;
+    if (outcomes.length === 0) return;
+    const taken = this.#transport.frame(this.peer, FrameType.forwardReply, this.#group.shard, (writer) => {
+      writer.u32(this.session);
+      writer.raw(outcomes.written());
+    });
+    if (taken || outcomes.length > LATE_ANSWERS_BYTES_MAX) outcomes.reset(KEEP_BYTES_MAX);
+  }
+
+  #take(taken: WaitingOperation): void {
+    if (this.#waiting.length === 0 && this.#execute(taken)) return;
+    const { operation } = taken;
+    if (this.#waitingBytes > WAITING_BYTES_MAX) return this.#answer(operation.requestId, OVERLOADED);
+    const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
+    this.#waiting.push({ ...taken, operation: { ...operation, work } });
+    this.#waitingBytes += workBytes(work);
+    this.#group.admission?.foresee(work);
+  }
+
+  /** Executes or refuses an operation; false if it has to wait. */
+  #execute(taken: WaitingOperation): boolean {
+    const { round, followedTerm, operation } = taken;
+    const { requestId, work } = operation;
+    const group = this.#group;
+    const { admission } = group;
+    if (admission === null && group.role === "leader" && !group.isStopped) return false;
+    if (admission === null || round <= this.#refusedRound) {
+      this.#refuse(round, requestId);
+      return true;
+    }
+    if (admission.mustWait(work) || admission.isTooHeavy(work)) return false;
+    if (group.locks.any && group.locks.blocks(work, this.#sourceOf(operation))) this.#park(taken);
+    else this.#admit(admission, operation, followedTerm);
+    return true;
+  }
+
+  #refuse(round: number, requestId: number): void {
+    this.#refusedRound = Math.max(this.#refusedRound, round);
+    this.#answer(requestId, null);
+  }
+
+  #sourceOf({ connection }: Forwarded): number {
+    return connection === 0 ? 0 : sourceAt(this.peer, connection);
+  }
+
+  #park({ round, followedTerm, operation }: WaitingOperation): void {
+    const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
+    this.#group.locks.park({
+      work,
+      source: this.#sourceOf(operation),
+      isAbandoned: () => this.isLost,
+      resume: () => this.#admit(this.#group.admission!, { ...operation, work }, followedTerm),
+      redirect: () => this.#refuse(round, operation.requestId),
+      answer: (result) => this.#answer(operation.requestId, result),
+    });
+  }
+
+  #admit(admission: Admission, operation: Forwarded, followedTerm: number): void {
+    const { requestId, work } = operation;
+    const outcome =
+      work.kind === "write"
+        ? admission.write(work, this.#waiter, requestId)
+        : admission.read(work, this.#termsOf(operation, followedTerm), this.#waiter, requestId);
+    if (typeof outcome === "number") this.#wrote(outcome);
+    else if (outcome !== null) this.#answer(requestId, outcome);
+  }
+
+  #wrote(index: number): void {
+    const { term } = this.#group;
+    if (this.#lastWriteTerm !== term) this.#readFloorIndex = 0;
+    this.#lastWriteTerm = term;
+    this.#lastWriteIndex = index;
+  }
+
+  #termsOf({ afterOwnWrite, proof, connection }: Forwarded, followedTerm: number): ReadTerms {
+    // A peer that knows the leader only from gossip cannot confirm it.
+    const asker = followedTerm === this.#group.term ? this.peer : NO_NODE;
+    // Unnamed connections of a peer count as one.
+    const source = sourceAt(this.peer, connection);
+    return { minIndex: this.#ownWriteIndex(afterOwnWrite), asker, proof, source };
+  }
+
+  #ownWriteIndex(afterOwnWrite: boolean): number {
+    if (this.#lastWriteTerm !== this.#group.term) return 0;
+    if (afterOwnWrite) this.#readFloorIndex = this.#lastWriteIndex;
+    return this.#readFloorIndex;
+  }
+
+  #answer(requestId: number, result: Result | null): void {
+    if (result !== null && hasLongValue(result) && (this.#held.length > 0 || !this.#hasRoom))
+      this.#hold(requestId, result);
+    else this.#encode(requestId, result);
+    this.#wake();
+  }
+
+  #hold(requestId: number, found: ValueResult): void {
+    const result = this.#long.keep(found);
+    const values = new Set(this.#held.map((answer) => answer.result.value));
+    const isFull =
+      !values.has(result.value) && values.values().reduce((sum, { length }) => sum + length, 0) > HELD_BYTES_MAX;
+    if (isFull) this.#encode(requestId, OVERLOADED);
+    else this.#held.push({ requestId, result, sinceMs: null });
+  }
+
+  #encode(requestId: number, result: Result | null): void {
+    encodeForwardOutcome(requestId, result, this.#outcomes);
+    if (this.#outcomes.length >= ANSWER_BYTES_MAX) this.#send();
+  }
+}
+
+/** Tells a connection of a peer from all others, and from those of this node. */
+function sourceAt(peer: NodeId, connection: number): number {
+  return peer * 2 ** 32 + connection;
+}

@@ -1,0 +1,85 @@
+/**
+ * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread only.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { type Command, CommandType } from "../../record/command-format.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import {
+  encodedKeys,
+  type Transaction,
+  TRANSACTION_KEYS_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+  transactionKeys,
+} from "../../record/transaction-format.ts";
+import type { TokenTable } from "../../core/token-table.ts";
+
+const RANGES_MAX = 1024;
+
+const NOTHING_DONE: Result = { kind: "results", results: [] };
+const MOVED = errorResult("UNAVAILABLE", "the keys are in other shards than this node assumed; it is safe to retry");
+
+/** The keys of a transaction, or its result if it is empty or invalid. */
+export function checkedKeys(transaction: Transaction): readonly Uint8Array[] | Result {
+  const { conditions, operations, ranges = [] } = transaction;
+  if (Math.max(conditions.length, operations.length) > TRANSACTION_KEYS_MAX || ranges.length > RANGES_MAX)
+    return errorResult(
+      "TOO_LARGE",
+      `a transaction has at most ${TRANSACTION_KEYS_MAX} operations and ${RANGES_MAX} ranges; nothing was done`,
+    );
+  const keys = keysOf(transaction);
+  if (keys instanceof EnvelopeError) return errorResult(keys.code, keys.message);
+  return keys.length === 0 && ranges.length === 0 ? NOTHING_DONE : keys;
+}
+
+/** Whether the format of one command can express it. */
+export function isEncodable(bucket: string, { conditions, operations, ranges = [] }: Transaction): boolean {
+  if (ranges.length > 0 || Math.max(conditions.length, operations.length) > TRANSACTION_OPERATIONS_MAX) return false;
+  return (
+    conditions.every((one) => (one.bucket ?? bucket) === bucket) &&
+    operations.every((one) => (one.bucket ?? bucket) === bucket && (one.kind === "read" || one.toBucket === undefined))
+  );
+}
+
+/** The bytes that a shard counts for plain puts and deletes. */
+export function bulkBytes({ operations }: Transaction): number {
+  return operations.reduce(
+    (sum, one) => sum + KEY_OVERHEAD_BYTES + one.key.length + (one.kind === "write" ? one.value.length : 0),
+    0,
+  );
+}
+
+export function tooLong(byteCount: number, bytesMax: number): Result {
+  return errorResult(
+    "TOO_LARGE",
+    `a transaction of ${byteCount} bytes is too large, the limit is ${bytesMax}; nothing was done`,
+  );
+}
+
+/**
+ * The reason why a command must not be sent to a bucket with this seed: it is a transaction that was encoded for another seed, and
+ * now its keys are in several shards. Null if it may be sent.
+ */
+export function splitRefusal(tokens: TokenTable, seed: number, { type, value }: Command): Result | null {
+  if (type !== CommandType.transaction) return null;
+  return areTogether(tokens, seed, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : MOVED;
+}
+
+export function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
+  let common = -1;
+  for (const key of keys) {
+    const shard = tokens.shardOf(seed, key, 0, key.length);
+    if (common >= 0 && shard !== common) return false;
+    common = shard;
+  }
+  return true;
+}
+
+function keysOf(transaction: Transaction): readonly Uint8Array[] | EnvelopeError {
+  try {
+    return transactionKeys(transaction);
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return cause;
+    throw cause;
+  }
+}

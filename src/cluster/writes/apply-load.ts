@@ -1,0 +1,89 @@
+/**
+ * How many bytes of long values the shard has still to copy for entries that the leader has proposed. Reads wait until all earlier
+ * entries are applied, so commands that copy long values wait before they are proposed while there is much to copy. Other commands
+ * go ahead. An entry writes a long value once, however often its commands change it (shard/store/open-versions.ts). Main thread only.
+ */
+import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import { type Command, CommandType } from "../../record/command-format.ts";
+import { CopyWeight } from "./copy-weight.ts";
+
+/** Copying so much takes some tens of milliseconds. */
+const LOAD_BYTES_MAX = 16 * 1024 * 1024;
+/** The bytes of shorter values are held back by the log and the link to the shard. */
+const LONG_PUT_BYTES_MIN = 1024 * 1024;
+
+interface EntryLoad {
+  readonly index: number;
+  byteCount: number;
+  /** The long versions that it writes: their bytes, by the hash of the key. */
+  readonly written: Map<number, number>;
+}
+
+/** False for a command that need not be weighed. */
+export function mayBeHeavy({ type, value }: Command): boolean {
+  return type !== CommandType.put || value.end - value.start >= LONG_PUT_BYTES_MIN;
+}
+
+export class ApplyLoad {
+  #byteCount = 0;
+  /** Those with long values, in log order. */
+  #entries: EntryLoad[] = [];
+  readonly #weight: CopyWeight;
+  /** What the command that was weighed last adds. */
+  #addedBytes = 0;
+
+  constructor(memtables: Pick<MemtableSet, "find">) {
+    this.#weight = new CopyWeight(memtables);
+  }
+
+  /** Bytes that a command adds to the entry at this index. Call it directly before `added`. */
+  weigh(index: number, command: Command): number {
+    const { written, readBytes } = this.#weight.of(command);
+    const entry = this.#entries.at(-1);
+    this.#addedBytes = readBytes;
+    for (const [hash, byteCount] of written) {
+      const earlier = entry?.index === index ? (entry.written.get(hash) ?? 0) : 0;
+      this.#addedBytes += Math.max(0, byteCount - earlier);
+    }
+    return this.#addedBytes;
+  }
+
+  /** Whether so many more bytes fit. A single command always does. */
+  hasRoomFor(byteCount: number): boolean {
+    return this.#byteCount === 0 || this.#byteCount + byteCount <= LOAD_BYTES_MAX;
+  }
+
+  /** The command that was weighed last has been added to the entry at this index. */
+  added(index: number): void {
+    if (this.#addedBytes === 0) return;
+    const entry = this.#entryAt(index);
+    entry.byteCount += this.#addedBytes;
+    this.#byteCount += this.#addedBytes;
+    this.#addedBytes = 0;
+    for (const [hash, byteCount] of this.#weight.written) entry.written.set(hash, byteCount);
+    this.#weight.learn();
+  }
+
+  /**
+   * A turn begins, and all entries up to this index are applied. They still count until the next turn: a shard without a thread
+   * of its own works within the turn, and the sockets of other clients are read only after it.
+   */
+  beginTurn(appliedIndex: number): void {
+    while (this.#entries.length > 0 && this.#entries[0]!.index <= appliedIndex)
+      this.#byteCount -= this.#entries.shift()!.byteCount;
+  }
+
+  /** This node no longer leads. */
+  forget(): void {
+    this.#entries = [];
+    this.#byteCount = 0;
+  }
+
+  #entryAt(index: number): EntryLoad {
+    const last = this.#entries.at(-1);
+    if (last !== undefined && last.index === index) return last;
+    const entry: EntryLoad = { index, byteCount: 0, written: new Map() };
+    this.#entries.push(entry);
+    return entry;
+  }
+}

@@ -1,0 +1,273 @@
+/**
+ * The size of buckets with a quota in one shard, as estimated by its leader, and the refusal of writes beyond the quota. Writes
+ * are refused before they are proposed, so that applying them gives the same result on all replicas.
+ *
+ *   counted   the result of an iteration over the bucket, a page at a time, with pauses
+ *   since     everything written since that iteration began, counted as growth (write-growth.ts), without deletions
+ *
+ * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The
+ * bucket is counted again when half of the distance to the limit may have been used. At the limit, writes are refused
+ * until a count has found less, so overwriting a key again and again does not use up the quota. Writes wait briefly for
+ * a leader's first count. If that takes longer, they are judged by the part that it has found so far.
+ *
+ * The quota applies to the whole bucket. With several shards each may hold an equal part and a quarter more, because
+ * keys are not spread evenly. A write that begins below the limit is still refused if it would end above that quarter,
+ * unless a single value takes the shard there from below its equal part.
+ *
+ * Values longer than the limit in the shard's log are refused here too. Main thread only.
+ */
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type Command, CommandType } from "../../record/command-format.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import type { BucketQuota, Waiter } from "../api/coordinator.ts";
+import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
+import type { ShardLimits } from "../members/log-limits.ts";
+import { type Growth, WriteGrowth } from "./write-growth.ts";
+
+const PAGE_KEYS = 512;
+const PAGE_BYTES_MAX = 256 * 1024;
+const PAGE_PAUSE_MS = 1;
+/** The shortest time between two counts of a bucket; also at least this many times the duration of the last one. */
+const PAUSE_MS = 1_000;
+const PAUSE_FACTOR = 4;
+const FIRST_COUNT_WAIT_MS = 250;
+const SLACK = 1.25;
+const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
+const SWEEP_COUNT_MIN = 64;
+const FULL: Result = errorResult("QUOTA_EXCEEDED", "the bucket has used up its quota; delete something, or raise it");
+
+/** The node that received a value may permit longer ones than the cluster, and applying a put never refuses it. */
+const TOO_LARGE: Result = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
+const WHOLE_VALUES: ReadonlySet<CommandType> = new Set([
+  CommandType.put,
+  CommandType.conditionalPut,
+  CommandType.append,
+]);
+
+/** The used part of the catalog. */
+export interface QuotaSource {
+  /** Whether any bucket has a quota of bytes or keys. */
+  readonly hasQuotas: boolean;
+  /** Of the bucket that has this id. */
+  quotaOf(bucket: number): BucketQuota | null;
+}
+
+/** Of keys and values. */
+export interface Amount {
+  byteCount: number;
+  keyCount: number;
+}
+
+interface Usage {
+  /** The term of the count: a node that leads again counts again. */
+  readonly term: number;
+  /** Until the first count is complete: what it has found so far. */
+  counted: Amount;
+  isCounted: boolean;
+  /** Written since the last complete count began. */
+  since: Amount;
+  /** Written since the current count began. */
+  underway: Amount;
+  isCounting: boolean;
+  /** The earliest time of the next count. */
+  pauseUntilMs: number;
+  /** Writes wait for the first count until then. */
+  readonly patienceEndMs: number;
+  readonly lengths: KeyLengths;
+}
+
+export interface UsageLimits {
+  readonly quotas: QuotaSource;
+  readonly shardCount: number;
+  readonly limits: ShardLimits;
+}
+
+/** The used part of the group. */
+export interface UsageGroup {
+  readonly term: number;
+  /** Reads after all writes so far. False if this node does not accept operations. */
+  readLatest(request: ReadRequest, waiter: Waiter): boolean;
+  /** What the transactions that hold locks now may still add to a bucket. */
+  lockedGrowth(bucket: number): Amount;
+}
+
+export class BucketUsage {
+  readonly #group: UsageGroup;
+  readonly #quotas: QuotaSource;
+  readonly #clock: Clock;
+  readonly #shardCount: number;
+  /** The limit of this shard, in equal parts. */
+  readonly #partsMax: number;
+  readonly #limits: ShardLimits;
+  readonly #growth = new WriteGrowth();
+  readonly #usages = new Map<number, Usage>();
+  /** From this number of entries on, those of buckets that are gone or have a new id are removed. */
+  #sweepCount = SWEEP_COUNT_MIN;
+
+  constructor(group: UsageGroup, clock: Clock, { quotas, shardCount, limits }: UsageLimits) {
+    this.#group = group;
+    this.#quotas = quotas;
+    this.#clock = clock;
+    this.#shardCount = shardCount;
+    this.#partsMax = shardCount === 1 ? 1 : SLACK;
+    this.#limits = limits;
+  }
+
+  get hasQuotas(): boolean {
+    return this.#quotas.hasQuotas;
+  }
+
+  /** Whether a write has to wait, because the size of its bucket or of its keys is being found out. */
+  mustWait(command: Command): boolean {
+    const quota = this.#quotas.quotaOf(command.bucket);
+    if (quota === null || !this.#growth.of(command).isAny) return false;
+    const usage = this.#usageOf(command.bucket);
+    if (this.#isFull(usage, quota)) return false;
+    const hasCopies = this.#growth.copyCount > 0 && quota.bytes > 0;
+    const lacksSources = hasCopies && !usage.lengths.hasAll(command, false);
+    if (this.awaitsCount(command.bucket) || lacksSources) return true;
+    const growth = hasCopies ? usage.lengths.growthOf(command, false).gross : this.#growth;
+    return this.#overshoots(usage, quota, growth) && !usage.lengths.hasAll(command, true);
+  }
+
+  /** Whether writes to the bucket wait for its first count. */
+  awaitsCount(bucket: number): boolean {
+    const usage = this.#quotas.quotaOf(bucket) === null ? null : this.#usageOf(bucket);
+    if (usage === null || usage.isCounted) return false;
+    this.#count(bucket, usage);
+    return this.#clock.monotonicMs() < usage.patienceEndMs;
+  }
+
+  /** The error with which a write to the bucket is refused; null if it is accepted, and then counted. */
+  refusal(command: Command): Result | null {
+    const { type, bucket, value } = command;
+    if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
+    const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
+    if (quota === null || !this.#growth.of(command).isAny) return null;
+    const growth = this.#growth;
+    const { lengths } = this.#usageOf(bucket);
+    if (!lengths.sweep() && growth.copyCount === 0) return this.#admit(bucket, quota, { gross: growth, net: growth });
+    const refusal = this.#admit(bucket, quota, lengths.growthOf(command, false));
+    if (refusal === null) lengths.growthOf(command, true);
+    return refusal;
+  }
+
+  /** The same for a key that a transaction over several shards locks, and to which it adds at most so many bytes. */
+  lockRefusal(bucket: number, key: Uint8Array, byteCount: number): Result | null {
+    const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
+    if (quota === null) return null;
+    const growth = { byteCount, keyCount: 1, largestBytes: byteCount };
+    this.#usageOf(bucket).lengths.lengthen(key, byteCount);
+    return this.#admit(bucket, quota, { gross: growth, net: growth });
+  }
+
+  #admit(bucket: number, quota: BucketQuota, { gross, net }: SizedGrowth): Result | null {
+    const usage = this.#usageOf(bucket);
+    const isRefused = this.#isFull(usage, quota) || this.#overshoots(usage, quota, net);
+    const halfway = (this.#partsMax + this.#parts(quota, usage.counted, NOTHING)) / 2;
+    if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
+      this.#count(bucket, usage);
+    if (isRefused) return FULL;
+    addTo(usage.since, gross);
+    addTo(usage.underway, gross);
+    return null;
+  }
+
+  #isFull({ counted, since }: Usage, quota: BucketQuota): boolean {
+    return this.#parts(quota, counted, since) >= this.#partsMax;
+  }
+
+  #overshoots({ counted, since }: Usage, quota: BucketQuota, growth: Growth): boolean {
+    const after = { byteCount: since.byteCount + growth.byteCount, keyCount: since.keyCount + growth.keyCount };
+    if (this.#parts(quota, counted, after) <= SLACK) return false;
+    const beforeLast = { byteCount: after.byteCount - growth.largestBytes, keyCount: after.keyCount - 1 };
+    return this.#parts(quota, counted, beforeLast) >= 1;
+  }
+
+  /** The sum of two amounts, in equal parts of the quota: of bytes or of keys, whichever is more. */
+  #parts({ bytes, keys }: BucketQuota, one: Amount, other: Amount): number {
+    const parts = (used: number, limit: number): number => (limit === 0 ? 0 : (used * this.#shardCount) / limit);
+    return Math.max(parts(one.byteCount + other.byteCount, bytes), parts(one.keyCount + other.keyCount, keys));
+  }
+
+  #usageOf(bucket: number): Usage {
+    const { term } = this.#group;
+    let usage = this.#usages.get(bucket);
+    if (usage === undefined || usage.term !== term) {
+      const read: LengthReader = (key, done) =>
+        this.#group.readLatest(
+          { type: "get", bucket, key, metadataOnly: true },
+          { resolve: (_, found) => done(found) },
+        );
+      usage = {
+        ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
+        ...{ isCounted: false, isCounting: false, pauseUntilMs: 0 },
+        patienceEndMs: this.#clock.monotonicMs() + FIRST_COUNT_WAIT_MS,
+        lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),
+      };
+      if (this.#usages.size >= this.#sweepCount) this.#sweep();
+      this.#usages.set(bucket, usage);
+    }
+    return usage;
+  }
+
+  /** The next sweep is due at twice the remaining number, so the cost of a new bucket does not depend on their number. */
+  #sweep(): void {
+    for (const id of this.#usages.keys()) if (this.#quotas.quotaOf(id) === null) this.#usages.delete(id);
+    this.#sweepCount = Math.max(SWEEP_COUNT_MIN, 2 * this.#usages.size);
+  }
+
+  #count(bucket: number, usage: Usage): void {
+    const startedMs = this.#clock.monotonicMs();
+    if (usage.isCounting || startedMs < usage.pauseUntilMs) return;
+    usage.isCounting = true;
+    const found = { ...NOTHING };
+    const end = (): void => {
+      usage.isCounting = false;
+      const nowMs = this.#clock.monotonicMs();
+      usage.pauseUntilMs = nowMs + Math.max(PAUSE_MS, PAUSE_FACTOR * (nowMs - startedMs));
+    };
+    const take = (result: Result): void => {
+      if (result.kind === "error") return end();
+      if (result.kind === "page") {
+        addTo(found, { byteCount: result.byteCount, keyCount: result.matchCount });
+        const { next } = result;
+        if (next !== null) {
+          // A first count may never catch up with a fast writer.
+          if (!usage.isCounted) usage.counted = found;
+          const after = next.slice();
+          this.#clock.after(PAGE_PAUSE_MS, () => this.#readPage(bucket, usage.term, after, take, end));
+          return;
+        }
+      }
+      usage.counted = found;
+      usage.isCounted = true;
+      usage.since = { ...usage.underway };
+      end();
+    };
+    // Not within the call that writes. The first page waits for all earlier writes.
+    this.#clock.soon(() => {
+      usage.underway = this.#group.lockedGrowth(bucket);
+      this.#readPage(bucket, usage.term, null, take, end);
+    });
+  }
+
+  #readPage(
+    bucket: number,
+    term: number,
+    after: Uint8Array | null,
+    take: (result: Result) => void,
+    giveUp: () => void,
+  ): void {
+    const group = this.#group;
+    const walk = { type: "page", bucket, after, examineMax: PAGE_KEYS, bytesMax: PAGE_BYTES_MAX } as const;
+    const waiter = { resolve: (_tag: number, result: Result) => take(result) };
+    if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiter)) giveUp();
+  }
+}
+
+function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {
+  amount.byteCount += byteCount;
+  amount.keyCount += keyCount;
+}

@@ -1,0 +1,134 @@
+/**
+ * The lengths of values in one bucket with a quota, for writes whose growth does not follow from the command: copies,
+ * and writes that would exceed the quota unless their keys exist already. A length is read after all writes so far.
+ * Later writes raise it, so it stays an upper bound until it is forgotten. Main thread only.
+ */
+import { byteString } from "../../core/bytes/bytes.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type ByteRange, type Command, CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import { type Growth, plainCommands, sourcesOf, targetOf, WriteGrowth } from "./write-growth.ts";
+
+const KEPT_MS = 1_000;
+
+/** Reads the metadata of a key after all writes so far. False if that is not possible now. */
+export type LengthReader = (key: Uint8Array, done: (result: Result) => void) => boolean;
+
+interface Length {
+  /** Of the value, at most. */
+  bytesMax: number;
+  /** As it was read; null if the key was absent or could not be read. */
+  foundBytes: number | null;
+  /** Infinite while it is being read. */
+  untilMs: number;
+}
+
+export interface SizedGrowth {
+  /** With every key counted as new. */
+  readonly gross: Growth;
+  /** Without what the write replaces, as far as that is known. */
+  readonly net: Growth;
+}
+
+const GROWTH = new WriteGrowth();
+
+export class KeyLengths {
+  readonly #read: LengthReader;
+  readonly #clock: Clock;
+  readonly #valueBytesMax: () => number;
+  /** Oldest first. */
+  readonly #lengths = new Map<string, Length>();
+
+  constructor(read: LengthReader, clock: Clock, valueBytesMax: () => number) {
+    this.#read = read;
+    this.#clock = clock;
+    this.#valueBytesMax = valueBytesMax;
+  }
+
+  /** Removes old lengths. True if any is left. */
+  sweep(): boolean {
+    for (const [name, { untilMs }] of this.#lengths) {
+      if (untilMs > this.#clock.monotonicMs()) return true;
+      this.#lengths.delete(name);
+    }
+    return false;
+  }
+
+  /**
+   * Whether the lengths of the command's sources, and if wanted of its targets, are known. Asks for those that are not.
+   */
+  hasAll(command: Command, withTargets: boolean): boolean {
+    this.sweep();
+    let hasAll = true;
+    for (const one of plainCommands(command)) {
+      for (const key of withTargets ? [...sourcesOf(one), targetOf(one)] : sourcesOf(one)) {
+        const length = this.#lengths.get(nameOf(key)) ?? this.#ask(key);
+        hasAll &&= length.untilMs !== Number.POSITIVE_INFINITY;
+      }
+    }
+    return hasAll;
+  }
+
+  /**
+   * The growth of the command. With `isAdmitted`, its writes also update the known lengths. A source of unknown length
+   * counts as the longest value.
+   */
+  growthOf(command: Command, isAdmitted: boolean): SizedGrowth {
+    const written = new Map<string, number>();
+    const lengthOf = (name: string): number | undefined => written.get(name) ?? this.#lengths.get(name)?.bytesMax;
+    /** By key: the bytes that `net` has counted or credited for it. */
+    const covered = new Map<string, number>();
+    const gross = { byteCount: 0, keyCount: 0, largestBytes: 0 };
+    const net = { ...gross };
+    for (const one of plainCommands(command)) {
+      const { byteCount, keyCount, copyCount, isAny } = GROWTH.of(one);
+      if (!isAny) continue;
+      const name = nameOf(targetOf(one));
+      const copied = sourcesOf(one).reduce(
+        (most, key) => Math.max(most, lengthOf(nameOf(key)) ?? this.#valueBytesMax()),
+        0,
+      );
+      const [added, before] = [byteCount + (copyCount > 0 ? copied : 0), lengthOf(name)];
+      const found = this.#lengths.get(name)?.foundBytes ?? null;
+      const held = covered.get(name) ?? (found === null ? null : name.length + found);
+      const after = one.type === CommandType.append ? (held ?? 0) + added : Math.max(held ?? 0, added);
+      covered.set(name, after);
+      add(gross, added, keyCount);
+      add(net, after - (held ?? 0), held === null ? keyCount : 0);
+      if (before === undefined) continue;
+      const valueBytes = Math.max(copied, byteCount - name.length);
+      if (one.type === CommandType.append) written.set(name, before + valueBytes);
+      else written.set(name, one.type === CommandType.put ? valueBytes : Math.max(before, valueBytes));
+    }
+    if (isAdmitted) for (const [name, bytesMax] of written) this.#lengths.get(name)!.bytesMax = bytesMax;
+    return { gross, net };
+  }
+
+  /** A transaction over several shards may lengthen the key's value. */
+  lengthen(key: Uint8Array, byteCount: number): void {
+    const length = this.#lengths.size === 0 ? undefined : this.#lengths.get(byteString(key));
+    if (length !== undefined) length.bytesMax += byteCount;
+  }
+
+  #ask(key: ByteRange): Length {
+    const length: Length = { bytesMax: 0, foundBytes: null, untilMs: Number.POSITIVE_INFINITY };
+    this.#lengths.set(nameOf(key), length);
+    const take = (result: Result | null): void => {
+      length.foundBytes = result?.kind === "version" ? result.valueBytes : null;
+      length.bytesMax += length.foundBytes ?? (result?.kind === "nil" ? 0 : this.#valueBytesMax());
+      length.untilMs = this.#clock.monotonicMs() + KEPT_MS;
+    };
+    if (!this.#read(key.bytes.slice(key.start, key.end), take)) take(null);
+    return length;
+  }
+}
+
+function add(growth: { -readonly [Name in keyof Growth]: number }, byteCount: number, keyCount: number): void {
+  growth.byteCount += byteCount;
+  growth.keyCount += keyCount;
+  growth.largestBytes = Math.max(growth.largestBytes, byteCount);
+}
+
+function nameOf({ bytes, start, end }: ByteRange): string {
+  return byteString(bytes, start, end);
+}

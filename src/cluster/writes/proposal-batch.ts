@@ -1,0 +1,102 @@
+/**
+ * The open entry: every command for a shard during one turn is encoded, stamped and checksummed once, in the memory where it
+ * stays until the log and the peers have it. Entries are cut from slabs, so a turn allocates a view and not a buffer. Main thread
+ * only.
+ */
+import { assert } from "../../core/assert.ts";
+import { viewOf } from "../../core/bytes/bytes.ts";
+import type { LogIndex, Term } from "../../core/ids.ts";
+import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
+import type { HybridClock } from "../../core/stamp.ts";
+import { type Command, encodeCommand, encodedBytes, sealCommand } from "../../record/command-format.ts";
+import { OS_DECIDES } from "../../record/durability.ts";
+import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-format.ts";
+
+/** Small enough for the allocator to hand out the memory of a former slab, which the kernel need not clear again. */
+const SLAB_BYTES = 256 * 1024;
+
+export class ProposalBatch {
+  readonly #clock: HybridClock;
+  readonly #origin: number;
+  #slab = unclearedBytes(SLAB_BYTES);
+  #view: DataView = viewOf(this.#slab);
+  #start = 0;
+  #end = ENTRY_HEADER_BYTES;
+  commandCount = 0;
+  /** Bytes of the entry so far, including the header. */
+  byteCount = ENTRY_HEADER_BYTES;
+  /** The promise to the writers: the strongest of all (record/durability.ts). */
+  durability = OS_DECIDES;
+
+  constructor(clock: HybridClock, origin: number) {
+    this.#clock = clock;
+    this.#origin = origin;
+  }
+
+  /** Adds a command; returns its ordinal in the entry. */
+  add(command: Command, durability: number, wallMs: number): number {
+    const byteCount = encodedBytes(command);
+    if (this.#end + byteCount > this.#slab.length) this.#move(byteCount);
+    const offset = this.#end;
+    this.#end = encodeCommand(this.#slab, this.#view, offset, command);
+    this.byteCount += byteCount;
+    if (durability < this.durability) this.durability = durability;
+    const clock = this.#clock;
+    clock.next(wallMs);
+    sealCommand(this.#slab, this.#view, offset, this.#end, this.#origin, clock.high, clock.low);
+    return this.commandCount++;
+  }
+
+  /** The last bytes of the command that was added last. They stay unchanged unless the entry is discarded. */
+  tail(byteCount: number): Uint8Array {
+    return this.#slab.subarray(this.#end - byteCount, this.#end);
+  }
+
+  /** Closes the entry with the index and term that Raft has assigned, and begins the next one. */
+  seal(index: LogIndex, term: Term): Uint8Array {
+    assert(this.commandCount > 0, "only an entry with commands is proposed");
+    const commands = EntryKind.commands;
+    sealEntry(
+      this.#slab,
+      this.#view,
+      this.#start,
+      this.#end,
+      index,
+      term,
+      this.commandCount,
+      commands,
+      this.durability,
+    );
+    const entry = this.#slab.subarray(this.#start, this.#end);
+    this.#begin(this.#end);
+    return entry;
+  }
+
+  /** Drops everything added since the last seal. */
+  discard(): void {
+    this.#begin(this.#start);
+  }
+
+  #begin(start: number): void {
+    // Eight-byte alignment avoids that fields of the next header cross cache lines, where possible.
+    this.#start = (start + 7) & ~7;
+    this.#end = this.#start + ENTRY_HEADER_BYTES;
+    this.commandCount = 0;
+    this.byteCount = ENTRY_HEADER_BYTES;
+    this.durability = OS_DECIDES;
+    if (this.#end > this.#slab.length) this.#move(0);
+  }
+
+  /** Continues the open entry in a new slab; the old one lives as long as the entries cut from it. */
+  #move(moreBytes: number): void {
+    const filled = Math.min(this.#end, this.#slab.length) - this.#start;
+    const kept = filled > 0 ? this.#slab.subarray(this.#start, this.#start + filled) : new Uint8Array(0);
+    const needed = Math.max(kept.length, ENTRY_HEADER_BYTES) + moreBytes;
+    const slab = unclearedBytes(Math.max(SLAB_BYTES, needed * 2));
+    slab.set(kept, 0);
+    this.#slab = slab;
+    this.#view = viewOf(slab);
+    this.#start = 0;
+    this.#end = Math.max(kept.length, ENTRY_HEADER_BYTES);
+  }
+}

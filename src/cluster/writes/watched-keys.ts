@@ -1,0 +1,172 @@
+/**
+ * The absent keys that clients watch in one shard. A replica cannot detect that such a key was created and removed again, because
+ * compactions drop tombstones. The leader can: it forgets a watched key when it proposes a write that may create it, and refuses
+ * a transaction that depends on a forgotten key. None of this is in the log.
+ *
+ * A key is identified by the hash of its bucket and bytes. If two keys have the same hash, or if too many are watched, a
+ * transaction may be refused without need, and its client repeats it. Main thread only.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { bytesIn, type Command, CommandReader, CommandType, MODIFIER_XX } from "../../record/command-format.ts";
+import { RANGE_HEADER_BYTES } from "../../record/strings/part-format.ts";
+import { errorResult } from "../../record/result.ts";
+import { type EncodedTransaction, hasMarks, transactionIn } from "../../record/transaction-format.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+
+/** About 8 MB. Beyond this the oldest key is forgotten. */
+const KEYS_MAX = 65_536;
+/** Keys of clients that disconnect or do not continue stay until this age; each costs every write a look-up. */
+const WATCH_MS_MAX = 600_000;
+/** The marks of a term begin at its number times this, so that different leaders never give the same mark. */
+const MARKS_PER_TERM = 2n ** 32n;
+
+export const WATCHED_CHANGED = errorResult("CONFLICT", "a watched key has changed; nothing was done");
+/** Each costs every write a look-up. */
+const EMPTIED_MAX = 4;
+
+interface WatchedKey {
+  readonly bucket: number;
+  readonly mark: bigint;
+  readonly watcherCount: number;
+  readonly sinceMs: number;
+}
+
+export class WatchedKeys {
+  /** By hash; the key that was watched last is at the end. */
+  readonly #keys = new Map<number, WatchedKey>();
+  /** Former ids of emptied buckets. Their absent keys stay watched, but in any bucket, because the new id is not known here. */
+  #emptied: readonly number[] = [];
+  readonly #catalog: Pick<Catalog, "isSameBucket"> | undefined;
+  #term = 0;
+  #nextMark = 0n;
+
+  constructor(catalog?: Pick<Catalog, "isSameBucket">) {
+    this.#catalog = catalog;
+  }
+
+  /** Whether there are any; otherwise writes need no check. */
+  get any(): boolean {
+    return this.#keys.size > 0;
+  }
+
+  /** Watches a key from now on. Returns its mark, which is valid until a write may create the key. */
+  watch(term: number, bucket: number, key: Uint8Array, nowMs: number): bigint {
+    if (term !== this.#term) this.#begin(term);
+    if (!this.any) this.#emptied = [];
+    const hash = murmur3(key, 0, key.length, bucket);
+    const known = this.#keys.get(hash);
+    const mark = known?.mark ?? this.#nextMark++;
+    this.#keys.delete(hash);
+    const [oldest] = this.#keys.size >= KEYS_MAX ? this.#keys.keys() : [];
+    if (oldest !== undefined) this.#keys.delete(oldest);
+    this.#keys.set(hash, { bucket, mark, watcherCount: (known?.watcherCount ?? 0) + 1, sinceMs: nowMs });
+    return mark;
+  }
+
+  /** One client does not watch the key any more. */
+  release(bucket: number, key: Uint8Array): void {
+    const hash = murmur3(key, 0, key.length, bucket);
+    const known = this.#keys.get(hash);
+    if (known === undefined) return;
+    if (known.watcherCount === 1) this.#keys.delete(hash);
+    else this.#keys.set(hash, { ...known, watcherCount: known.watcherCount - 1 });
+  }
+
+  hasMark(term: number, bucket: number, key: Uint8Array, mark: bigint): boolean {
+    const isMarkedIn = (id: number): boolean => this.#keys.get(murmur3(key, 0, key.length, id))?.mark === mark;
+    return (
+      term === this.#term &&
+      (isMarkedIn(bucket) || this.#emptied.some((id) => isMarkedIn(id) && this.#catalog?.isSameBucket(id, bucket)))
+    );
+  }
+
+  /** The bucket is being dropped or emptied. The latter does not change its absent keys. */
+  emptied(bucket: number): void {
+    if (this.#emptied.includes(bucket) || !this.#keys.values().some((key) => key.bucket === bucket)) return;
+    this.#emptied = [...this.#emptied, bucket].slice(-EMPTIED_MAX);
+  }
+
+  /** Whether a write may be proposed. If so, the keys that it may create are forgotten. */
+  admits(term: number, { type, modifiers, bucket, key, value }: Command): boolean {
+    if (type !== CommandType.transaction) {
+      const isMaking = mayMake(type, modifiers, value.end - value.start);
+      if (isMaking) this.forget(bucket, key.bytes, key.start, key.end);
+      return true;
+    }
+    const bytes = bytesIn(value);
+    if (!this.any && !hasMarks(bytes)) return true;
+    const transaction = transactionIn(bytes);
+    // An invalid transaction changes nothing.
+    if (transaction instanceof EnvelopeError) return true;
+    if (!this.#isUntouched(term, bucket, transaction)) return false;
+    if (this.any) this.#forgetMade(bucket, transaction, false);
+    return true;
+  }
+
+  /** Forgets what has been watched for too long. */
+  tick(nowMs: number): void {
+    for (const [hash, { sinceMs }] of this.#keys) {
+      if (sinceMs > nowMs - WATCH_MS_MAX) return;
+      this.#keys.delete(hash);
+    }
+  }
+
+  #begin(term: number): void {
+    this.#keys.clear();
+    this.#term = term;
+    this.#nextMark = BigInt(term) * MARKS_PER_TERM;
+  }
+
+  /** Whether all marks of a transaction are valid. Its client does not watch these keys any more. */
+  #isUntouched(term: number, bucket: number, { conditions }: EncodedTransaction): boolean {
+    let isUntouched = true;
+    for (const condition of conditions) {
+      if (condition.kind !== "untouched") continue;
+      const { key, mark } = condition;
+      if (this.hasMark(term, bucket, key, mark)) this.release(bucket, key);
+      else isUntouched = false;
+    }
+    return isUntouched;
+  }
+
+  #forgetMade(bucket: number, { operations }: EncodedTransaction, isInner: boolean): void {
+    const command = new CommandReader();
+    for (const operation of operations) {
+      if (operation.kind === "read") continue;
+      command.readWhole(operation.command);
+      const { type, modifiers, bytes, keyStart, keyEnd, valueStart, valueEnd } = command;
+      if (type === CommandType.transaction) {
+        const inner = isInner ? null : transactionIn(command.value());
+        if (inner !== null && !(inner instanceof EnvelopeError)) this.#forgetMade(bucket, inner, true);
+      } else if (type === CommandType.rename || type === CommandType.copy) {
+        this.forget(bucket, bytes, valueStart, valueEnd);
+      } else if (mayMake(type, modifiers, valueEnd - valueStart)) this.forget(bucket, bytes, keyStart, keyEnd);
+    }
+  }
+
+  /** A write may create the key. */
+  forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
+    this.#keys.delete(murmur3(bytes, start, end, bucket));
+    for (const id of this.#emptied) this.#keys.delete(murmur3(bytes, start, end, id));
+  }
+}
+
+/** Whether a command may create an absent key. */
+function mayMake(type: CommandType, modifiers: number, valueBytes: number): boolean {
+  switch (type) {
+    case CommandType.delete:
+    case CommandType.expire:
+    case CommandType.persist:
+    case CommandType.noteExpiry:
+    case CommandType.getDelete:
+    case CommandType.getExpire:
+      return false;
+    case CommandType.conditionalPut:
+      return (modifiers & MODIFIER_XX) === 0;
+    case CommandType.setRange:
+      return valueBytes > RANGE_HEADER_BYTES;
+    default:
+      return true;
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * The rows of a backup. A shard encodes them, and the same bytes end in the backup's files. Any thread.
+ *
+ *   row    u8 flags: 1 a value (else 2, a deletion), 4 expiry, 8 time
+ *          blob key, (u64 expiry), (u64 time of the write, in milliseconds), (blob value)
+ *
+ *   page   rows as a blob, then a flag and, if it is 1, the place of the next page
+ *   place  blob key, u64 time: the versions of this key before that time come next; 0: the following key
+ */
+import { ByteReader } from "../bytes/byte-reader.ts";
+import { ByteWriter } from "../bytes/byte-writer.ts";
+
+const Flag = { value: 1, deletion: 2, expiry: 4, time: 8 } as const;
+const LENGTH_BYTES = 4;
+
+export interface RowFields {
+  readonly key: Uint8Array;
+  /** Null: the key is deleted. */
+  readonly value: Uint8Array | null;
+  /** 0: never. */
+  readonly expiryMs: number;
+  /** 0 except in the archived log. */
+  readonly timeMs: number;
+}
+
+export interface Row extends RowFields {
+  /** The encoded row. */
+  readonly bytes: Uint8Array;
+}
+
+export interface RowPlace {
+  readonly key: Uint8Array;
+  readonly beforeMs: number;
+}
+
+/** In the log a deletion with an expiry marks that the key's earlier versions in the segment were not kept. */
+export function isCutRow({ value, expiryMs }: RowFields): boolean {
+  return value === null && expiryMs !== 0;
+}
+
+export function encodeRow({ key, value, expiryMs, timeMs }: RowFields, into: ByteWriter): void {
+  const kind = value === null ? Flag.deletion : Flag.value;
+  into.u8(kind | (expiryMs === 0 ? 0 : Flag.expiry) | (timeMs === 0 ? 0 : Flag.time));
+  into.blob(key);
+  if (expiryMs !== 0) into.u64(expiryMs);
+  if (timeMs !== 0) into.u64(timeMs);
+  if (value !== null) into.blob(value);
+}
+
+/** The rows are views. Throws CORRUPTION, which names `source`. */
+export function decodeRows(bytes: Uint8Array, source: string): Row[] {
+  const from = new ByteReader("CORRUPTION", source).over(bytes);
+  const rows: Row[] = [];
+  while (from.remaining > 0) {
+    const start = from.offset;
+    const flags = from.u8();
+    const kind = flags & ~(Flag.expiry | Flag.time);
+    if (kind !== Flag.value && kind !== Flag.deletion) throw from.invalid(`a row with the flags ${flags}`);
+    const key = from.blob();
+    const expiryMs = (flags & Flag.expiry) === 0 ? 0 : from.u64();
+    const timeMs = (flags & Flag.time) === 0 ? 0 : from.u64();
+    const value = kind === Flag.value ? from.blob() : null;
+    rows.push({ key, value, expiryMs, timeMs, bytes: bytes.subarray(start, from.offset) });
+  }
+  return rows;
+}
+
+/** A writer for the rows of a page, which `endPage` completes. */
+export function beginPage(): ByteWriter {
+  const page = new ByteWriter();
+  page.reserve(LENGTH_BYTES);
+  return page;
+}
+
+export function endPage(page: ByteWriter, next: RowPlace | null): Uint8Array {
+  page.patchU32(0, page.length - LENGTH_BYTES);
+  encodePlace(next, page);
+  return page.written();
+}
+
+/** Throws PROTOCOL. */
+export function decodePage(bytes: Uint8Array): { readonly rows: Uint8Array; readonly next: RowPlace | null } {
+  const from = new ByteReader("PROTOCOL", "a page of a backup").over(bytes);
+  return { rows: from.blob(), next: decodePlace(from) };
+}
+
+export function encodePlace(place: RowPlace | null, into: ByteWriter): void {
+  into.optionalBlob(place?.key ?? null);
+  if (place !== null) into.u64(place.beforeMs);
+}
+
+export function decodePlace(from: ByteReader): RowPlace | null {
+  const key = from.optionalBlob();
+  return key === null ? null : { key, beforeMs: from.u64() };
+}

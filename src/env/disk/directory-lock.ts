@@ -1,0 +1,181 @@
+/**
+ * One process per data directory. The kernel's lock on the file `LOCK` (flock) ends with its owner in every case, and excludes
+ * two locks inside one process too. On a file system without such locks a heartbeat replaces it (directory-hold.ts).
+ *
+ * Every kind of lock is checked, whichever one is taken, because two processes may see the same directory through different
+ * mounts. Releases up to commit eb7339e do not know heartbeats. Without flock they respect only the number of a running process
+ * in `LOCK.pid`, and their own server writes nothing else. So an owner by heartbeat writes 1 there, the number of a process that
+ * runs on every machine, in a form that those releases read and never write.
+ */
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import { EnvelopeError } from "../../core/errors.ts";
+import { findOwner, type FoundOwner, readText, recordIn, takeHold } from "./directory-hold.ts";
+import type { DirectoryLock } from "../disk.ts";
+import { isOpenForWriting, LOCK_EXCLUSIVE, LOCK_SHARED, lockFile } from "./file-locks.ts";
+import { modeOfNewFile } from "./private-files.ts";
+import { nullOn } from "../system-error.ts";
+import { isRunning, ownThread, probeProcess, type SystemThread } from "../threads/system-thread.ts";
+
+const LOCK_FILE = "LOCK";
+const OWNER_FILE = "LOCK.owner";
+const PID_FILE = "LOCK.pid";
+/** Number("01\n") is 1. */
+const PROCESS_EVERYWHERE = "01\n";
+/** A shard keeps this file open as long as it is open. */
+const SHARD_NAME = /^shard-\d+$/;
+const SHARD_FILE = "hard-state.0.meta";
+const INIT_PID = 1;
+const ATTEMPTS_MAX = 3;
+
+/** Which thread of this process took the lock: the second line of `LOCK`. */
+interface Taker {
+  readonly thread: SystemThread;
+  readonly fd: number;
+}
+
+/**
+ * Locks the directory, or throws DIRECTORY_IN_USE. Blocks for some seconds if only a missing heartbeat can show that the last
+ * owner is gone.
+ */
+export function lockDirectory(directory: string): DirectoryLock {
+  const path = join(directory, LOCK_FILE);
+  for (let attempt = 1; ; attempt++) {
+    const fd = openSync(path, "a+", modeOfNewFile(directory));
+    const outcome = lockFile(fd, LOCK_EXCLUSIVE);
+    if (outcome === "taken") return lockedBy(fd, directory);
+    closeSync(fd);
+    if (outcome === "unsupported") return holdDirectory(directory);
+    if (attempt === ATTEMPTS_MAX || !closeAbandoned(path)) throw inUse(directory, path, processIn(path));
+  }
+}
+
+/**
+ * Keeps other processes from using the directory while this one reads it, or throws DIRECTORY_IN_USE. Several readers may hold
+ * this lock at once. It writes nothing: a shared lock needs only a file open for reading. A directory without a lock file has
+ * never been locked, and then this does not lock it either.
+ */
+export function lockForReading(directory: string): DirectoryLock {
+  requireNoHolder(directory);
+  requireNoEarlierRelease(directory);
+  const path = join(directory, LOCK_FILE);
+  const fd = nullOn(["ENOENT"], () => openSync(path, "r"));
+  if (fd === null) return { release: () => undefined };
+  if (lockFile(fd, LOCK_SHARED) !== "inUse") return { release: () => closeSync(fd) };
+  closeSync(fd);
+  throw inUse(directory, path, processIn(path));
+}
+
+/** The kernel has granted the lock. */
+function lockedBy(fd: number, directory: string): DirectoryLock {
+  try {
+    requireNoHolder(directory);
+    requireNoEarlierRelease(directory);
+    for (const name of [OWNER_FILE, PID_FILE]) rmSync(join(directory, name), { force: true });
+    const thread = ownThread();
+    const taker: Taker | null = thread === null ? null : { thread, fd };
+    ftruncateSync(fd, 0);
+    writeSync(fd, `${process.pid}\n${taker === null ? "" : `${JSON.stringify(taker)}\n`}`);
+    return { release: () => closeSync(fd) };
+  } catch (cause) {
+    closeSync(fd);
+    throw cause;
+  }
+}
+
+function holdDirectory(directory: string): DirectoryLock {
+  const path = join(directory, OWNER_FILE);
+  const found = requireNoHolder(directory);
+  requireNoEarlierRelease(directory);
+  // Another process may still hold the kernel's lock, out of this process's sight.
+  if (found.kind === "nobody" && isWrittenTo(directory) === true) throw inUse(directory, path, "another process");
+  const hold = takeHold(path, found);
+  if (hold === null) throw inUse(directory, path, "another process");
+  const pidPath = join(directory, PID_FILE);
+  writeFileSync(pidPath, PROCESS_EVERYWHERE, { mode: modeOfNewFile(directory) });
+  hold.start();
+  return {
+    hold,
+    release: () => {
+      if (hold.isHeld()) rmSync(pidPath, { force: true });
+      hold.release();
+    },
+  };
+}
+
+/** Throws if an owner by heartbeat has the directory. */
+function requireNoHolder(directory: string): Exclude<FoundOwner, { kind: "held" }> {
+  const path = join(directory, OWNER_FILE);
+  const found = findOwner(path);
+  if (found.kind === "held") throw inUse(directory, path, found.by);
+  return found;
+}
+
+/** Throws if a server without heartbeats has the directory, as far as this can be detected. */
+function requireNoEarlierRelease(directory: string): void {
+  const path = join(directory, PID_FILE);
+  const text = readText(path);
+  if (text === null || text === PROCESS_EVERYWHERE) return;
+  const pid = Number(text);
+  const isWritten = isWrittenTo(directory);
+  // In a container the server is often process 1, and so is this process: then the number proves nothing.
+  const saysNothing = pid === INIT_PID || pid === process.pid;
+  const isHeld = saysNothing ? (isWritten ?? true) : isWritten === true || isAlive(pid);
+  if (isHeld) throw inUse(directory, path, `process ${text.trim()}`, "; remove that file if no such server runs");
+}
+
+/** Whether a process of this machine has a shard of the directory open; null if this cannot be detected. */
+function isWrittenTo(directory: string): boolean | null {
+  let isKnown = true;
+  for (const name of readdirSync(directory).filter((name) => SHARD_NAME.test(name))) {
+    const path = join(directory, name, SHARD_FILE);
+    if (!existsSync(path)) continue;
+    const fd = openSync(path, "r");
+    const isOpen = isOpenForWriting(fd);
+    closeSync(fd);
+    if (isOpen === true) return true;
+    isKnown &&= isOpen !== null;
+  }
+  return isKnown ? false : null;
+}
+
+/** A thread of this process may have ended without unlocking, as terminated Workers do. True if its lock has been released. */
+function closeAbandoned(path: string): boolean {
+  const taker = recordIn<Taker>(readText(path) ?? "", 1);
+  if (taker?.thread.process !== process.pid || isRunning(taker.thread) !== false) return false;
+  if (!isOpenAs(taker.fd, path)) return false;
+  // The system may reuse the descriptor's number for the next owner, so remove it from the file.
+  truncateSync(path);
+  closeSync(taker.fd);
+  return true;
+}
+
+function isOpenAs(fd: number, path: string): boolean {
+  const [open, named] = [nullOn(["EBADF"], () => fstatSync(fd)), statSync(path)];
+  return open?.ino === named.ino && open.dev === named.dev;
+}
+
+function processIn(path: string): string {
+  return `process ${readText(path)?.split("\n")[0] || "unknown"}`;
+}
+
+function inUse(directory: string, path: string, owner: string, advice = ""): EnvelopeError {
+  const said = `${directory} is in use by ${owner} (lock file ${path}); stop it, or use another directory${advice}`;
+  return new EnvelopeError("DIRECTORY_IN_USE", said);
+}
+
+function isAlive(pid: number): boolean {
+  return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";
+}

@@ -1,0 +1,40 @@
+/**
+ * Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128 KiB for
+ * every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects speed only:
+ * without the library it is skipped. Any thread.
+ */
+import { FFIType, ptr } from "bun:ffi";
+import { cFunctions } from "../c-library.ts";
+
+const MADV_RANDOM = 1;
+const MADV_WILLNEED = 3;
+/** An advised range must begin at a page. */
+const PAGE_BYTES = 4096;
+
+type Advise = (address: number, byteCount: number, advice: number) => number;
+
+export class MemoryAdvice {
+  #advise: Advise | null | undefined;
+
+  /** Read only the pages that are accessed. */
+  scattered(view: Uint8Array): void {
+    this.#tell(view, 0, view.length, MADV_RANDOM);
+  }
+
+  /** Start to read this range. The view begins where its mapping begins. */
+  willNeed(view: Uint8Array, start: number, end: number): void {
+    const first = start - (start % PAGE_BYTES);
+    this.#tell(view, first, end - first, MADV_WILLNEED);
+  }
+
+  /** Ignores the kernel's answer. */
+  #tell(view: Uint8Array, start: number, byteCount: number, advice: number): void {
+    if (this.#advise === undefined) this.#advise = openLibrary();
+    if (this.#advise !== null && view.length > 0) this.#advise(ptr(view) + start, byteCount, advice);
+  }
+}
+
+function openLibrary(): Advise | null {
+  const symbols = cFunctions({ madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } });
+  return symbols === null ? null : (address, byteCount, advice) => symbols.madvise(address as never, byteCount, advice);
+}

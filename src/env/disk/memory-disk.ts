@@ -1,0 +1,214 @@
+/**
+ * A disk in the memory of the process, for databases that end with it. It never fails, and a sync does nothing. Each instance has
+ * its own files; releasing the lock frees their memory. One thread only.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../disk.ts";
+
+const OBSTACLE = "the files are in memory";
+
+/** The content of a file; `data` has spare room at its end. */
+class Content {
+  data = new Uint8Array(0);
+  size = 0;
+  linkCount = 0;
+
+  /** Makes room for `byteCount` bytes; new bytes read as zeros. */
+  reserve(byteCount: number): void {
+    if (byteCount <= this.data.length) return;
+    const larger = new Uint8Array(Math.max(byteCount, this.data.length * 2));
+    larger.set(this.data.subarray(0, this.size));
+    this.data = larger;
+  }
+
+  whole(): Uint8Array<ArrayBuffer> {
+    return this.data.subarray(0, this.size);
+  }
+}
+
+type Directory = Map<string, Node>;
+type Node = Content | Directory;
+
+export class MemoryDisk implements Disk {
+  readonly #root: Directory = new Map();
+
+  open(path: string, mode: OpenMode): DiskFile {
+    if (mode === "create") {
+      if (this.exists(path)) throw new EnvelopeError("IO", `cannot create ${path}: it exists`);
+      this.#name(path, new Content());
+    }
+    return new MemoryFile(path, this.#content(path));
+  }
+
+  readWhole(path: string): Uint8Array {
+    return this.#content(path).whole().slice();
+  }
+
+  /** The file's own memory. The caller must not change the file any more. */
+  map(path: string): Uint8Array<ArrayBuffer> {
+    const content = this.#content(path);
+    if (content.data.length > content.size) content.data = content.whole().slice();
+    return content.data;
+  }
+
+  willNeed(): void {}
+
+  unmap(): void {}
+
+  exists(path: string): boolean {
+    return this.#find(path) !== undefined;
+  }
+
+  list(directory: string): string[] {
+    return [...this.#directory(directory).keys()].sort();
+  }
+
+  makeDirectory(directory: string): void {
+    let parent = this.#root;
+    for (const part of parts(directory)) {
+      let next = parent.get(part);
+      if (next === undefined) {
+        next = new Map();
+        parent.set(part, next);
+      }
+      if (next instanceof Content) throw new EnvelopeError("IO", `cannot create ${directory}: ${part} is a file`);
+      parent = next;
+    }
+  }
+
+  rename(from: string, to: string): void {
+    const node = this.#node(from);
+    this.#unname(from);
+    this.#name(to, node);
+  }
+
+  link(from: string, to: string): void {
+    if (this.exists(to)) throw new EnvelopeError("IO", `cannot link ${to}: it exists`);
+    this.#name(to, this.#content(from));
+  }
+
+  linkCount(path: string): number {
+    return this.#content(path).linkCount;
+  }
+
+  remove(path: string): void {
+    this.#content(path);
+    this.#unname(path);
+  }
+
+  removeTree(directory: string): void {
+    const node = this.#find(directory);
+    if (node === undefined) return;
+    if (!(node instanceof Content)) for (const name of [...node.keys()]) this.removeTree(`${directory}/${name}`);
+    this.#unname(directory);
+  }
+
+  syncDirectory(): void {}
+
+  freeBytes(): number {
+    return Number.MAX_SAFE_INTEGER;
+  }
+
+  directWriteObstacle(): string | null {
+    return OBSTACLE;
+  }
+
+  directReadObstacle(): string | null {
+    return OBSTACLE;
+  }
+
+  lock(): DirectoryLock {
+    return { release: () => this.#root.clear() };
+  }
+
+  #find(path: string): Node | undefined {
+    let node: Node | undefined = this.#root;
+    for (const part of parts(path)) node = node instanceof Map ? node.get(part) : undefined;
+    return node;
+  }
+
+  #node(path: string): Node {
+    const node = this.#find(path);
+    if (node === undefined) throw new EnvelopeError("MISSING_FILE", `${path} is missing`);
+    return node;
+  }
+
+  #content(path: string): Content {
+    const node = this.#node(path);
+    if (node instanceof Content) return node;
+    throw new EnvelopeError("IO", `${path} is a directory`);
+  }
+
+  #directory(path: string): Directory {
+    const node = this.#node(path);
+    if (node instanceof Map) return node;
+    throw new EnvelopeError("IO", `${path} is not a directory`);
+  }
+
+  /** Replaces an existing file of this name. */
+  #name(path: string, node: Node): void {
+    if (this.exists(path)) this.#unname(path);
+    this.#directory(parentOf(path)).set(nameOf(path), node);
+    if (node instanceof Content) node.linkCount += 1;
+  }
+
+  #unname(path: string): void {
+    const node = this.#node(path);
+    this.#directory(parentOf(path)).delete(nameOf(path));
+    if (node instanceof Content) node.linkCount -= 1;
+  }
+}
+
+class MemoryFile implements DiskFile {
+  readonly path: string;
+  readonly #content: Content;
+
+  constructor(path: string, content: Content) {
+    this.path = path;
+    this.#content = content;
+  }
+
+  size(): number {
+    return this.#content.size;
+  }
+
+  read(into: Uint8Array, position: number): number {
+    const bytes = this.#content.whole().subarray(position, position + into.length);
+    into.set(bytes);
+    return bytes.length;
+  }
+
+  write(bytes: Uint8Array, position: number): void {
+    const end = position + bytes.length;
+    this.#content.reserve(end);
+    this.#content.data.set(bytes, position);
+    this.#content.size = Math.max(this.#content.size, end);
+  }
+
+  sync(): void {}
+
+  beginSync(done: (failure: EnvelopeError | null) => void): void {
+    done(null);
+  }
+
+  truncate(byteCount: number): void {
+    const content = this.#content;
+    content.reserve(byteCount);
+    content.data.fill(0, byteCount, content.size);
+    content.size = byteCount;
+  }
+
+  close(): void {}
+}
+
+function parts(path: string): string[] {
+  return path.split("/").filter((part) => part !== "" && part !== ".");
+}
+
+function parentOf(path: string): string {
+  return parts(path).slice(0, -1).join("/");
+}
+
+function nameOf(path: string): string {
+  return parts(path).at(-1) ?? "";
+}

@@ -1,0 +1,18 @@
+/**
+ * Starts to write a range of a file to the disk without waiting for it (sync_file_range(2) on Linux, nothing elsewhere). Without
+ * its flags for waiting, the call does not consume write errors, so the next sync still reports them. Any thread.
+ */
+import { FFIType } from "bun:ffi";
+import { cFunctions } from "../c-library.ts";
+
+const SYNC_FILE_RANGE_WRITE = 2;
+const FUNCTIONS = {
+  sync_file_range: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.u32], returns: FFIType.i32 },
+} as const;
+
+let symbols: ReturnType<typeof cFunctions<typeof FUNCTIONS>> | undefined;
+
+export function startWriteback(fd: number, start: number, end: number): void {
+  if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
+  symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
+}

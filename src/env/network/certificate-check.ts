@@ -1,0 +1,56 @@
+/** Checks of a certificate that need no connection: completeness, signer, validity period and usages. */
+import { X509Certificate } from "node:crypto";
+import { EnvelopeError } from "../../core/errors.ts";
+
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const PEM_BEGIN = "-----BEGIN CERTIFICATE-----";
+/** Extended key usages (RFC 5280, 4.2.1.12). */
+const SERVER_USAGE = "1.3.6.1.5.5.7.3.1";
+const CLIENT_USAGE = "1.3.6.1.5.5.7.3.2";
+
+/** The certificates in a PEM text, at least one. Throws CONFIG. */
+export function certificatesIn(text: string, path: string): readonly [X509Certificate, ...X509Certificate[]] {
+  const [first, ...others] = text.match(PEM_CERTIFICATE) ?? [];
+  if (first === undefined) throw new EnvelopeError("CONFIG", `${path} holds no certificate in PEM`);
+  try {
+    return [new X509Certificate(first), ...others.map((pem) => new X509Certificate(pem))];
+  } catch (cause) {
+    throw new EnvelopeError("CONFIG", `${path} holds a certificate that does not parse: ${(cause as Error).message}`);
+  }
+}
+
+/** Whether the text ends within a certificate: the file is still being written. */
+export function isCutOff(text: string): boolean {
+  return text.split(PEM_BEGIN).length - 1 !== (text.match(PEM_CERTIFICATE) ?? []).length;
+}
+
+/** Whether one of the authorities has signed the first certificate of the chain, or a later one that leads to it. */
+export function isSignedBy(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
+  let signed = chain[0];
+  for (let step = 0; step < chain.length && signed !== undefined; step++) {
+    const current = signed;
+    if (authorities.some((authority) => hasSigned(authority, current))) return true;
+    signed = chain.find((other) => other !== current && hasSigned(other, current));
+  }
+  return false;
+}
+
+function hasSigned(issuer: X509Certificate, certificate: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}
+
+/** Why a certificate is not valid at this time; null if it is. */
+export function untimeliness({ validFrom, validTo }: X509Certificate, nowMs: number): string | null {
+  if (nowMs > Date.parse(validTo)) return `has expired: it ended on ${validTo}`;
+  return nowMs < Date.parse(validFrom) ? `is not valid before ${validFrom}` : null;
+}
+
+/** Whether a node can use the certificate both as a server and as a client. */
+export function isForBothSides({ keyUsage }: X509Certificate): boolean {
+  return keyUsage === undefined || [SERVER_USAGE, CLIENT_USAGE].every((usage) => keyUsage.includes(usage));
+}
+
+export function hostsOf({ subjectAltName }: Pick<X509Certificate, "subjectAltName">): readonly string[] {
+  const names = (subjectAltName ?? "").split(", ").filter((name) => name.startsWith("DNS:"));
+  return names.map((name) => name.slice("DNS:".length));
+}

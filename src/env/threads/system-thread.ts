@@ -1,0 +1,66 @@
+/**
+ * Identifies a thread of the operating system, so that another process can tell later whether it still runs. Process numbers are
+ * valid only within one process namespace (a container has its own) and are reused, so the namespace and the start time belong to
+ * it. Linux only (/proc).
+ */
+import { readFileSync, readlinkSync } from "node:fs";
+import { hostname } from "node:os";
+import { errnoOf, nullOn } from "../system-error.ts";
+
+export interface SystemThread {
+  /** The machine since its last start, and its process namespace. */
+  readonly place: string;
+  readonly process: number;
+  readonly thread: number;
+  /** Start time of the thread, in clock ticks since the machine was started. */
+  readonly startedAt: number;
+}
+
+const BOOT_ID = "/proc/sys/kernel/random/boot_id";
+/** Offsets of fields in /proc/PID/stat after the process name, which ends with the last bracket. */
+const FIELD_STATE = 0;
+const FIELD_STARTED_AT = 19;
+/** States of a process that has ended and was not waited for (zombie), or is ending. */
+const ENDED_STATES = ["Z", "X", "x"];
+
+/** The calling thread; null if the system does not identify it. */
+export function ownThread(): SystemThread | null {
+  const place = ownPlace();
+  if (place === null) return null;
+  const thread = Number(readlinkSync("/proc/thread-self").split("/").at(-1));
+  const startedAt = startOf(process.pid, thread);
+  return startedAt === null ? null : { place, process: process.pid, thread, startedAt };
+}
+
+/** Null if this process cannot find out. */
+export function isRunning(thread: SystemThread): boolean | null {
+  if (thread.place !== ownPlace()) return null;
+  if (startOf(thread.process, thread.thread) === thread.startedAt) return true;
+  return probeProcess(thread.process) === "foreign" ? null : false;
+}
+
+/** Null if /proc is missing, or shows the processes of another namespace. */
+function ownPlace(): string | null {
+  return nullOn("any", () => {
+    if (Number(readlinkSync("/proc/self")) !== process.pid) return null;
+    return `${hostname()} ${readFileSync(BOOT_ID, "latin1").trim()} ${readlinkSync("/proc/self/ns/pid")}`;
+  });
+}
+
+/** `foreign`: the process exists but belongs to another user, so that /proc may hide it (its option `hidepid`). */
+export function probeProcess(pid: number): "own" | "foreign" | "gone" {
+  try {
+    process.kill(pid, 0);
+    return "own";
+  } catch (cause) {
+    return errnoOf(cause) === "ESRCH" ? "gone" : "foreign";
+  }
+}
+
+/** The start time; null if the thread does not exist any more. */
+function startOf(pid: number, thread: number): number | null {
+  const stat = nullOn(["ENOENT", "ESRCH"], () => readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1"));
+  if (stat === null) return null;
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
+}

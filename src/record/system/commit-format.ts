@@ -1,0 +1,370 @@
+/**
+ * The commands and records of a two-phase commit (cluster/commit/attempt.ts explains the protocol). A transaction is cut into
+ * numbered parts, each in one shard. Part 0 lies in the home shard. Each part has one record in its shard's system bucket, under
+ * the key of its commands:
+ *
+ *   key        "commit/", u64 stream, u32 part
+ *
+ * A coordinator numbers its attempts within a stream, and begins the next one when all parts of the last are finished. So the
+ * same few keys are written again and again. The values:
+ *
+ *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 manner (Manner),
+ *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2), u32 added bytes, blob key, (i64 mark)
+ *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
+ *              writes: the staged ones
+ *   decision   u8 2, u32 sequence, u64 stream, u32 high, u32 low, u32 count, parts: u16 shard, writes
+ *   writes     u32 count, each: u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value (none: remove)
+ *
+ *   command         value                                                        result
+ *   lockPart        lock                                                         a LockAnswer
+ *   stagePart       lock                                                         ok, or nil without the lock
+ *   decideCommit    decision with the largest stamp of its locks, then the       written, or nil without the lock
+ *                   result for the command's session, if it has one
+ *   finishPart      u8 3, u32 sequence, u8 committed, u32 high, u32 low, writes  ok
+ *   resolveCommit   u8 4, u32 sequence                                           written: committed; 0: aborted now; nil: no record
+ *   forgetCommit    u8 4, u32 sequence                                           ok
+ *
+ * With MODIFIER_AT_LOCKS, the stamp in `decideCommit` is that of the transaction, and change feeds judge expiry by it.
+ * Without it, as builds before the feature `commitAtLocks` wrote, the transaction gets the stamp of that command.
+ *
+ * Numbers are persisted: never reuse one. Decoders return views, and throw PROTOCOL. Any thread.
+ */
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { CommandType } from "../command-format.ts";
+import { isInPlace } from "../command-place.ts";
+import { integerResult, type Result } from "../result.ts";
+import { decodeResult, encodeResult } from "../result-format.ts";
+
+const PREFIX = utf8("commit/");
+const KEY_BYTES = PREFIX.length + 12;
+/** In the system bucket: a u32 that counts the aborts of transactions without a record. */
+export const EPOCH_KEY = utf8("commit-epoch");
+
+/** A modifier of `decideCommit` and `finishPart`. */
+export const MODIFIER_AT_LOCKS = 1;
+
+const KIND = { lock: 1, decision: 2, finish: 3, reference: 4 } as const;
+const EXCLUSIVE = 1;
+const MARKED = 2;
+const WANTED_SHIFT = 2;
+/** The least length of a key, range, write or part. */
+const ITEM_BYTES_MIN = 6;
+const KEEP_BYTES_MAX = 64 * 1024;
+
+/** What the answer to a lock tells of a key: bits. */
+export const Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 } as const;
+
+/** What a lock does when it meets another. */
+export const Manner = {
+  /** It is refused. */
+  impatient: 1,
+  /** It waits. It is the transaction's only part in this shard. */
+  patient: 2,
+  /** It waits. More parts will follow in this shard. */
+  first: 3,
+  following: 4,
+  /** It waits, and is the transaction's only part. */
+  sole: 5,
+} as const;
+
+export interface LockedKey {
+  readonly bucket: number;
+  readonly key: Uint8Array;
+  readonly isExclusive: boolean;
+  readonly wanted: number;
+  /** What the transaction may add to the bucket, for its quota. */
+  readonly addedBytes: number;
+  /** Of the condition `untouched`. */
+  readonly mark: bigint | null;
+}
+
+/** Always shared. */
+export interface LockedRange {
+  readonly bucket: number;
+  readonly low: Uint8Array;
+  readonly high: Uint8Array | null;
+  readonly count: number;
+}
+
+export interface PartWrite {
+  readonly position: number;
+  readonly value: Uint8Array | null;
+  readonly expiryMs: number;
+  /** The CommandType that names the write in keyspace notifications. */
+  readonly cause: number;
+}
+
+export interface AttemptId {
+  readonly stream: number;
+  readonly sequence: number;
+}
+
+export interface Lock extends AttemptId {
+  readonly part: number;
+  readonly home: number;
+  /** After this time a leader takes the coordinator for lost. */
+  readonly leaseMs: number;
+  readonly manner: number;
+  readonly keys: readonly LockedKey[];
+  readonly ranges: readonly LockedRange[];
+  readonly staged: readonly PartWrite[];
+}
+
+export interface Decision extends AttemptId {
+  readonly stamp: Stamp;
+  /** With the writes that are not staged. */
+  readonly parts: readonly { readonly shard: number; readonly writes: readonly PartWrite[] }[];
+}
+
+export interface Finish {
+  readonly sequence: number;
+  /** Null: abort. */
+  readonly stamp: Stamp | null;
+  readonly writes: readonly PartWrite[];
+}
+
+/** What a shard answers to a lock. */
+export interface LockAnswer {
+  readonly stamp: Stamp;
+  /** Of the home shard; otherwise 0. */
+  readonly epoch: number;
+  /** For each key stamped, version, nil or an error; then for each range the number of its keys. */
+  readonly found: readonly Result[];
+}
+
+const WRITER = new ByteWriter();
+const READER = new ByteReader("PROTOCOL", "a step of a commit");
+
+export function isCommitStep(type: CommandType): boolean {
+  return type >= CommandType.lockPart && type <= CommandType.forgetCommit;
+}
+
+/** Whether a command only ends a transaction that has been admitted. */
+export function endsCommit(type: CommandType): boolean {
+  return type >= CommandType.decideCommit && type <= CommandType.forgetCommit;
+}
+
+/** Whether a command ends a transaction that has judged expiry by the stamp of its versions. */
+export function isAtLocks({ type, modifiers }: { readonly type: CommandType; readonly modifiers: number }): boolean {
+  return endsCommit(type) && (modifiers & MODIFIER_AT_LOCKS) !== 0;
+}
+
+export function commitKey(stream: number, part: number): Uint8Array {
+  WRITER.raw(PREFIX);
+  WRITER.u64(stream);
+  WRITER.u32(part);
+  return taken();
+}
+
+export function isCommitKey(key: Uint8Array): boolean {
+  if (key.length !== KEY_BYTES) return false;
+  for (let i = 0; i < PREFIX.length; i++) if (key[i] !== PREFIX[i]) return false;
+  return true;
+}
+
+/** Of any value. */
+export function sequenceOf(value: Uint8Array): number {
+  return (value[1]! | (value[2]! << 8) | (value[3]! << 16) | (value[4]! << 24)) >>> 0;
+}
+
+/** A record is a lock or a decision. */
+export function isLock(record: Uint8Array): boolean {
+  return record[0] === KIND.lock;
+}
+
+/** Throws PROTOCOL if the command is an invalid step. */
+export function checkCommitStep(type: CommandType, key: Uint8Array, value: Uint8Array): void {
+  if (!isCommitStep(type)) return;
+  if (!isCommitKey(key)) throw READER.invalid("an invalid key");
+  if (type === CommandType.lockPart || type === CommandType.stagePart) decodeLock(value);
+  else if (type === CommandType.decideCommit) decodeDecision(value);
+  else if (type === CommandType.finishPart) decodeFinish(value);
+  else open(value, KIND.reference);
+}
+
+export function encodeLock({ sequence, stream, part, home, leaseMs, manner, keys, ranges, staged }: Lock): Uint8Array {
+  begin(KIND.lock, sequence);
+  WRITER.u64(stream);
+  WRITER.u32(part);
+  WRITER.u16(home);
+  WRITER.u32(leaseMs);
+  WRITER.u8(manner);
+  writeList(keys, writeKey);
+  writeList(ranges, writeRange);
+  writeList(staged, writeWrite);
+  return taken();
+}
+
+export function decodeLock(value: Uint8Array): Lock {
+  return {
+    sequence: open(value, KIND.lock),
+    stream: READER.u64(),
+    part: READER.u32(),
+    home: READER.u16(),
+    leaseMs: READER.u32(),
+    manner: READER.u8(),
+    keys: readList(readKey),
+    ranges: readList(readRange),
+    staged: readList(readWrite),
+  };
+}
+
+/** The same lock, whose keys are decoded at each use. It keeps only the bytes, which must not change. */
+export function compactLock(lock: Lock, value: Uint8Array): Lock {
+  const { sequence, stream, part, home, leaseMs, manner, ranges } = lock;
+  return {
+    sequence,
+    stream,
+    part,
+    home,
+    leaseMs,
+    manner,
+    ranges,
+    staged: [],
+    get keys() {
+      return decodeLock(value).keys;
+    },
+  };
+}
+
+export function encodeDecision({ sequence, stream, stamp, parts }: Decision, outcome: Result | null): Uint8Array {
+  begin(KIND.decision, sequence);
+  WRITER.u64(stream);
+  WRITER.u32(stamp.high);
+  WRITER.u32(stamp.low);
+  writeList(parts, ({ shard, writes }) => {
+    WRITER.u16(shard);
+    writeList(writes, writeWrite);
+  });
+  if (outcome !== null) encodeResult(outcome, WRITER);
+  return taken();
+}
+
+export function decodeDecision(value: Uint8Array): Decision & { readonly outcome: Result | null } {
+  return {
+    sequence: open(value, KIND.decision),
+    stream: READER.u64(),
+    stamp: { high: READER.u32(), low: READER.u32() },
+    parts: readList(() => ({ shard: READER.u16(), writes: readList(readWrite) })),
+    outcome: READER.remaining === 0 ? null : decodeResult(READER),
+  };
+}
+
+export function encodeFinish({ sequence, stamp, writes }: Finish): Uint8Array {
+  begin(KIND.finish, sequence);
+  WRITER.u8(stamp === null ? 0 : 1);
+  WRITER.u32(stamp?.high ?? 0);
+  WRITER.u32(stamp?.low ?? 0);
+  writeList(writes, writeWrite);
+  return taken();
+}
+
+export function decodeFinish(value: Uint8Array): Finish {
+  const sequence = open(value, KIND.finish);
+  const isCommitted = READER.flag();
+  const stamp = { high: READER.u32(), low: READER.u32() };
+  return { sequence, stamp: isCommitted ? stamp : null, writes: readList(readWrite) };
+}
+
+/** The value of `resolveCommit` and `forgetCommit`. */
+export function encodeReference(sequence: number): Uint8Array {
+  begin(KIND.reference, sequence);
+  return taken();
+}
+
+/** As `results`: an empty `stamped`, which no outcome of a transaction has, the epoch, and what was found. */
+export function lockAnswerResult({ stamp, epoch, found }: LockAnswer): Result {
+  const head: Result = {
+    kind: "stamped",
+    stampHigh: stamp.high,
+    stampLow: stamp.low,
+    valueBytes: 0,
+    expiryMs: 0,
+    value: EMPTY_BYTES,
+  };
+  return { kind: "results", results: [head, integerResult(epoch), ...found] };
+}
+
+/** Null if the result is something else. */
+export function lockAnswerIn(result: Result): LockAnswer | null {
+  if (result.kind !== "results") return null;
+  const [head, epoch] = result.results;
+  if (head?.kind !== "stamped" || epoch?.kind !== "integer") return null;
+  return {
+    stamp: { high: head.stampHigh, low: head.stampLow },
+    epoch: Number(epoch.value),
+    found: result.results.slice(2),
+  };
+}
+
+function begin(kind: number, sequence: number): void {
+  WRITER.u8(kind);
+  WRITER.u32(sequence);
+}
+
+function taken(): Uint8Array {
+  const bytes = slabCopy(WRITER.written());
+  WRITER.reset(KEEP_BYTES_MAX);
+  return bytes;
+}
+
+/** Returns the sequence. */
+function open(value: Uint8Array, kind: number): number {
+  if (READER.over(value).u8() !== kind) throw READER.invalid("a value of another kind");
+  return READER.u32();
+}
+
+function writeList<Item>(items: readonly Item[], write: (item: Item) => void): void {
+  WRITER.u32(items.length);
+  for (const item of items) write(item);
+}
+
+function readList<Item>(read: () => Item): Item[] {
+  const items: Item[] = [];
+  for (let left = READER.count(ITEM_BYTES_MIN); left > 0; left--) items.push(read());
+  return items;
+}
+
+function writeKey({ bucket, key, isExclusive, wanted, addedBytes, mark }: LockedKey): void {
+  WRITER.u32(bucket);
+  WRITER.u8((isExclusive ? EXCLUSIVE : 0) | (mark === null ? 0 : MARKED) | (wanted << WANTED_SHIFT));
+  WRITER.u32(addedBytes);
+  WRITER.blob(key);
+  if (mark !== null) WRITER.i64(mark);
+}
+
+function readKey(): LockedKey {
+  const bucket = READER.u32();
+  if (!isInPlace(CommandType.put, bucket)) throw READER.invalid("a key of a hidden bucket");
+  const flags = READER.u8();
+  const addedBytes = READER.u32();
+  const key = READER.blob();
+  const mark = (flags & MARKED) === 0 ? null : READER.i64();
+  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted: flags >>> WANTED_SHIFT, addedBytes, mark };
+}
+
+function writeRange({ bucket, low, high, count }: LockedRange): void {
+  WRITER.u32(bucket);
+  WRITER.blob(low);
+  WRITER.optionalBlob(high);
+  WRITER.u32(count);
+}
+
+function readRange(): LockedRange {
+  return { bucket: READER.u32(), low: READER.blob(), high: READER.optionalBlob(), count: READER.u32() };
+}
+
+function writeWrite({ position, cause, value, expiryMs }: PartWrite): void {
+  WRITER.u32(position);
+  WRITER.u8(cause);
+  WRITER.u64(expiryMs);
+  WRITER.optionalBlob(value);
+}
+
+function readWrite(): PartWrite {
+  return { position: READER.u32(), cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
+}

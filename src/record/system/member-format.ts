@@ -1,0 +1,218 @@
+/**
+ * The members of the cluster. The catalog (shard 0) stores a record of each member under `member/<name>` and counts the changes.
+ * Nodes send each other the whole list, and each keeps the newest.
+ *
+ *   record   MessagePack map: id, name, incarnation, peerAddress, rack, state (1 member, 2 leaving), forced
+ *   list     MessagePack map: version, nextId, members: records by ascending id, replicationFactor: absent if it was never set
+ *   census   12 or 16 bytes, under `members` in the catalog: u32 version, u32 nextId, u32 members that are not leaving,
+ *            u32 replicationFactor: absent if it was never set
+ *
+ * An id is never given to another node, not even after its member has left: votes and stamps contain it for ever. Two lists
+ * differ only by committed changes, so the one with the higher version is the newer.
+ */
+import { encode } from "@msgpack/msgpack";
+import { isAddress } from "../../core/address.ts";
+import { viewOf } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { decodePack } from "../decode-pack.ts";
+
+export interface MemberRecord {
+  /** Its number in votes and stamps, 1–65535. */
+  readonly id: NodeId;
+  readonly name: string;
+  /** Identifies the data directory of the member; empty until it has connected once. */
+  readonly incarnation: string;
+  /** Address for other members; empty if unknown. */
+  readonly peerAddress: string;
+  /** Members with the same rack may fail together. Empty: no rack. */
+  readonly rack: string;
+  /** A leaving member moves its replicas to others, and is removed when it has none. */
+  readonly state: "member" | "leaving";
+  /** The member leaves at any cost, even if a shard loses its quorum. */
+  readonly forced?: boolean;
+}
+
+export interface MemberList {
+  /** Number of changes to the catalog; 0 for the initial members, before the catalog has them. */
+  readonly version: number;
+  /** The first unused id. */
+  readonly nextId: number;
+  readonly members: readonly MemberRecord[];
+  /** Replicas of each shard. Absent: not set for the cluster, and each node uses its own setting. */
+  readonly replicationFactor?: number;
+}
+
+/** Counters in the catalog. */
+export interface Census {
+  readonly version: number;
+  readonly nextId: number;
+  /** Number of members that are not leaving. */
+  readonly stayingCount: number;
+  /** As in MemberList. */
+  readonly replicationFactor?: number;
+}
+
+/** The request of a member to join. A known member uses it to change its address or rack. */
+export interface Admission {
+  /** Empty: reserves the name for the first node that connects under it. */
+  readonly incarnation: string;
+  readonly peerAddress: string;
+  readonly rack: string;
+}
+
+export interface Retirement {
+  /** Guards against a name that has been given to another member since. */
+  readonly id: number;
+  /** As in MemberRecord. */
+  readonly forced: boolean;
+}
+
+export const MEMBER_PREFIX = "member/";
+export const CENSUS_KEY = "members";
+export const NODE_ID_MAX = 0xffff;
+const MEMBERS_MAX = 1000;
+const CENSUS_BYTES = 12;
+/** Length with the replication factor. */
+const LONG_CENSUS_BYTES = 16;
+const REPLICATION_FACTOR_MAX = 9;
+const INCARNATION_LENGTH_MAX = 64;
+const ADDRESS_LENGTH_MAX = 260;
+const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+const STATE_NUMBER = { member: 1, leaving: 2 } as const;
+const STATES = ["", "member", "leaving"] as const;
+
+export function encodeMemberRecord(record: MemberRecord): Uint8Array {
+  return encode(mapOf(record));
+}
+
+/** Throws PROTOCOL. */
+export function decodeMemberRecord(bytes: Uint8Array): MemberRecord {
+  return memberRecordOf(decodeMap(bytes)) ?? refuse("a member without its fields");
+}
+
+export function encodeMemberList(list: MemberList): Uint8Array {
+  return encode(memberListMap(list));
+}
+
+/** Throws PROTOCOL. */
+export function decodeMemberList(bytes: Uint8Array): MemberList {
+  return memberListOf(decodeMap(bytes)) ?? refuse("a list of members that is none");
+}
+
+/** Uses the short form if it can, because older releases read no other. */
+export function encodeCensus({ version, nextId, stayingCount, replicationFactor = 0 }: Census): Uint8Array {
+  const bytes = new Uint8Array(replicationFactor === 0 ? CENSUS_BYTES : LONG_CENSUS_BYTES);
+  const view = viewOf(bytes);
+  view.setUint32(0, version, true);
+  view.setUint32(4, nextId, true);
+  view.setUint32(8, stayingCount, true);
+  if (replicationFactor > 0) view.setUint32(12, replicationFactor, true);
+  return bytes;
+}
+
+/** Throws PROTOCOL. */
+export function decodeCensus(bytes: Uint8Array): Census {
+  if (bytes.length !== CENSUS_BYTES && bytes.length !== LONG_CENSUS_BYTES) refuse("a census of members that is none");
+  const view = viewOf(bytes);
+  const counts = {
+    version: view.getUint32(0, true),
+    nextId: view.getUint32(4, true),
+    stayingCount: view.getUint32(8, true),
+  };
+  return bytes.length === CENSUS_BYTES ? counts : { ...counts, replicationFactor: view.getUint32(12, true) };
+}
+
+export function encodeAdmission({ incarnation, peerAddress, rack }: Admission): Uint8Array {
+  return encode({ incarnation, peerAddress, rack });
+}
+
+/** Throws PROTOCOL. */
+export function decodeAdmission(bytes: Uint8Array): Admission {
+  const { incarnation, peerAddress, rack } = (decodeMap(bytes) ?? {}) as Record<string, unknown>;
+  if (!isIncarnation(incarnation)) return refuse("no incarnation of a data directory");
+  if (!isPeerAddress(peerAddress)) return refuse("the address of a member is host:port");
+  if (!isRack(rack)) return refuse("a rack is named like a node");
+  return { incarnation, peerAddress, rack };
+}
+
+export function encodeRetirement({ id, forced }: Retirement): Uint8Array {
+  return encode({ id, forced });
+}
+
+/** Throws PROTOCOL. */
+export function decodeRetirement(bytes: Uint8Array): Retirement {
+  const { id, forced } = (decodeMap(bytes) ?? {}) as Record<string, unknown>;
+  return isCount(id) && typeof forced === "boolean" ? { id, forced } : refuse("a retirement without its fields");
+}
+
+/** The list as a value inside another map. */
+export function memberListMap({ version, nextId, members, replicationFactor }: MemberList): unknown {
+  const list = { version, nextId, members: [...members].sort((a, b) => a.id - b.id).map(mapOf) };
+  return replicationFactor === undefined ? list : { ...list, replicationFactor };
+}
+
+/** Null if the value is no list. */
+export function memberListOf(value: unknown): MemberList | null {
+  const { version, nextId, members: items, replicationFactor } = (value ?? {}) as Record<string, unknown>;
+  if (!isCount(version) || !isCount(nextId) || !Array.isArray(items) || items.length > MEMBERS_MAX) return null;
+  const members: MemberRecord[] = [];
+  const names = new Set<string>();
+  let lastId = 0;
+  for (const item of items as unknown[]) {
+    const record = memberRecordOf(item);
+    if (record === null || record.id <= lastId || record.id >= nextId || names.has(record.name)) return null;
+    lastId = record.id;
+    names.add(record.name);
+    members.push(record);
+  }
+  const list = { version, nextId, members };
+  if (replicationFactor === undefined) return list;
+  return isReplicationFactor(replicationFactor) ? { ...list, replicationFactor } : null;
+}
+
+export function isReplicationFactor(value: unknown): value is number {
+  return isCount(value) && value >= 1 && value <= REPLICATION_FACTOR_MAX;
+}
+
+export function isMemberName(name: unknown): name is string {
+  return typeof name === "string" && NAME.test(name);
+}
+
+function isIncarnation(value: unknown): value is string {
+  return typeof value === "string" && value.length <= INCARNATION_LENGTH_MAX;
+}
+
+function isPeerAddress(value: unknown): value is string {
+  return typeof value === "string" && value.length <= ADDRESS_LENGTH_MAX && isAddress(value);
+}
+
+function isRack(value: unknown): value is string {
+  return value === "" || isMemberName(value);
+}
+
+function mapOf({ id, name, incarnation, peerAddress, rack, state, forced }: MemberRecord) {
+  return { id, name, incarnation, peerAddress, rack, state: STATE_NUMBER[state], forced: forced === true };
+}
+
+function memberRecordOf(value: unknown): MemberRecord | null {
+  const { id, name, incarnation, peerAddress, rack, state, forced } = (value ?? {}) as Record<string, unknown>;
+  const stateName = typeof state === "number" ? STATES[state] : undefined;
+  if (!isCount(id) || id === 0 || id > NODE_ID_MAX || !isMemberName(name) || !isIncarnation(incarnation)) return null;
+  if (peerAddress !== "" && !isPeerAddress(peerAddress)) return null;
+  if (!isRack(rack) || stateName === undefined || stateName === "" || typeof forced !== "boolean") return null;
+  const record = { id: id as NodeId, name, incarnation, peerAddress, rack, state: stateName };
+  return forced ? { ...record, forced } : record;
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+}
+
+function decodeMap(bytes: Uint8Array): unknown {
+  return decodePack(bytes, "a message about members");
+}
+
+function refuse(what: string): never {
+  throw new EnvelopeError("PROTOCOL", what);
+}

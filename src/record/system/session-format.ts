@@ -1,0 +1,88 @@
+/**
+ * The state of client sessions in a shard. With it a command that arrives twice is executed once (Ongaro's thesis §6.3). It is
+ * stored as ordinary versions in a bucket without a name.
+ *
+ *   key                                   value
+ *   u8 1, u64 session                     the session is open until the version expires; u32: its lifetime after each use,
+ *                                         in milliseconds
+ *   u8 2, u64 session, u8 place           u32 sequence, then the result (result-format.ts) of the command with that sequence;
+ *                                         place = sequence modulo SESSION_WINDOW
+ *
+ * Numbers in keys are big-endian, so that a session's results are adjacent; in values little-endian. A result expires after twice
+ * the lifetime of its session, so every result that an open session may ask for again still exists.
+ */
+import { viewOf } from "../../core/bytes/bytes.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { SESSION_WINDOW } from "../../core/session-window.ts";
+import { decodeResult, encodeResult } from "../result-format.ts";
+import { errorResult, type Result } from "../result.ts";
+
+const OPEN_SESSIONS = 1;
+const RESULTS = 2;
+const SESSION_KEY_BYTES = 9;
+const RESULT_KEY_BYTES = 10;
+const TTL_BYTES = 4;
+const SEQUENCE_BYTES = 4;
+
+/** The common prefix of the keys of open sessions. */
+export const OPEN_SESSIONS_PREFIX = Uint8Array.of(OPEN_SESSIONS);
+
+export function sessionKey(session: number): Uint8Array {
+  const key = new Uint8Array(SESSION_KEY_BYTES);
+  key[0] = OPEN_SESSIONS;
+  viewOf(key).setBigUint64(1, BigInt(session), false);
+  return key;
+}
+
+export function resultKey(session: number, sequence: number): Uint8Array {
+  const key = new Uint8Array(RESULT_KEY_BYTES);
+  key[0] = RESULTS;
+  viewOf(key).setBigUint64(1, BigInt(session), false);
+  key[SESSION_KEY_BYTES] = sequence % SESSION_WINDOW;
+  return key;
+}
+
+/** The lifetime of a session after each use: the value of the command that opens it, and of the open session's key. */
+export function encodeSessionTtl(ttlMs: number): Uint8Array {
+  const value = new Uint8Array(TTL_BYTES);
+  viewOf(value).setUint32(0, ttlMs, true);
+  return value;
+}
+
+/** 0 if the value is invalid. */
+export function decodeSessionTtl(value: Uint8Array): number {
+  return value.length === TTL_BYTES ? viewOf(value).getUint32(0, true) : 0;
+}
+
+export interface KeptResult {
+  readonly sequence: number;
+  readonly result: Result;
+}
+
+export function encodeKeptResult({ sequence, result }: KeptResult): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u32(sequence);
+  encodeResult(result, writer);
+  return writer.bytes.slice(0, writer.length);
+}
+
+/** For values that this file has encoded: blocks and segments have been verified before. */
+export function decodeKeptResult(value: Uint8Array): KeptResult {
+  const reader = new ByteReader("CORRUPTION", "a kept result");
+  reader.over(value);
+  return { sequence: reader.u32(), result: decodeResult(reader) };
+}
+
+/** Key and value bytes that one command of a session adds besides its result: the key of the result, and the renewed session. */
+export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + TTL_BYTES;
+
+/** A longer result is not kept. A retry then learns only that the command was executed. */
+export const RESULT_BYTES_MAX = 4096;
+export const NOT_KEPT_TEXT = "the command was carried out; its result was too large to be kept";
+
+/** The result, or the error that a session keeps in its place. */
+export function keptForm(result: Result): Result {
+  const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX;
+  return isLong ? errorResult("UNKNOWN_OUTCOME", NOT_KEPT_TEXT) : result;
+}

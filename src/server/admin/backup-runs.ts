@@ -1,0 +1,43 @@
+/** Validates the reports of backups, and lists them. Main thread only. */
+import { z } from "zod";
+import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
+import { RUN_ID } from "../../record/system/backup-runs-format.ts";
+
+/** A running process reports every few seconds. */
+const LOST_AFTER_MS = 60_000;
+const COUNT = z.int().min(0);
+const TIME = COUNT.max(2 ** 48);
+
+export const BACKUP_RUN: z.ZodType<BackupRun> = z.object({
+  id: z.string().regex(RUN_ID),
+  kind: z.enum(["backup", "archive", "restore"]),
+  state: z.enum(["running", "done", "failed", "lost"]),
+  location: z.string().max(RUN_TEXT_MAX),
+  startedMs: TIME,
+  updatedMs: TIME,
+  momentMs: TIME,
+  keys: COUNT,
+  bytes: COUNT,
+  storedBytes: COUNT,
+  fraction: z.number().min(0).max(1).nullable(),
+  nextMs: TIME.nullable(),
+  error: z.string().max(RUN_TEXT_MAX).nullable(),
+});
+
+/** Null if the text is no report. */
+export function parseRun(json: string): BackupRun | null {
+  try {
+    return BACKUP_RUN.safeParse(JSON.parse(json)).data ?? null;
+  } catch (cause) {
+    if (cause instanceof SyntaxError) return null;
+    throw cause;
+  }
+}
+
+/** Newest first. */
+export function listRuns(reports: readonly string[], nowMs: number): BackupRun[] {
+  const runs = reports.flatMap((json) => parseRun(json) ?? []).sort((a, b) => b.startedMs - a.startedMs);
+  return runs.map((run) =>
+    run.state === "running" && nowMs - run.updatedMs > LOST_AFTER_MS ? { ...run, state: "lost" } : run,
+  );
+}

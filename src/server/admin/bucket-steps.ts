@@ -1,0 +1,66 @@
+/** Operations on buckets and members with several steps. Each ends in one call of `done`, with null or an error reply. */
+import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { ErrorCode } from "../../core/errors.ts";
+import type { PageResult, Result } from "../../record/result.ts";
+import type { ConnectedClient } from "../command/command-client.ts";
+import { errorReply } from "../command/error-reply.ts";
+import { KeyWalk } from "../scan/key-walk.ts";
+import type { Done } from "../command/replies.ts";
+
+/** Redis's databases are the buckets 0 to 15. */
+export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_, number) => String(number));
+
+/** The bucket that SELECT of this number chooses, as far as this node knows. */
+export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {
+  return coordinator.bucket(coordinator.bucket(number).selects ?? number);
+}
+
+/** A waiter that only needs the error of one result. `accepted`: an error code that counts as success. */
+export function whenDone(done: Done, accepted: ErrorCode | null = null): Waiter {
+  return {
+    resolve(_tag: number, result: Result): void {
+      const isProblem = result.kind === "error" && result.code !== accepted;
+      done(isProblem ? errorReply(result.code, result.message) : null);
+    },
+  };
+}
+
+type Counted = (error: string | null, keyCount: number, byteCount: number) => void;
+
+export function countBucket(client: ConnectedClient, bucket: BucketRef, done: Counted): void {
+  let keyCount = 0;
+  let byteCount = 0;
+  const onPage = (page: PageResult): boolean => {
+    keyCount += page.matchCount;
+    byteCount += page.byteCount;
+    return true;
+  };
+  const onEnd: Done = (error) => done(error, keyCount, byteCount);
+  new KeyWalk(client.coordinator, bucket, null, "count", { onPage, onEnd }, client.share).start();
+}
+
+/** Empties these buckets one after another. Those without keys are skipped, because a fence in every shard is expensive. */
+export function emptyBuckets(coordinator: Coordinator, names: readonly string[], done: Done): void {
+  const rest = [...names];
+  const next = (error: string | null): void => {
+    const name = rest.shift();
+    if (error !== null || name === undefined) done(error);
+    else emptyIfFilled(coordinator, name, next);
+  };
+  next(null);
+}
+
+function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void {
+  let isFilled = false;
+  const visitor = {
+    onPage(page: { readonly matchCount: number }): boolean {
+      isFilled = page.matchCount > 0;
+      return !isFilled;
+    },
+    onEnd(error: string | null): void {
+      if (error !== null || !isFilled) done(error);
+      else coordinator.renewBucket(name, whenDone(done), 0);
+    },
+  };
+  new KeyWalk(coordinator, coordinator.bucket(name), null, "count", visitor, null).start();
+}

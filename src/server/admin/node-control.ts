@@ -1,0 +1,46 @@
+/** Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only. */
+import type { EnvelopeError } from "../../core/errors.ts";
+import type { ClusterReport, Reports, SettingScope } from "../../core/reports/node-figures.ts";
+import type { SettingChanges } from "../../record/system/cluster-settings-format.ts";
+
+export interface NodeControl {
+  /** Begins to stop the node, as a signal does. False if that is not possible here. */
+  shutdown(): boolean;
+  readonly settings: SettingsControl;
+  readonly reports: NodeReports | null;
+  /** Whether a bucket of this name is known to exist. */
+  hasBucket(name: string): boolean;
+  /** Identifies the data: a new cluster has another id, even with the same name. Empty if it is not known yet. */
+  databaseId(): string;
+}
+
+export interface SettingsControl {
+  /** Every setting in force as text, by name. */
+  texts(): ReadonlyMap<string, string>;
+  /** Null if the setting cannot change while the node runs. */
+  scopeOf(name: string): SettingScope | null;
+  /** Why the setting cannot get this text, or (null) be reset; null if it can. */
+  problemOf(name: string, text: string | null): string | null;
+  /** Checks all changes, stores them and applies them. `done` is called once, during the call or later. */
+  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void;
+}
+
+export interface NodeReports {
+  own<Name extends keyof Reports>(name: Name): Reports[Name];
+  /** Asks all members, and calls `done` within a second. */
+  ofCluster<Name extends keyof Reports>(name: Name, done: (report: ClusterReport<Reports[Name]>) => void): void;
+}
+
+/** For a port without a node around it. */
+export const NO_CONTROL: NodeControl = {
+  shutdown: () => false,
+  settings: {
+    texts: () => new Map(),
+    scopeOf: () => null,
+    problemOf: () => "cannot be changed here",
+    change: (_, done) => done(null),
+  },
+  reports: null,
+  hasBucket: () => false,
+  databaseId: () => "",
+};

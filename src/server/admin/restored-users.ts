@@ -1,0 +1,72 @@
+/**
+ * Enters the users and roles of a backup, with their password hashes. It is one request, because the first user ends the rights of
+ * a connection without a login. After every step some user can manage users, so an interrupted restore can be repeated. Main
+ * thread only.
+ */
+import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { decodeRows } from "../../core/reports/backup-row-format.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { AccessRecord } from "../../record/system/access-format.ts";
+import { errorOf } from "../command/error-reply.ts";
+import type { Access } from "../access/access.ts";
+import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
+import { hasUserManager, NOBODY_IN_CHARGE } from "../access/user-options.ts";
+
+type Done = (error: string | null, written: readonly string[]) => void;
+type Step = readonly [kind: "users" | "roles", name: string, record: AccessRecord];
+
+/** `done` gets an error reply, or the keys of the entries that were written. Existing ones stay unless `replaces`. */
+export function restoreUsers(access: Access, rows: Uint8Array, replaces: boolean, done: Done): void {
+  const saved = decodeSaved(rows);
+  if (saved === null) return done("ERR these are no users and roles of a backup", []);
+  access.admin.refresh((result) => {
+    const steps = plan(access, saved, replaces);
+    if (result.kind === "error" || steps === null) done(errorOf(result) ?? NOBODY_IN_CHARGE, []);
+    else commit(access, steps, done);
+  });
+}
+
+function commit(access: Access, steps: Step[], done: Done): void {
+  const written = [...new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`))];
+  const next = (error: string | null): void => {
+    const step = steps.shift();
+    if (error !== null || step === undefined) return done(error, written);
+    const [kind, name, record] = step;
+    access.admin.change(kind, name, access.content[kind].get(name)?.revision ?? 0, record, (result) =>
+      next(errorOf(result)),
+    );
+  };
+  next(null);
+}
+
+function decodeSaved(rows: Uint8Array): AccessContent | null {
+  const saved = new AccessContent();
+  try {
+    for (const { key, value } of decodeRows(rows, "the request")) saved.set(text(key), value);
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return null;
+    throw cause;
+  }
+  return [...BUILT_IN_ROLES.keys(), LEAVES_DEFAULT_OPEN].some((name) => saved.roles.has(name)) ? null : saved;
+}
+
+/** Null if no user could manage users afterwards. */
+function plan(access: Access, saved: AccessContent, replaces: boolean): Step[] | null {
+  const { content } = access;
+  const users = [...saved.users].filter(([name]) => replaces || !content.users.has(name));
+  const roles = [...saved.roles].filter(([name]) => replaces || !content.roles.has(name));
+  const allUsers = new Map([...content.users, ...users]);
+  const allRoles = new Map([...content.roles, ...roles]);
+  if (!access.isOpenWith(allUsers) && !hasUserManager(allUsers, allRoles)) return null;
+  const userSteps = users.map((user): Step => ["users", ...user]);
+  const roleSteps = roles.map((role): Step => ["roles", ...role]);
+  const manager = users.find((user) => hasUserManager(new Map([user]), allRoles));
+  // The catalog takes no role before its first user.
+  if (manager === undefined)
+    return content.users.size === 0 ? [...userSteps, ...roleSteps] : [...roleSteps, ...userSteps];
+  // Until the roles exist, the manager has its right from the built-in one.
+  const [name, user] = manager;
+  const interim = { ...user, roles: [...new Set([...user.roles, "cluster"])] };
+  return [["users", name, interim], ...roleSteps, ...userSteps];
+}

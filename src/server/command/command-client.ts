@@ -1,0 +1,231 @@
+/**
+ * What a command needs of the client that sent it. Handlers know these interfaces and no connection, so that every protocol can
+ * run the same commands, and a shard's worker can run those on keys.
+ *
+ *   CommandClient      reads and writes keys, and replies
+ *   ConnectedClient    also has a connection with a login and choices of its own, and the node behind it
+ *
+ * Main thread only, except for implementations of CommandClient elsewhere.
+ */
+import type { Bulk } from "../../cluster/commit/job.ts";
+import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Feature } from "../../cluster/api/features.ts";
+import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
+import type { Write } from "../../cluster/api/write.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { ByteRange, CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Condition, Transaction } from "../../record/transaction-format.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { RespWriter } from "../../wire/resp-writer.ts";
+import type { Access } from "../access/access.ts";
+import type { ConnectionLogin } from "../access/connection-login.ts";
+import type { Channels, Subscriptions } from "../messages/channels.ts";
+import type { Receiver } from "../messages/push.ts";
+import type { Tracker } from "../messages/tracker.ts";
+import type { Tracking } from "../messages/tracking.ts";
+import type { Operations } from "../monitor/operations.ts";
+import type { CommandList } from "./command-info.ts";
+import type { WatchList } from "./watch-list.ts";
+import type { ConnectionShare } from "../port/connection-share.ts";
+import type { NodeControl } from "../admin/node-control.ts";
+import type { ReplyShape } from "./reply-shape.ts";
+import type { ScanCursors } from "../scan/scan-cursors.ts";
+import type { Invocation, Scripting } from "../scripts/scripting.ts";
+import type { ReadChoice, Session } from "../port/session.ts";
+import type { ClientPortSettings } from "../port/settings.ts";
+import type { Traffic } from "../port/traffic.ts";
+
+/** Writes the reply that is made of a value; null: the key does not exist. The value is valid during the call. */
+export type WriteReply = (reply: RespWriter, value: Uint8Array | null) => void;
+
+export interface CommandClient {
+  readonly limits: Pick<ClientPortSettings, "valueBytesMax" | "outputBytesMax">;
+  readonly bucketName: string;
+  /** Whether every member of the cluster understands this, so that it may be written to the log. */
+  isAgreed(feature: Feature): boolean;
+
+  /** A writer for the reply of the command being executed, which `end` completes. */
+  begin(): RespWriter;
+  end(): void;
+  replyOk(): void;
+  replyError(text: string): void;
+  /**
+   * Reserves the place of this command's reply; `answer` writes it, in the same call or later. `isValue`: what is read for it may
+   * be as large as a value.
+   */
+  defer(isValue?: boolean): number;
+  answer(tag: number, write: (reply: RespWriter) => void, readBytes?: number): void;
+  /** A writer for a part of a reply that is not complete yet. Its owner releases it. */
+  newWriter(): RespWriter;
+
+  /** The time by which a key expires, in milliseconds since 1970. */
+  timeOf(request: RequestArguments, keyIndex: number): number;
+  /** Reads a key; the result in this shape is the reply. */
+  read(request: RequestArguments, keyIndex: number, shape: ReplyShape): void;
+  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void;
+  /** Writes a key; the result in this shape is the reply. `valueIndex` 0: the command has no value. */
+  write(
+    type: CommandType,
+    modifiers: number,
+    request: RequestArguments,
+    keyIndex: number,
+    valueIndex: number,
+    expiryMs: number,
+    shape: ReplyShape,
+  ): void;
+  writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void;
+  /** Reads one of several keys for a waiter, which replies when it has them all. */
+  readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void;
+  writeFor(write: Write, waiter: Waiter, tag: number): void;
+  /** Carries out several operations as one; the result in this shape is the reply. */
+  transact(transaction: Transaction, shape: ReplyShape): void;
+  /** The bucket that SELECT of this number chooses. Absent where a command cannot reach another bucket. */
+  numberedBucket?(number: string): string;
+  /** How a command on many keys takes turns with other clients. */
+  portions(): Portions;
+}
+
+/** A command on very many keys asks for a portion of them at a time, so that others get their turns between. */
+export interface Portions {
+  /** The command must ask for all keys at once, because it is a part of a transaction. */
+  readonly areWhole: boolean;
+  /**
+   * Executes the operations as one transaction instead. False if it does not: then the caller submits
+   * them one by one. Absent where they are part of a transaction anyway.
+   */
+  together?(bulk: Bulk, done: (result: Result) => void): boolean;
+  /** Other clients are active. */
+  readonly areShared: boolean;
+  /** The command takes so many microseconds by itself. */
+  charge(micros: number): void;
+  /** One of the values was read. */
+  noteValue(byteCount: number): void;
+  /** Calls `next` in a later turn, unless the client has gone. It returns how many keys it asked for. */
+  later(next: () => number): void;
+}
+
+/** What MULTI, WATCH and BEGIN change. */
+export interface TransactionState {
+  /** The interactive transaction since BEGIN, and the one that BEGIN RETRY would repeat. */
+  open: InteractiveTransaction | null;
+  last: InteractiveTransaction | null;
+  /** The conditions of the next transaction; null: no key is watched. */
+  watches: WatchList | null;
+  /** MULTI was sent, and EXEC was not. */
+  readonly isQueueing: boolean;
+  /** The handlers of queued commands run. */
+  readonly isGathering: boolean;
+  /** Makes a script a step of the transaction that is being gathered. */
+  gatherScript(invocation: Invocation, done: (result: Result) => void): void;
+  /** Adds work for the time after the commit. Each piece begins when the one before has called `next`. */
+  gatherSequel(sequel: (next: () => void) => void): void;
+  beginQueue(): void;
+  /** Takes what was queued; null: MULTI was not sent. */
+  endQueue(): QueuedCommands | null;
+  /** Carries out what was queued under these conditions, and answers EXEC. */
+  run(queue: QueuedCommands, conditions: readonly Condition[]): void;
+  /** Within EXEC, runs this if and when the transaction has committed; otherwise now. */
+  afterCommit(run: () => void): void;
+  /** Forgets what is queued and watched. */
+  drop(): void;
+}
+
+export interface QueuedCommands {
+  /** A command could not be queued, so EXEC must do nothing. */
+  readonly isSpoiled: boolean;
+  readonly requests: readonly RequestArguments[];
+  /** Bytes of memory that they take. */
+  readonly heldBytes: number;
+}
+
+/** A connection as CLIENT LIST shows it, whichever protocol it speaks. */
+export interface ListedClient {
+  readonly id: number;
+  readonly remoteAddress: string;
+  /** On the monotonic clock. */
+  readonly openedMs: number;
+  /** When bytes came last, on the same clock. */
+  readonly lastInputMs: number;
+  readonly login: ConnectionLogin;
+  readonly shown: ShownClient;
+  /** Only a RESP connection has these. */
+  readonly subscriptions?: Subscriptions | null;
+  readonly tracker?: Tracker | null;
+  /** Memory of requests and replies. */
+  readonly heldBytes: number;
+  readonly unsentBytes: number;
+  readonly unansweredCount: number;
+  /** Takes no more requests, and closes when everything asked before is answered. */
+  finish(): void;
+  /** Closes at once, with a line in the log that says why. */
+  abort(reason: string): void;
+}
+
+export interface ShownClient {
+  readonly name: string;
+  readonly bucket: string;
+  readonly lastCommand: string;
+  readonly library: readonly [name: string, version: string];
+  readonly protocol: string;
+  /** Received bytes of the request being carried out, and of those behind it. */
+  readonly inputBytes: number;
+  /** Commands since MULTI; null: there was none. */
+  readonly queuedCount: number | null;
+  readonly queuedBytes: number;
+}
+
+export interface ConnectedClient extends CommandClient, ListedClient, Pick<Receiver, "isSubscribed" | "push"> {
+  readonly coordinator: Coordinator;
+  readonly session: Session;
+  /** The IP address at which the client has reached this node, if it has a socket. */
+  readonly localHost: string | undefined;
+  readonly transactions: TransactionState;
+  readonly share: ConnectionShare;
+  readonly port: CommandPort;
+  readonly isGone: boolean;
+  subscriptions: Subscriptions | null;
+  readonly tracker: Tracker | null;
+  /** Null switches tracking off. */
+  setTracker(tracker: Tracker | null): void;
+  useBucket(bucket: BucketRef): void;
+  setReadMode(choice: ReadChoice): void;
+  /** Runs a command that another one contains, in its place. */
+  runInner(request: RequestArguments): void;
+  /** Checks arguments and rights of a contained command that the caller runs. False: it has been answered. */
+  acceptsInner(request: RequestArguments): boolean;
+}
+
+/** The port for clients, and the node behind it, as commands see them. */
+export interface CommandPort {
+  readonly coordinator: Coordinator;
+  readonly commands: CommandList;
+  readonly settings: ClientPortSettings;
+  readonly access: Access;
+  readonly control: NodeControl;
+  readonly clock: Clock;
+  readonly cursors: ScanCursors;
+  readonly scripts: Scripting;
+  readonly channels: Channels;
+  readonly tracking: Tracking;
+  readonly traffic: Traffic;
+  readonly memory: { readonly bytes: number; readonly cutOffCount: number };
+  /** Where it listens. */
+  readonly address: string;
+  readonly startedMs: number;
+  readonly connectionCount: number;
+  /** Clients of the binary protocol. */
+  readonly binaryCount: number;
+  readonly commandCount: number;
+  /** Settings of Redis that change nothing here, as clients have set them. */
+  readonly tuning: Map<string, string>;
+  /** Redis's `maxmemory`. Any value but 0 is exceeded (max-memory.ts). */
+  maxMemoryBytes: number;
+  readonly operations: Operations;
+  /** RANDOMKEYs so far. */
+  samplesAsked: number;
+  connections(): readonly ListedClient[];
+  /** The RESP connection with this id, or null. */
+  receiver(id: number): Receiver | null;
+  resetCounters(): void;
+}

@@ -1,0 +1,90 @@
+/** Redis's own words for errors of clients, because clients and operators search for them. */
+import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { rawText } from "../../wire/resp-writer.ts";
+
+export const RATE_LIMITED = "RATELIMIT too many commands a second; it was not executed, and it is safe to retry";
+export const SYNTAX = "ERR syntax error";
+export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
+export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
+export const NOT_A_FLOAT = "ERR value is not a valid float";
+/** Clients know `valueBytesMax` by Redis's name. */
+export const VALUE_TOO_LARGE = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+export const INVALID_BUCKET_NAME = "ERR invalid bucket name";
+export const NOT_LOGGED_IN = "NOAUTH Authentication required.";
+export const WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled.";
+export const ACT_NOT_RECORDED = "IOERR the audit log cannot be written, so this is not done";
+export const ACT_INSIDE = "ERR this command cannot be a part of another";
+
+/** Too many wrong passwords; each node counts separately. */
+export function rateLimited(waitMs: number): string {
+  return `RATELIMIT too many failed logins, try again in ${Math.ceil(waitMs / 1000)} s`;
+}
+
+const ECHO_MAX = 128;
+const LONG_ECHO_MAX = 1024;
+const NUL = 0;
+
+export function unknownCommand(request: RequestArguments): string {
+  let shown = "";
+  for (let i = 1; i < request.count && shown.length < ECHO_MAX; i++) {
+    shown += `'${cut(request, i, ECHO_MAX - shown.length)}' `;
+  }
+  return `ERR unknown command '${cut(request, 0, ECHO_MAX)}', with args beginning with: ${shown}`;
+}
+
+/** `what`: whether the command, or a key or bucket of it, is not permitted. */
+export function noPermission(what: "command" | "key" | "channel", name: string): string {
+  return what === "command"
+    ? `NOPERM this user has no permissions to run the '${name}' command`
+    : `NOPERM this user has no permissions to access one of the ${what}s used as arguments`;
+}
+
+export function notWhileSubscribed(name: string): string {
+  return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+}
+
+export function keyTooLarge(byteCount: number, bytesMax: number): string {
+  return `ERR key of ${byteCount} bytes is too large, the limit is ${bytesMax}`;
+}
+
+export function manyArguments(name: string, count: number, countMax: number): string {
+  return `ERR too many arguments for '${name}': ${count}, the limit is ${countMax}`;
+}
+
+export function wrongArity(name: string): string {
+  return `ERR wrong number of arguments for '${name}' command`;
+}
+
+/** For a command that changes several keys atomically. */
+export function manyKeysAtOnce(name: string): string {
+  return `ERR too many keys for '${name}', which changes them as one: the limit is ${TRANSACTION_OPERATIONS_MAX}`;
+}
+
+export function unknownSubcommand(request: RequestArguments, command: string): string {
+  return `ERR unknown subcommand '${cut(request, 1, ECHO_MAX)}'. Try ${command} HELP.`;
+}
+
+/** The older text, for subcommands that check their arguments themselves. */
+export function unknownForm(request: RequestArguments, command: string): string {
+  return `ERR unknown subcommand or wrong number of arguments for '${cut(request, 1, ECHO_MAX)}'. Try ${command} HELP.`;
+}
+
+export function invalidExpiry(command: string): string {
+  return `ERR invalid expire time in '${command}' command`;
+}
+
+/** An argument as in Redis's errors: its bytes up to the first NUL, and only the start of a long one. */
+export function echo(request: RequestArguments, index: number): string {
+  return cut(request, index, LONG_ECHO_MAX);
+}
+
+/** The beginning of an argument, without decoding all of it. */
+function cut(request: RequestArguments, index: number, byteCount: number): string {
+  const bytes = request.view(index).subarray(0, byteCount);
+  const end = bytes.indexOf(NUL);
+  return rawText(end < 0 ? bytes : bytes.subarray(0, end));
+}
+
+/** For a command that older replicas could not apply. */
+export const NOT_AGREED = "ERR nodes of an older version do not know this command: upgrade all nodes first";

@@ -1,0 +1,156 @@
+/**
+ * BACKUP: what the subcommands `backup` and `restore` ask of a node. No state belongs to a connection or a node, so each request
+ * may go to another member. A pin is its stamp in 16 hexadecimal digits, a dash, and its holder.
+ */
+import { Feature } from "../../../cluster/api/features.ts";
+import type { Moment } from "../../../cluster/moments/moments.ts";
+import type { Stamp } from "../../../core/stamp.ts";
+import { stampDigits } from "../../../record/system/backup-runs-format.ts";
+import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
+import type { Result } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { restoreUsers } from "../../admin/restored-users.ts";
+import { listRuns, parseRun } from "../../admin/backup-runs.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import type { CommandEntry, CommandHandler } from "../../command/command-table.ts";
+import { errorOf } from "../../command/error-reply.ts";
+import { SYNTAX } from "../../command/texts.ts";
+import { replyLater, status } from "../../command/replies.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+
+const PAGE_BYTES_MAX = 256 * 1024;
+/** Buckets times shards of one request. */
+const PROBES_MAX = 1024;
+const REPORT_BYTES_MAX = 8 * 1024;
+/** Higher ids belong to hidden buckets. */
+const BUCKET_ID_MAX = 0x3fff_ffff;
+const PIN = /^([0-9a-f]{8})([0-9a-f]{8})-(\d{1,16})$/;
+
+export const BACKUP_COMMANDS: readonly CommandEntry[] = [
+  {
+    ...containerCommand("backup", "Serves the subcommands backup and restore", [
+      subcommand("runs", 2, "", "The latest runs of backups and restores, as JSON.", runs),
+      subcommand("topology", 2, "", "Shards, roughly the keys, and the client addresses of the members.", topology),
+      subcommand("report", 3, "<run>", "Store the state of a run. Returns the id of the database.", agreed(report)),
+      subcommand("pin", -3, "<lease-ms> [KEEPLATER]", "Pin the present moment in every shard.", agreed(pin)),
+      subcommand("renew", 4, "<pin> <lease-ms>", "Begin the lease anew.", agreed(renew)),
+      subcommand("release", 3, "<pin>", "End a pin.", agreed(release)),
+      subcommand("probe", -5, "<pin> <since>|- <bucket-id> ...", "Which shards may have rows.", agreed(probe)),
+      subcommand("read", -6, "<pin> <since>|- <shard> <bucket-id> [<key> <ms>]", "One page of rows.", agreed(read)),
+      subcommand("users", 4, "KEEP|REPLACE <rows>", "Enter the users and roles of a backup.", agreed(users)),
+    ]),
+    exclusive: true,
+  },
+];
+
+function agreed(handler: CommandHandler): CommandHandler {
+  return (client, request) => {
+    if (client.isAgreed(Feature.backups)) handler(client, request);
+    else client.replyError("TRYAGAIN backups need a newer build on every member");
+  };
+}
+
+function runs(client: ConnectedClient): void {
+  const { coordinator } = client;
+  const answer = replyLater(client);
+  coordinator.backups.runs((found) => {
+    if (Array.isArray(found)) answer(null, JSON.stringify({ runs: listRuns(found, coordinator.wallMs()) }));
+    else answer(errorOf(found), null);
+  });
+}
+
+function topology(client: ConnectedClient): void {
+  const { coordinator } = client;
+  const addresses = coordinator.members().flatMap((member) => member.report?.clientAddress || []);
+  const answer = replyLater(client);
+  coordinator.shardStats((shards) => {
+    // Keys are spread evenly, so one shard stands for those that this node lacks.
+    const versions = Math.max(...shards.map((stats) => (stats?.tableEntries ?? 0) + (stats?.memtableEntries ?? 0)));
+    answer(null, [coordinator.shardCount, versions * coordinator.shardCount, ...addresses]);
+  });
+}
+
+function report(client: ConnectedClient, request: RequestArguments): void {
+  const { coordinator } = client;
+  const run = request.byteCount(2) > REPORT_BYTES_MAX ? null : parseRun(request.text(2));
+  if (run === null) return client.replyError(SYNTAX);
+  coordinator.backups.report(run.id, JSON.stringify({ ...run, updatedMs: coordinator.wallMs() }), answerer(client));
+}
+
+function pin(client: ConnectedClient, request: RequestArguments): void {
+  const leaseMs = numberAt(request, 2, 1, LEASE_MS_MAX);
+  const keepsLater = request.count === 4 && request.word(3) === "keeplater";
+  if (leaseMs === null || (request.count > 3 && !keepsLater)) return client.replyError(SYNTAX);
+  const answer = replyLater(client);
+  client.coordinator.moments.take({ leaseMs, isDurable: true, keepsLater }, (moment) => {
+    if ("kind" in moment) answer(errorOf(moment), null);
+    else answer(null, `${stampDigits(moment.stamp)}-${moment.id}`);
+  });
+}
+
+function renew(client: ConnectedClient, request: RequestArguments): void {
+  const moment = pinAt(request, 2);
+  const leaseMs = numberAt(request, 3, 1, LEASE_MS_MAX);
+  if (moment === null || leaseMs === null) return client.replyError(SYNTAX);
+  client.coordinator.moments.renew(moment, leaseMs, answerer(client));
+}
+
+function release(client: ConnectedClient, request: RequestArguments): void {
+  const moment = pinAt(request, 2);
+  if (moment === null) return client.replyError(SYNTAX);
+  client.coordinator.moments.release(moment, answerer(client));
+}
+
+function probe(client: ConnectedClient, request: RequestArguments): void {
+  const { coordinator } = client;
+  const span = spanOf(request);
+  const length = request.count - 4;
+  if (span === null || length * coordinator.shardCount > PROBES_MAX) return client.replyError(SYNTAX);
+  const buckets = Array.from({ length }, (_, at) => numberAt(request, 4 + at, 0, BUCKET_ID_MAX));
+  if (!buckets.every((bucket) => bucket !== null)) return client.replyError(SYNTAX);
+  coordinator.backups.probe(buckets, span, answerer(client));
+}
+
+function read(client: ConnectedClient, request: RequestArguments): void {
+  const { coordinator } = client;
+  const span = spanOf(request);
+  const shard = numberAt(request, 4, 0, coordinator.shardCount - 1);
+  const bucket = numberAt(request, 5, 0, BUCKET_ID_MAX);
+  const beforeMs = request.count === 8 ? numberAt(request, 7, 0, Number.MAX_SAFE_INTEGER) : null;
+  if (span === null || shard === null || bucket === null) return client.replyError(SYNTAX);
+  if (beforeMs === null && request.count > 6) return client.replyError(SYNTAX);
+  const place = beforeMs === null ? null : { key: new Uint8Array(request.view(6)), beforeMs };
+  const bytesMax = Math.min(PAGE_BYTES_MAX, Math.floor(client.limits.outputBytesMax / 4));
+  coordinator.backups.read(shard, { type: "backup", bucket, ...span, place, bytesMax }, answerer(client));
+}
+
+function users(client: ConnectedClient, request: RequestArguments): void {
+  const mode = request.word(2);
+  if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
+  restoreUsers(client.port.access, new Uint8Array(request.view(3)), mode === "replace", replyLater(client));
+}
+
+function answerer(client: ConnectedClient): (result: Result) => void {
+  const answer = replyLater(client);
+  return (result) => {
+    if (result.kind === "error" && result.code === "HISTORY_GONE") answer(`NOPIN ${result.message}`, null);
+    else answer(errorOf(result), result.kind === "bytes" ? result.bytes : status("OK"));
+  };
+}
+
+function spanOf(request: RequestArguments): { readonly stamp: Stamp; readonly since: Stamp | null } | null {
+  const stamp = pinAt(request, 2)?.stamp;
+  const since = request.text(3) === "-" ? null : pinAt(request, 3)?.stamp;
+  return stamp === undefined || since === undefined ? null : { stamp, since };
+}
+
+function pinAt(request: RequestArguments, index: number): Moment | null {
+  const [, high = "", low = "", id] = PIN.exec(request.text(index)) ?? [];
+  if (!Number.isSafeInteger(Number(id))) return null;
+  return { stamp: { high: Number.parseInt(high, 16), low: Number.parseInt(low, 16) }, id: Number(id) };
+}
+
+function numberAt(request: RequestArguments, index: number, min: number, max: number): number | null {
+  const value = request.integer(index);
+  return value !== null && value >= min && value <= max ? Number(value) : null;
+}

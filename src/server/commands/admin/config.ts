@@ -1,0 +1,127 @@
+/** CONFIG: shows the settings of this node, and changes the live ones. */
+import { utf8 } from "../../../core/bytes/bytes.ts";
+import { globMatches } from "../../../core/text/glob.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import type { CommandEntry } from "../../command/command-table.ts";
+import { ANYBODY } from "../../access/principal.ts";
+import { changeUser } from "../../admin/user-changes.ts";
+import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
+import { errorReply } from "../../command/error-reply.ts";
+import { NO_OPTIONS, passwordOf } from "../../access/user-options.ts";
+import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { echo, SYNTAX } from "../../command/texts.ts";
+import { changing, reading } from "../../command/after-commit.ts";
+import { type Done, mapOf, type ReplyValue } from "../../command/replies.ts";
+
+export const CONFIG_COMMANDS: readonly CommandEntry[] = [
+  containerCommand("config", "Settings of this node, under their own names and under Redis's", [
+    subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", reading(configGet)),
+    subcommand(
+      "set",
+      -4,
+      "<name> <value> [<name> <value> ...]",
+      "Change settings, and keep the change.",
+      changing(configSet),
+    ),
+    subcommand(
+      "unset",
+      -3,
+      "<name> [<name> ...]",
+      "Return settings to the values of the start.",
+      changing(configUnset),
+    ),
+    subcommand("resetstat", 2, "", "Reset the counters of INFO.", changing(resetStat)),
+    subcommand("rewrite", 2, "", "Refused: the node never writes its settings file.", changing(rewrite)),
+  ]),
+];
+
+const PASSWORD_STAYS = "ERR the password of the user 'default' can be changed, but not removed";
+
+function resetStat(client: ConnectedClient, _request: RequestArguments, done: Done): void {
+  client.port.resetCounters();
+  done(null);
+}
+
+function rewrite(_client: ConnectedClient, _request: RequestArguments, done: Done): void {
+  done("ERR The server is running without a config file");
+}
+
+function configGet(client: ConnectedClient, request: RequestArguments): ReplyValue {
+  const patterns: Uint8Array[] = [];
+  for (let i = 2; i < request.count; i++) patterns.push(utf8(request.word(i)));
+  const chosen = settingTexts(client.port).filter(([name]) =>
+    patterns.some((pattern) => globMatches(pattern, utf8(name.toLowerCase()))),
+  );
+  return mapOf(chosen);
+}
+
+/** All of the changes, or none. */
+function configSet(client: ConnectedClient, request: RequestArguments, done: Done): void {
+  if (request.count % 2 !== 0) return done(SYNTAX);
+  if (request.count === 4 && request.word(2) === "requirepass") return requirePassword(client, request.copy(3), done);
+  const problem = namesProblem(client, request);
+  if (problem !== null) return done(problem);
+  const changes: Change[] = [];
+  for (let i = 2; i < request.count; i += 2) {
+    const change = changeOf(client.port, request.word(i), request.text(i + 1));
+    if (typeof change === "string") return done(failed(request, i, change));
+    if (change !== null) changes.push(change);
+  }
+  for (const { isTuning, name, text } of changes) {
+    if (name === "maxmemory") client.port.maxMemoryBytes = Number(text);
+    else if (isTuning) client.port.tuning.set(name, text);
+  }
+  changeSettings(
+    client,
+    new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))),
+    done,
+  );
+}
+
+function configUnset(client: ConnectedClient, request: RequestArguments, done: Done): void {
+  const changes = new Map<string, null>();
+  for (let i = 2; i < request.count; i++) {
+    const name = liveName(client.port, request.word(i));
+    if (name === null) return done(`ERR '${echo(request, i)}' is no setting that can change at run time`);
+    changes.set(name, null);
+  }
+  changeSettings(client, changes, done);
+}
+
+function changeSettings(client: ConnectedClient, changes: SettingChanges, done: Done): void {
+  client.port.control.settings.change(changes, (failure) => done(failure && errorReply(failure.code, failure.message)));
+}
+
+/** The password of `default`, which from then on has to log in, as every other user. */
+function requirePassword(client: ConnectedClient, given: Uint8Array, done: Done): void {
+  const { access } = client.port;
+  if (given.length === 0 && access.isOpen) return done(null);
+  if (given.length === 0) return done(PASSWORD_STAYS);
+  const password = passwordOf(given);
+  if (typeof password === "string") return done(password);
+  const known = access.content.users.get(ANYBODY.name) ?? null;
+  const rights = access.isOpen ? { enabled: true, grants: [...ANYBODY.grants] } : {};
+  const options = { ...NO_OPTIONS, password, ...rights };
+  changeUser(access, ANYBODY.name, known, options, done);
+}
+
+/** Redis's error for the first name that cannot be set. */
+function namesProblem(client: ConnectedClient, request: RequestArguments): string | null {
+  const seen = new Set<string>();
+  for (let i = 2; i < request.count; i += 2) {
+    const name = request.word(i);
+    if (settingText(client.port, name) === null) {
+      return `ERR Unknown option or number of arguments for CONFIG SET - '${echo(request, i)}'`;
+    }
+    if (isRefused(client.port, name, request.text(i + 1))) return failed(request, i, "can't set immutable config");
+    if (seen.has(name)) return failed(request, i, "duplicate parameter");
+    seen.add(name);
+  }
+  return null;
+}
+
+function failed(request: RequestArguments, index: number, why: string): string {
+  return `ERR CONFIG SET failed (possibly related to argument '${echo(request, index)}') - ${why}`;
+}

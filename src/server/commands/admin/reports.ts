@@ -1,0 +1,62 @@
+/** SLOWLOG, as Redis has it, and REPORT: figures, slow operations, events and settings of all nodes as JSON. */
+import type { ClusterReport, Reports, SlowOperation } from "../../../core/reports/node-figures.ts";
+import { visibleJson } from "../../../core/text/visible-text.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { Principal } from "../../access/principal.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import type { CommandEntry, Subcommand } from "../../command/command-table.ts";
+import { visibleClusterFigures } from "../../monitor/visible-figures.ts";
+import { unknownForm } from "../../command/texts.ts";
+import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+
+/** What a report costs its user's share of the node, in microseconds. */
+const REPORT_COST = 1000;
+
+export const REPORT_COMMANDS: readonly CommandEntry[] = [
+  containerCommand("slowlog", "The slow operations of this node", [
+    subcommand("get", -2, "[<count>]", "The newest entries: 10, or all with -1.", slowlogGet),
+    subcommand("len", 2, "", "The number of entries.", (client) => reply(client, client.port.operations.slow.length)),
+    subcommand("reset", 2, "", "Remove all entries.", (client) => {
+      client.port.operations.slow.reset();
+      client.replyOk();
+    }),
+  ]),
+  {
+    ...containerCommand("report", "What every node reports about itself, as JSON", [
+      report("figures", "Counters, latencies and the state of the shards.", visibleClusterFigures),
+      report("slow", "Slow operations with the time of each stage."),
+      report("events", "Recent log lines."),
+      report("settings", "Settings, and which of them can change."),
+    ]),
+    exclusive: true,
+  },
+];
+
+function report<Name extends keyof Reports>(
+  name: Name,
+  summary: string,
+  visible: (all: ClusterReport<Reports[Name]>, principal: Principal) => unknown = (all) => all,
+): Subcommand {
+  return subcommand(name, 2, "", summary, (client) => {
+    const { reports } = client.port.control;
+    if (reports === null) return client.replyError("ERR this port belongs to no node");
+    const answer = replyLater(client);
+    client.share.worked(REPORT_COST);
+    reports.ofCluster(name, (all) => answer(null, visibleJson(JSON.stringify(visible(all, client.login.principal)))));
+  });
+}
+
+function slowlogGet(client: ConnectedClient, request: RequestArguments): void {
+  const count = request.count > 2 ? request.integer(2) : 10n;
+  if (request.count > 3) return client.replyError(unknownForm(request, "SLOWLOG"));
+  if (count === null || count < -1n) return client.replyError("ERR count should be greater than or equal to -1");
+  const { slow } = client.port.operations;
+  reply(client, slow.newest(count < 0n ? slow.length : Number(count)).map(entryOf));
+}
+
+/** Exactly Redis's six fields, because clients refuse more. */
+function entryOf(slow: SlowOperation): ReplyValue {
+  const { id, timeMs, micros, command, address, clientName } = slow;
+  return [id, Math.floor(timeMs / 1000), micros, [...command.split("|"), ...slow.arguments], address, clientName];
+}

@@ -1,0 +1,92 @@
+/** Redis's commands about the server: replication, saving, shutdown. */
+import { SYNC } from "../../../record/durability.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { type CommandEntry, type CommandHandler, sessionCommand } from "../../command/command-table.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { reply, status, verbatim } from "../../command/replies.ts";
+
+const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
+const refuseClusterMode: CommandHandler = (client) => client.replyError(NO_CLUSTER_MODE);
+const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "force", "abort"]);
+
+export const SERVER_COMMANDS: readonly CommandEntry[] = [
+  // Exclusive, because they concern or end all earlier commands.
+  { ...sessionCommand("wait", 3, "How many other nodes surely have what was written before", wait), exclusive: true },
+  { ...sessionCommand("waitaof", 4, "Whether it is on this disk, and on how many others", waitaof), exclusive: true },
+  sessionCommand("lastsave", 1, "Now: every answered write is saved", (client) =>
+    reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
+  ),
+  {
+    ...sessionCommand("save", 1, "Accepted: every answered write is saved", (client) => client.replyOk()),
+    exclusive: true,
+  },
+  sessionCommand("bgsave", -1, "Accepted: every answered write is saved", (client) =>
+    reply(client, status("Background saving started")),
+  ),
+  sessionCommand("bgrewriteaof", 1, "Accepted: the log is kept short by itself", (client) =>
+    reply(client, status("Background append only file rewriting started")),
+  ),
+  { ...sessionCommand("shutdown", -1, "Stops the node", shutdown), exclusive: true },
+  sessionCommand("readonly", 1, "Refused: for Redis Cluster", refuseClusterMode),
+  sessionCommand("readwrite", 1, "Refused: for Redis Cluster", refuseClusterMode),
+  sessionCommand("asking", 1, "Refused: for Redis Cluster", refuseClusterMode),
+  containerCommand(
+    "cluster",
+    "Refused: for Redis Cluster",
+    ["info", "nodes", "slots", "shards", "myid", "keyslot"].map((name) =>
+      subcommand(name, name === "keyslot" ? 3 : 2, name === "keyslot" ? "<key>" : "", "Refused.", refuseClusterMode),
+    ),
+  ),
+  containerCommand("latency", "Nothing: latencies are not kept by event", [
+    subcommand("latest", 2, "", "No events.", (client) => reply(client, [])),
+    subcommand("history", 3, "<event>", "No samples.", (client) => reply(client, [])),
+    subcommand("reset", -2, "[<event> ...]", "0.", (client) => reply(client, 0)),
+    subcommand("doctor", 2, "", "Where latencies are to be found.", (client) =>
+      reply(client, verbatim("Latencies are not kept by event here; see SLOWLOG and /metrics.\n")),
+    ),
+  ]),
+];
+
+/** WAIT numreplicas timeout. It never waits, because a write is answered only when a majority has it. */
+function wait(client: ConnectedClient, request: RequestArguments): void {
+  const problem = (request.integer(1) === null ? NOT_AN_INTEGER : null) ?? timeoutProblem(request, 2);
+  if (problem !== null) client.replyError(problem);
+  else reply(client, certainReplicas(client));
+}
+
+/** WAITAOF numlocal numreplicas timeout. */
+function waitaof(client: ConnectedClient, request: RequestArguments): void {
+  const [local, others] = [request.integer(1), request.integer(2)];
+  const isOutside = local === null || others === null || local < 0n || local > 1n || others < 0n;
+  const problem = timeoutProblem(request, 3) ?? (isOutside ? "ERR value is out of range, must be positive" : null);
+  if (problem !== null) return client.replyError(problem);
+  const replicas = certainReplicas(client);
+  // A single node may answer before the data is on disk; with other members it never does.
+  const isOnDisk = replicas > 0 || client.session.bucket.durability === SYNC;
+  reply(client, [isOnDisk ? 1 : 0, replicas]);
+}
+
+function timeoutProblem(request: RequestArguments, index: number): string | null {
+  const timeout = request.integer(index);
+  if (timeout === null) return "ERR timeout is not an integer or out of range";
+  return timeout < 0n ? "ERR timeout is negative" : null;
+}
+
+/** Number of other nodes that certainly have every answered write: the majority of the least replicated shard, minus one. */
+function certainReplicas(client: ConnectedClient): number {
+  const counts = client.coordinator.shards().map(({ voters }) => Math.floor(voters.length / 2));
+  return counts.length === 0 ? 0 : Math.min(...counts);
+}
+
+/** Every answered write is safe already, so all options are equivalent. */
+function shutdown(client: ConnectedClient, request: RequestArguments): void {
+  const flags = new Set<string>();
+  for (let i = 1; i < request.count; i++) flags.add(request.word(i));
+  const isAbort = flags.has("abort");
+  const contradicts = (flags.has("save") && flags.has("nosave")) || (isAbort && request.count > 2);
+  if (contradicts || [...flags].some((flag) => !SHUTDOWN_FLAGS.has(flag))) client.replyError(SYNTAX);
+  else if (isAbort) client.replyError("ERR No shutdown in progress.");
+  else if (!client.port.control.shutdown()) client.replyError("ERR this node cannot be stopped by a client");
+}

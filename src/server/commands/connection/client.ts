@@ -1,0 +1,126 @@
+/** CLIENT: names and options of connections, and the list of them. */
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { clientLines, describe } from "./client-list.ts";
+import { killFilter } from "./client-kill.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import type { CommandEntry } from "../../command/command-table.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../../command/texts.ts";
+import { reply, verbatim } from "../../command/replies.ts";
+import { TRACKING_SUBCOMMANDS } from "./tracking-subcommands.ts";
+
+const NAME_LENGTH_MAX = 1_024;
+const PAUSE_REFUSED = "ERR CLIENT PAUSE is not supported: clients of the other nodes would continue to write";
+
+export const CLIENT_COMMANDS: readonly CommandEntry[] = [
+  containerCommand("client", "About this connection and the others", [
+    subcommand("id", 2, "", "The number of this connection.", (self) => reply(self, self.id)),
+    subcommand("getname", 2, "", "The name of this connection.", (self) => reply(self, self.session.name || null)),
+    subcommand("setname", 3, "<name>", "Give this connection a name.", setName),
+    subcommand("setinfo", 4, "<LIB-NAME|LIB-VER> <value>", "Say which library this is.", setInfo),
+    subcommand("info", 2, "", "Describe this connection.", (self) =>
+      reply(self, verbatim(`${describe(self.port, self)}\n`)),
+    ),
+    subcommand("list", -2, "[TYPE <type>] [ID <id> ...]", "Describe all connections.", list),
+    subcommand("kill", -3, "<addr:port>|<filter> <value> ...", "Close connections.", kill),
+    subcommand("reply", 3, "(ON|OFF|SKIP)", "Whether commands are answered.", setReplies),
+    subcommand("no-evict", 3, "(ON|OFF)", "Accepted: nothing is evicted here.", acceptSwitch),
+    subcommand("no-touch", 3, "(ON|OFF)", "Accepted: keys have no time of last use here.", acceptSwitch),
+    subcommand("unblock", -3, "<id> [TIMEOUT|ERROR]", "0: no command blocks here.", unblock),
+    subcommand("pause", -3, "<timeout> [WRITE|ALL]", "Refused.", pause),
+    subcommand("unpause", 2, "", "Accepted: clients are never paused.", (self) => self.replyOk()),
+    ...TRACKING_SUBCOMMANDS,
+  ]),
+];
+
+/** Names are shown in lists of `field=value`, so they must be visible and without blanks. */
+export function nameProblem(name: string): string | null {
+  if (name.length > NAME_LENGTH_MAX) return `ERR Client names cannot be longer than ${NAME_LENGTH_MAX} characters.`;
+  return /^[!-~]*$/.test(name) ? null : "ERR Client names cannot contain spaces, newlines or special characters.";
+}
+
+function setName(self: ConnectedClient, request: RequestArguments): void {
+  const name = request.text(2);
+  const problem = nameProblem(name);
+  if (problem !== null) return self.replyError(problem);
+  self.session.name = name;
+  self.replyOk();
+}
+
+function setInfo(self: ConnectedClient, request: RequestArguments): void {
+  const field = request.word(2);
+  const value = request.text(3);
+  if (field !== "lib-name" && field !== "lib-ver") {
+    self.replyError(`ERR Unrecognized option '${echo(request, 2)}'`);
+  } else if (value.length > NAME_LENGTH_MAX) {
+    self.replyError(`ERR ${field} cannot be longer than ${NAME_LENGTH_MAX} characters.`);
+  } else if (nameProblem(value) !== null) {
+    self.replyError(`ERR ${field} cannot contain spaces, newlines or special characters.`);
+  } else {
+    if (field === "lib-name") self.session.libraryName = value;
+    else self.session.libraryVersion = value;
+    self.replyOk();
+  }
+}
+
+function list(self: ConnectedClient, request: RequestArguments): void {
+  const lines = clientLines(self.port, request);
+  if (lines.error !== null) self.replyError(lines.error);
+  else reply(self, verbatim(lines.text));
+}
+
+/** The old form (an address) answers OK, the new one (filters) the number of closed connections. */
+function kill(self: ConnectedClient, request: RequestArguments): void {
+  const filter = killFilter(self, request);
+  if (typeof filter === "string") return self.replyError(filter);
+  const victims = self.port.connections().filter(filter);
+  const isOldForm = request.count === 3;
+  if (isOldForm && victims.length === 0) return self.replyError("ERR No such client");
+  if (isOldForm) self.replyOk();
+  else reply(self, victims.length);
+  for (const victim of victims) {
+    if (victim.id === self.id) victim.finish();
+    else victim.abort(`killed by client ${self.id}`);
+  }
+}
+
+/** Within a transaction it would leave gaps in the common reply. */
+function setReplies(self: ConnectedClient, request: RequestArguments): void {
+  const { session } = self;
+  if (self.transactions.isGathering) return self.replyError("ERR CLIENT REPLY is not allowed inside a transaction");
+  const mode = request.word(2);
+  if (mode === "on") {
+    session.replies = "on";
+    self.replyOk();
+  } else if (mode === "off") session.replies = "off";
+  else if (mode === "skip") {
+    if (session.replies !== "off") session.replies = "skipNext";
+  } else self.replyError(SYNTAX);
+}
+
+/** This server evicts nothing and stores no time of last use, so both switches have no effect. */
+function acceptSwitch(self: ConnectedClient, request: RequestArguments): void {
+  const mode = request.word(2);
+  if (mode === "on" || mode === "off") self.replyOk();
+  else self.replyError(SYNTAX);
+}
+
+function unblock(self: ConnectedClient, request: RequestArguments): void {
+  const reason = request.count > 3 ? request.word(3) : "timeout";
+  if (request.count > 4) self.replyError(unknownForm(request, "CLIENT"));
+  else if (reason !== "timeout" && reason !== "error") {
+    self.replyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  } else if (request.integer(2) === null) self.replyError(NOT_AN_INTEGER);
+  else reply(self, 0);
+}
+
+function pause(self: ConnectedClient, request: RequestArguments): void {
+  const mode = request.count > 3 ? request.word(3) : "all";
+  const timeout = request.integer(2);
+  if (request.count > 4) self.replyError(unknownForm(request, "CLIENT"));
+  else if (mode !== "write" && mode !== "all") self.replyError("ERR CLIENT PAUSE mode must be WRITE or ALL");
+  else if (timeout === null) self.replyError("ERR timeout is not an integer or out of range");
+  else if (timeout < 0n) self.replyError("ERR timeout is negative");
+  else if (timeout === 0n) self.replyOk();
+  else self.replyError(PAUSE_REFUSED);
+}

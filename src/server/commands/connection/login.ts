@@ -1,0 +1,128 @@
+/**
+ * Logins: AUTH, and HELLO, which may also log in and choose the protocol.
+ *
+ *   AUTH <password>                          as the user "default"
+ *   AUTH <user> <password>
+ *   AUTH token <token>                       with a token instead of a password
+ *   HELLO [2|3 [AUTH <user> <password>] [SETNAME <name>]]
+ *
+ * Then the connection is in the user's own bucket, if there is one. No later command runs before the answer. Passwords are copied
+ * out of the request, and overwritten after the check.
+ */
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { RespVersion } from "../../../wire/resp-writer.ts";
+import type { LoginOutcome } from "../../access/access.ts";
+import { startInBucketOf } from "./user-bucket.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { type CommandEntry, sessionCommand } from "../../command/command-table.ts";
+import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
+import { nameProblem } from "./client.ts";
+import { REDIS_VERSION } from "./connection.ts";
+import { type Done, reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
+
+export const LOGIN_COMMANDS: readonly CommandEntry[] = [
+  { ...sessionCommand("hello", -1, "Chooses the protocol, RESP2 or RESP3; may log in", hello), exclusive: true },
+  { ...sessionCommand("auth", -2, "Logs in, with a password or a token", auth), exclusive: true },
+];
+
+/** The user of logins without a name. */
+const DEFAULT_USER = "default";
+const DEFAULT_NEEDS_NONE =
+  "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?";
+const HELLO_FIRST =
+  "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
+const NOT_KNOWN_YET = "TRYAGAIN this node has not loaded the users yet";
+
+function auth(client: ConnectedClient, request: RequestArguments): void {
+  if (request.count > 3) return client.replyError(SYNTAX);
+  const user = request.count === 3 ? request.text(1) : DEFAULT_USER;
+  if (client.port.access.isOpenTo(user)) return replyOpen(client, request.count === 2, user);
+  logIn(client, user, request.copy(request.count - 1), replyWhenDone(client));
+}
+
+/** As in a Redis without passwords, whose only user needs none. */
+function replyOpen(client: ConnectedClient, isUnnamed: boolean, user: string): void {
+  if (isUnnamed) client.replyError(DEFAULT_NEEDS_NONE);
+  else if (user === DEFAULT_USER) client.replyOk();
+  else client.replyError(WRONG_PASSWORD);
+}
+
+function logIn(client: ConnectedClient, user: string, password: Uint8Array, done: Done): void {
+  const before = client.login.principal.name;
+  client.login.logIn(user, password, (outcome) => {
+    // Clients repeat the login of an open connection when their token is renewed.
+    if (outcome.kind === "in" && outcome.identity.user !== before) startInBucketOf(client, outcome.identity.user);
+    done(problemOf(outcome));
+  });
+}
+
+function problemOf(outcome: LoginOutcome): string | null {
+  if (outcome.kind === "in") return null;
+  if (outcome.kind === "unknown") return NOT_KNOWN_YET;
+  if (outcome.kind === "wrong") return WRONG_PASSWORD;
+  return rateLimited(outcome.waitMs);
+}
+
+interface Greeting {
+  version: RespVersion;
+  name: string | null;
+  user: string | null;
+  passwordIndex: number;
+}
+
+function hello(client: ConnectedClient, request: RequestArguments): void {
+  const { access } = client.port;
+  const { session } = client;
+  const greeting = greetingIn(client, request);
+  if (typeof greeting === "string") return client.replyError(greeting);
+  const { user, passwordIndex } = greeting;
+  const needsNoLogin = user === null || access.isOpenTo(user);
+  if (user !== null && needsNoLogin && user !== DEFAULT_USER) return client.replyError(WRONG_PASSWORD);
+  if (needsNoLogin) {
+    if (client.login.isStranger) return client.replyError(HELLO_FIRST);
+    greet(client, greeting);
+    return reply(client, helloReply(client));
+  }
+  // The reply uses the requested version; an error is the same in both.
+  const before = session.version;
+  session.version = greeting.version;
+  const answer = replyLater(client);
+  session.version = before;
+  logIn(client, user, request.copy(passwordIndex), (problem) => {
+    if (problem === null) greet(client, greeting);
+    answer(problem, helloReply(client));
+  });
+}
+
+/** The request, or its error. */
+function greetingIn(client: ConnectedClient, request: RequestArguments): Greeting | string {
+  const greeting: Greeting = { version: client.session.version, name: null, user: null, passwordIndex: 0 };
+  if (request.count > 1) {
+    const asked = request.integer(1);
+    if (asked === null) return "ERR Protocol version is not an integer or out of range";
+    if (asked !== 2n && asked !== 3n) return "NOPROTO unsupported protocol version";
+    greeting.version = asked === 3n ? 3 : 2;
+  }
+  for (let i = 2; i < request.count; ) {
+    const option = request.word(i);
+    if (option === "auth" && i + 2 < request.count) {
+      greeting.user = request.text(i + 1);
+      greeting.passwordIndex = i + 2;
+      i += 3;
+    } else if (option === "setname" && i + 1 < request.count) {
+      greeting.name = request.text(i + 1);
+      i += 2;
+    } else return `ERR Syntax error in HELLO option '${request.text(i)}'`;
+  }
+  return (greeting.name === null ? null : nameProblem(greeting.name)) ?? greeting;
+}
+
+function greet({ session }: ConnectedClient, { version, name }: Greeting): void {
+  session.version = version;
+  if (name !== null) session.name = name;
+}
+
+function helloReply({ id, session }: ConnectedClient): ReplyMap {
+  const proto = session.version;
+  return { server: "redis", version: REDIS_VERSION, proto, id, mode: "standalone", role: "master", modules: [] };
+}

@@ -1,0 +1,160 @@
+/** SUBSCRIBE, PUBLISH and their relatives. The sharded forms have channels of their own, and also work on any node. */
+import { byteString } from "../../../core/bytes/bytes.ts";
+import { globMatches } from "../../../core/text/glob.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import { rangeOf } from "../../../record/command-format.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { mayKnowOf } from "../../access/channel-rights.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { type CommandEntry, type CommandHandler, sessionCommand, withList } from "../../command/command-table.ts";
+import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
+import { Push } from "../../messages/push.ts";
+import { unknownForm } from "../../command/texts.ts";
+import { reply, replyLater } from "../../command/replies.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+
+/**
+ * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
+ */
+const ASSURED_SUBSCRIPTIONS = 65_536;
+const MEMORY_SHARE = 1 / 2;
+/** Microseconds for a name of a list. */
+const NAME_COST = 2;
+/** Matching costs the product of the lengths of pattern and channel. */
+const PATTERN_BYTES_MAX = 512;
+const CHANNEL_BYTES_MAX = 4096;
+const WILD_BYTES_MAX = 8192;
+const TOO_WILD = `ERR the patterns of a connection have at most ${WILD_BYTES_MAX} bytes after their first wildcards`;
+const TOO_MANY = `ERR too many subscriptions, the limit for a connection is ${ASSURED_SUBSCRIPTIONS} or half of clientMemoryBytes`;
+
+export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
+  withList(sessionCommand("subscribe", -2, "Listens to channels", subscribe("channel"))),
+  withList(sessionCommand("psubscribe", -2, "Listens to all channels that match", subscribe("pattern"))),
+  withList(sessionCommand("ssubscribe", -2, "Listens to sharded channels", subscribe("sharded"))),
+  withList(sessionCommand("unsubscribe", -1, "Stops listening to channels", unsubscribe("channel"))),
+  withList(sessionCommand("punsubscribe", -1, "Stops listening to patterns", unsubscribe("pattern"))),
+  withList(sessionCommand("sunsubscribe", -1, "Stops listening to sharded channels", unsubscribe("sharded"))),
+  { ...sessionCommand("publish", 3, "Sends a message to subscribers on all nodes", publish(false)), ordered: true },
+  { ...sessionCommand("spublish", 3, "The same for a sharded channel", publish(true)), ordered: true },
+  containerCommand("pubsub", "The subscriptions on this node", [
+    subcommand("channels", -2, "[<pattern>]", "Channels with subscribers.", listChannels("channel")),
+    withList(
+      subcommand("numsub", -2, "[<channel> ...]", "The subscribers of each channel.", countSubscribers("channel")),
+    ),
+    subcommand("numpat", 2, "", "The number of patterns.", (client) =>
+      reply(client, seenTopics(client, "pattern").length),
+    ),
+    subcommand("shardchannels", -2, "[<pattern>]", "Sharded channels with subscribers.", listChannels("sharded")),
+    withList(subcommand("shardnumsub", -2, "[<channel> ...]", "The subscribers of each.", countSubscribers("sharded"))),
+  ]),
+];
+
+function subscribe(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    const word = request.word(0);
+    if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
+    const names = argumentsFrom(request, 1);
+    const problem = lengthProblem(kind, names);
+    if (problem !== null) return client.replyError(problem);
+    const subscriptions = subscriptionsOf(client);
+    client.share.worked(NAME_COST * names.length);
+    const added = names.filter((name) => !subscriptions.has(kind, name));
+    const heldBytes = added.reduce((sum, name) => sum + subscriptionBytes(name), subscriptions.heldBytes);
+    const isTooLarge = heldBytes > MEMORY_SHARE * client.port.settings.clientMemoryBytes;
+    if (isTooLarge && subscriptions.count + added.length > ASSURED_SUBSCRIPTIONS) return client.replyError(TOO_MANY);
+    const addedWildBytes = kind === "pattern" ? added.reduce((sum, name) => sum + wildBytes(name), 0) : 0;
+    if (subscriptions.wildBytes + addedWildBytes > WILD_BYTES_MAX) return client.replyError(TOO_WILD);
+    for (const name of names) {
+      if (client.isGone) return;
+      subscriptions.add(kind, name);
+      client.push(new Push(word, name, subscriptions.countFor(kind)));
+    }
+  };
+}
+
+function unsubscribe(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    const word = request.word(0);
+    if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
+    const subscriptions = subscriptionsOf(client);
+    const names =
+      request.count > 1 ? argumentsFrom(request, 1) : [...subscriptions.topics[kind]].map(({ name }) => name);
+    if (names.length === 0) client.push(new Push(word, null, subscriptions.countFor(kind)));
+    for (const name of names) {
+      subscriptions.delete(kind, name);
+      client.push(new Push(word, name, subscriptions.countFor(kind)));
+    }
+  };
+}
+
+function publish(isSharded: boolean): CommandHandler {
+  return (client, request) => {
+    const message = { bucket: client.bucketName, channel: request.view(1), payload: request.view(2), isSharded };
+    const problem = lengthProblem("channel", [message.channel]);
+    if (problem !== null) return client.replyError(problem);
+    const answer = replyLater(client);
+    // A queued command owns its bytes.
+    client.transactions.afterCommit(() => {
+      const count = client.port.channels.publish(message);
+      client.share.worked(count);
+      answer(null, count);
+    });
+  };
+}
+
+function listChannels(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    if (request.count > 3) return client.replyError(unknownForm(request, "PUBSUB"));
+    const patterns = argumentsFrom(request, 2);
+    const problem = lengthProblem("pattern", patterns);
+    if (problem !== null) return client.replyError(problem);
+    const names = seenTopics(client, kind).map(({ name }) => name);
+    const matching = names.filter((name) => patterns.every((pattern) => globMatches(pattern, name)));
+    reply(client, matching);
+  };
+}
+
+function countSubscribers(kind: TopicKind): CommandHandler {
+  return (client, request) => {
+    client.share.worked(NAME_COST * request.count);
+    // A name may be repeated, and each count looks at all subscribers.
+    const known = new Map<Topic, number>();
+    const counts = argumentsFrom(request, 2).flatMap((name) => {
+      const topic = client.port.channels.topics[kind].get(byteString(name));
+      if (topic === undefined) return [name, 0];
+      if (!known.has(topic)) known.set(topic, seenCount(client, topic));
+      return [name, known.get(topic)!];
+    });
+    reply(client, counts);
+  };
+}
+
+function seenTopics(client: ConnectedClient, kind: TopicKind): Topic[] {
+  return [...client.port.channels.topics[kind].values()].filter((topic) => seenCount(client, topic) > 0);
+}
+
+/** A user sees the subscriptions that it could make itself. */
+function seenCount({ login, coordinator }: ConnectedClient, { receivers, prefix }: Topic): number {
+  if (!mayKnowOf(login.principal, prefix, coordinator)) return 0;
+  const key = rangeOf(prefix);
+  return [...receivers].filter(({ session }) => login.principal.may(Right.read, session.bucket.name, key)).length;
+}
+
+function subscriptionsOf(client: ConnectedClient): Subscriptions {
+  client.subscriptions ??= new Subscriptions(client.port.channels, client);
+  return client.subscriptions;
+}
+
+function argumentsFrom(request: RequestArguments, first: number): Uint8Array[] {
+  return Array.from({ length: request.count - first }, (_, i) => request.copy(first + i));
+}
+
+export function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
+  const [what, bytesMax] = kind === "pattern" ? ["pattern", PATTERN_BYTES_MAX] : ["channel", CHANNEL_BYTES_MAX];
+  const long = names.find(({ length }) => length > bytesMax);
+  return long === undefined ? null : `ERR ${what} of ${long.length} bytes is too large, the limit is ${bytesMax}`;
+}
+
+function notInTransaction(word: string): string {
+  return `ERR ${word.toUpperCase()} is not allowed inside a transaction`;
+}

@@ -1,0 +1,172 @@
+/** EVAL and its relatives, and SCRIPT. There are no functions, but clients flush them before they begin, so that succeeds. */
+import { byteString } from "../../../core/bytes/bytes.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import type { Result } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { type CommandEntry, type CommandHandler, sessionCommand } from "../../command/command-table.ts";
+import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
+import type { Invocation, Script } from "../../scripts/scripting.ts";
+import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
+import { reply, replyLater, replyWhenDone } from "../../command/replies.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+
+const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
+const FIRST_KEY = 3;
+const SHA_BYTES = 40;
+/** Memory of an argument besides its bytes. */
+const ARGUMENT_BYTES = 48;
+const refuse: CommandHandler = (client) => client.replyError("ERR functions are not supported: use EVAL");
+
+export const SCRIPTING_COMMANDS: readonly CommandEntry[] = [
+  scriptCommand("eval", "Runs a Lua script atomically"),
+  scriptCommand("eval_ro", "Runs a Lua script that only reads"),
+  scriptCommand("evalsha", "Runs a loaded script atomically"),
+  scriptCommand("evalsha_ro", "Runs a loaded script that only reads"),
+  containerCommand("script", "The scripts that the nodes know", [
+    subcommand("flush", -2, "[ASYNC|SYNC]", "Forget all scripts.", flushScripts),
+    subcommand("exists", -3, "<sha1> [<sha1> ...]", "1 for each script that is known, else 0.", exists),
+    subcommand("kill", 2, "", "End the slow scripts that are running.", kill),
+    subcommand("load", 3, "<script>", "Make a script known to all nodes.", load),
+  ]),
+  containerCommand("function", "No libraries of functions, and none can be loaded", [
+    subcommand("flush", -2, "[ASYNC|SYNC]", "Accepted: there are none.", flushFunctions),
+    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", listFunctions),
+    subcommand("kill", 2, "", "Nothing runs.", (client) => client.replyError(NOT_BUSY)),
+    subcommand("load", -3, "[REPLACE] <code>", "Refused.", refuse),
+    subcommand("restore", -3, "<dump>", "Refused.", refuse),
+  ]),
+];
+
+function scriptCommand(name: string, summary: string): CommandEntry {
+  const [isBySha, isReadOnly] = [name.includes("sha"), name.endsWith("_ro")];
+  const handler: CommandHandler = (client, request) => {
+    const invocation = invocationIn(client, request, isBySha, isReadOnly);
+    if (typeof invocation === "string") client.replyError(invocation);
+    else
+      submit(
+        client,
+        invocation,
+        request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES,
+      );
+  };
+  return { ...sessionCommand(name, -3, summary, handler), isScript: true };
+}
+
+function invocationIn(
+  client: ConnectedClient,
+  request: RequestArguments,
+  isBySha: boolean,
+  isReadOnly: boolean,
+): Invocation | string {
+  if (isBySha && request.byteCount(1) !== SHA_BYTES) return NO_SCRIPT;
+  const keyCount = request.integer(2);
+  if (keyCount === null) return NOT_AN_INTEGER;
+  const firstArgument = FIRST_KEY + Number(keyCount);
+  if (firstArgument > request.count) return "ERR Number of keys can't be greater than number of args";
+  if (firstArgument < FIRST_KEY) return "ERR Number of keys can't be negative";
+  const keys = stringsIn(request, FIRST_KEY, firstArgument);
+  const { settings, scripts } = client.port;
+  const long = keys.find((key) => key.length > settings.keyBytesMax);
+  if (long !== undefined) return keyTooLarge(long.length, settings.keyBytesMax);
+  const sha = isBySha ? stringAt(request, 1).toLowerCase() : "";
+  const script = isBySha ? scripts.cache.find(sha) : compile(client, stringAt(request, 1));
+  if (typeof script === "string") return script;
+  const args = stringsIn(request, firstArgument, request.count);
+  return {
+    kind: "script",
+    sha: script?.sha ?? sha,
+    script,
+    bucket: client.bucketName,
+    keys,
+    args,
+    isReadOnly,
+    version: client.session.version,
+  };
+}
+
+function submit(client: ConnectedClient, invocation: Invocation, byteCount: number): void {
+  const tag = client.defer(true);
+  const finish = (outcome: Result): void => {
+    const result = outcome.kind === "results" ? outcome.results[0]! : outcome;
+    if (result.kind === "bytes") client.answer(tag, (to) => to.encoded(result.bytes), result.bytes.length);
+    else client.answer(tag, (to) => writeResult(to, ReplyShape.plain, result, 0));
+  };
+  if (client.transactions.isGathering) client.transactions.gatherScript(invocation, finish);
+  else
+    client.port.scripts.submit({
+      caller: client,
+      bucket: invocation.bucket,
+      steps: [invocation],
+      conditions: [],
+      byteCount,
+      finish,
+    });
+}
+
+function compile({ port, share, login }: ConnectedClient, source: string): Script | string {
+  const beganMs = port.clock.monotonicMs();
+  const script = port.scripts.cache.add(source, login.principal.name);
+  share.worked(1000 * (port.clock.monotonicMs() - beganMs));
+  return script;
+}
+
+function load(client: ConnectedClient, request: RequestArguments): void {
+  const script = compile(client, stringAt(request, 2));
+  if (typeof script === "string") return client.replyError(script);
+  const answer = replyLater(client);
+  client.port.scripts.cache.share(script, client.login.principal.name, () => answer(null, script.sha));
+}
+
+function exists(client: ConnectedClient, request: RequestArguments): void {
+  const answer = replyLater(client);
+  const shas = stringsIn(request, 2, request.count).map((sha) => (sha.length === SHA_BYTES ? sha.toLowerCase() : ""));
+  client.port.scripts.cache.exist(shas, (found) => answer(null, found.map(Number)));
+}
+
+function flushScripts(client: ConnectedClient, request: RequestArguments): void {
+  if (!hasFlushOption(request)) return client.replyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  const done = replyWhenDone(client);
+  client.port.scripts.cache.flush(concernedUser(client), () => done(null));
+}
+
+/** The user whose scripts a command concerns; null: all users. */
+function concernedUser({ login: { principal } }: ConnectedClient): string | null {
+  return principal.mayEverywhere(Right.cluster) ? null : principal.name;
+}
+
+function kill(client: ConnectedClient): void {
+  const done = replyWhenDone(client);
+  client.port.scripts.kill(concernedUser(client), (count) => done(count === 0 ? NOT_BUSY : null));
+}
+
+function flushFunctions(client: ConnectedClient, request: RequestArguments): void {
+  if (request.count > 3) client.replyError(unknownForm(request, "FUNCTION"));
+  else if (hasFlushOption(request)) client.replyOk();
+  else client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+}
+
+function hasFlushOption(request: RequestArguments): boolean {
+  return request.count === 2 || (request.count === 3 && ["async", "sync"].includes(request.word(2)));
+}
+
+function stringAt({ bytes, starts, ends }: RequestArguments, index: number): string {
+  return byteString(bytes, starts[index], ends[index]);
+}
+
+function stringsIn(request: RequestArguments, first: number, end: number): string[] {
+  const strings: string[] = [];
+  for (let i = first; i < end; i++) strings.push(stringAt(request, i));
+  return strings;
+}
+
+function listFunctions(client: ConnectedClient, request: RequestArguments): void {
+  const options = new Set(["withcode", "libraryname"]);
+  for (let i = 2; i < request.count; i++) {
+    const word = request.word(i);
+    if (!options.delete(word)) return client.replyError(`ERR Unknown argument ${echo(request, i)}`);
+    if (word === "libraryname" && ++i === request.count)
+      return client.replyError("ERR library name argument was not given");
+  }
+  reply(client, []);
+}

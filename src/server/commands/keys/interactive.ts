@@ -1,0 +1,148 @@
+/**
+ * Interactive transactions as text commands. Between BEGIN and COMMIT the usual commands on keys are answered at once, from the
+ * transaction (resp/client-transactions.ts).
+ *
+ *   BEGIN [TIMEOUT <ms>] [RETRY]     COMMIT     ROLLBACK
+ *   LOCK SHARED|EXCLUSIVE <key> …    RANGE <prefix> [AFTER <key>] [LIMIT <count>] [REV]     LOCKS
+ */
+import type { ListedLock, PageWish, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
+import { rangeOf } from "../../../record/command-format.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { TRANSACTION_MS_MAX } from "../../../wire/transaction-request-format.ts";
+import { keyRights } from "../../access/operation-rights.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { errorOf } from "../../command/error-reply.ts";
+import { SYNTAX } from "../../command/texts.ts";
+import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+
+export const INTERACTIVE_COMMANDS: readonly CommandEntry[] = [
+  bucketCommand("begin", -1, "Begins an interactive transaction", begin, ["fast"]),
+  bucketCommand("commit", 1, "Commits the interactive transaction", commit, ["write"]),
+  bucketCommand("rollback", 1, "Ends the interactive transaction without its writes", rollBack, ["fast"]),
+  {
+    ...bucketCommand("lock", -3, "Locks keys until the interactive transaction ends", lock, ["write"]),
+    keys: [2, -1, 1],
+  },
+  // The right to a prefix is checked like that to a key.
+  { ...bucketCommand("range", -2, "A page of keys and values in an interactive transaction", range), keys: [1, 1, 1] },
+  bucketCommand("locks", 1, "The locks of transactions, and who waits for whom", locks),
+];
+
+const TIMEOUT_MS = 10_000;
+
+function begin(client: ConnectedClient, request: RequestArguments): void {
+  const { transactions } = client;
+  let timeoutMs = TIMEOUT_MS;
+  let isRetry = false;
+  for (let i = 1; i < request.count; i++) {
+    if (request.word(i) === "retry") isRetry = true;
+    else if (request.word(i) === "timeout" && ++i < request.count) timeoutMs = Number(request.integer(i));
+    else return client.replyError(SYNTAX);
+  }
+  if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX)
+    return client.replyError(`ERR the timeout is 1 to ${TRANSACTION_MS_MAX} milliseconds`);
+  if (transactions.open !== null && !isRetry) return client.replyError("ERR BEGIN calls can not be nested");
+  const terms: TransactionTerms = {
+    timeoutMs,
+    owner: client.login.sessionOwner,
+    mayLock: (bucket, key) => client.login.principal.may(keyRights("lock"), bucket, rangeOf(key)),
+  };
+  const transaction =
+    (isRetry ? transactions.last?.repeated(terms) : undefined) ?? client.coordinator.interactive.begin(terms);
+  transactions.open = transaction;
+  transactions.last = transaction;
+  const done = replyWhenDone(client);
+  transaction.start((result) => done(errorOf(result)));
+}
+
+function commit(client: ConnectedClient): void {
+  const { transactions } = client;
+  const { open } = transactions;
+  if (open === null) return client.replyError("ERR COMMIT without BEGIN");
+  transactions.open = null;
+  const done = replyWhenDone(client);
+  open.commit(undefined, (result) => {
+    if (result.kind === "error") open.rollBack("has failed");
+    else transactions.last = null;
+    done(errorOf(result));
+  });
+}
+
+function rollBack(client: ConnectedClient): void {
+  const { open } = client.transactions;
+  if (open === null) return client.replyError("ERR ROLLBACK without BEGIN");
+  client.transactions.open = null;
+  open.rollBack("was rolled back");
+  client.replyOk();
+}
+
+function lock(client: ConnectedClient, request: RequestArguments): void {
+  const { open } = client.transactions;
+  const mode = request.word(1);
+  if (open === null) return client.replyError("ERR LOCK without BEGIN");
+  if (mode !== "shared" && mode !== "exclusive")
+    return client.replyError("ERR LOCK takes SHARED or EXCLUSIVE, then the keys");
+  const keys = Array.from({ length: request.count - 2 }, (_, i) => request.view(i + 2));
+  const done = replyWhenDone(client);
+  open.lock(client.bucketName, keys, mode === "exclusive", (result) => done(errorOf(result)));
+}
+
+/** Replies with the key after which the next page begins, or null, and with keys and values in turn. */
+function range(client: ConnectedClient, request: RequestArguments): void {
+  const { open } = client.transactions;
+  const wish = wishIn(request);
+  if (open === null) return client.replyError("ERR RANGE without BEGIN");
+  if (wish === null) return client.replyError(SYNTAX);
+  const answer = replyLater(client);
+  open.range(client.bucketName, wish, (page) => {
+    if (page.kind !== "entries") return answer(errorOf(page), null);
+    answer(null, [
+      page.isCut ? page.entries.at(-1)!.key : null,
+      page.entries.flatMap(({ key, value }) => [key, value]),
+    ]);
+  });
+}
+
+function wishIn(request: RequestArguments): PageWish | null {
+  let after: PageWish["lower"] = null;
+  let limit = Number.POSITIVE_INFINITY;
+  let isReverse = false;
+  for (let i = 2; i < request.count; i++) {
+    const word = request.word(i);
+    if (word === "rev") isReverse = true;
+    else if (word === "after" && ++i < request.count) after = { key: request.view(i), isInclusive: false };
+    else if (word === "limit" && ++i < request.count) limit = Number(request.integer(i));
+    else return null;
+  }
+  const [lower, upper] = isReverse ? [null, after] : [after, null];
+  return limit < 1 ? null : { prefix: request.view(1), lower, upper, isReverse, keysOnly: false, limit };
+}
+
+/** A user sees the locks of the keys that the user may read. */
+function locks(client: ConnectedClient): void {
+  const { coordinator } = client;
+  const answer = replyLater(client);
+  coordinator.interactive.locks((all) => {
+    if ("kind" in all) return answer(errorOf(all), null);
+    const reply = (): void => {
+      const names = new Map(coordinator.buckets().map(({ id, name }) => [id, name]));
+      const rows = all.flatMap((one) => {
+        const bucket = names.get(one.bucket) ?? "";
+        return client.login.principal.may(keyRights("metadata"), bucket, rangeOf(one.key)) ? [rowOf(one, bucket)] : [];
+      });
+      answer(null, rows);
+    };
+    if (all.length === 0) reply();
+    else coordinator.refreshBuckets({ resolve: reply }, 0);
+  });
+}
+
+function rowOf(
+  { transaction, kind, shard, key, isExclusive, waitsFor, ageMs }: ListedLock,
+  bucket: string,
+): ReplyValue {
+  const mode = isExclusive ? "exclusive" : "shared";
+  const state = waitsFor === null ? "held" : "waiting";
+  return { transaction, kind, bucket, key, shard, mode, state, waits_for: waitsFor ?? [], age_ms: ageMs };
+}

@@ -1,0 +1,89 @@
+/** OBJECT and MEMORY: how a value is kept. A value here has neither references nor a time of last use. */
+import type { Result, VersionResult } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { parseI64 } from "../../../wire/resp-integer.ts";
+import type { CommandClient } from "../../command/command-client.ts";
+import type { CommandKeys } from "../../command/command-info.ts";
+import type { CommandEntry, KeyHandler } from "../../command/command-table.ts";
+import { errorOf } from "../../command/error-reply.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { reply, replyLater, type ReplyValue, verbatim } from "../../command/replies.ts";
+
+const SECOND: CommandKeys = [2, 2, 1];
+
+export const OBJECT_COMMANDS: readonly CommandEntry[] = [
+  containerCommand("object", "How the value of a key is kept", [
+    subcommand("encoding", 3, "<key>", "int, embstr or raw, by the value alone.", about(false, encoding), SECOND),
+    subcommand("freq", 3, "<key>", "Refused: accesses are not counted.", about(true, noFrequency), SECOND),
+    subcommand("idletime", 3, "<key>", "0: times of access are not kept.", about(true, constant(0)), SECOND),
+    subcommand("refcount", 3, "<key>", "1: values are not shared.", about(true, constant(1)), SECOND),
+  ]),
+  containerCommand("memory", "Memory use of keys and of the node", [
+    subcommand("usage", -3, "<key> [SAMPLES <count>]", "Bytes of a key in a memtable.", usage, SECOND),
+    subcommand("doctor", 2, "", "Whether memory is in order.", (client) =>
+      reply(
+        client,
+        verbatim("Memory is planned and bounded: see memoryBytes in the settings, and the figures of INFO.\n"),
+      ),
+    ),
+    subcommand("stats", 2, "", "Memory use of the process.", stats),
+    subcommand("purge", 2, "", "Accepted: memory is given back as it becomes free.", (client) => client.replyOk()),
+  ]),
+];
+
+/** The longest text that Redis keeps in one piece with its header, and the longest that may be an integer. */
+const EMBEDDED_BYTES_MAX = 44;
+const INTEGER_BYTES_MAX = 20;
+const NO_FREQUENCY =
+  "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
+
+/** A node and its version in a memtable (bridge/memtable/memtable-format.ts): a tower one high and a slot of the directory. */
+const WORD_BYTES = 4;
+const NODE_WORDS = 8;
+const VERSION_WORDS = 7;
+
+/** A handler that reads the key in the third argument and describes it. A missing key gives nil. */
+function about(metadataOnly: boolean, describe: (version: VersionResult) => ReplyValue): KeyHandler {
+  return (client, request) => {
+    const answer = replyLater(client);
+    const resolve = (_: number, result: Result): void =>
+      answer(errorOf(result), result.kind === "version" ? describe(result) : null);
+    client.readFor(request, 2, metadataOnly, { resolve }, 0);
+  };
+}
+
+function constant(value: number): () => number {
+  return () => value;
+}
+
+function noFrequency(): ReplyValue {
+  return (reply) => reply.error(NO_FREQUENCY);
+}
+
+function encoding({ value, valueBytes }: VersionResult): string {
+  const isInteger = valueBytes <= INTEGER_BYTES_MAX && parseI64(value, 0, value.length) !== null;
+  return isInteger ? "int" : valueBytes <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
+}
+
+function usage(client: CommandClient, request: RequestArguments): void {
+  for (let i = 3; i < request.count; i += 2) {
+    if (request.word(i) !== "samples" || i + 1 >= request.count) return client.replyError(SYNTAX);
+    const samples = request.integer(i + 1);
+    if (samples === null) return client.replyError(NOT_AN_INTEGER);
+    if (samples < 0n) return client.replyError(SYNTAX);
+  }
+  const keyWords = wordsOf(request.byteCount(2));
+  const size = ({ valueBytes }: VersionResult): number =>
+    WORD_BYTES * (NODE_WORDS + keyWords + VERSION_WORDS + wordsOf(valueBytes));
+  about(true, size)(client, request);
+}
+
+function wordsOf(byteCount: number): number {
+  return Math.ceil(byteCount / WORD_BYTES);
+}
+
+function stats(client: CommandClient): void {
+  const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
+  reply(client, { "total.allocated": rss, "heap.used": heapUsed, "heap.total": heapTotal, external });
+}

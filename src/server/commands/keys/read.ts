@@ -1,0 +1,84 @@
+/**
+ * READ: the consistency of reads.
+ *
+ *   READ MODE <mode>              for all later reads of single keys of this connection
+ *   READ AT <mode> <command …>    for one command: GET, MGET, EXISTS, STRLEN, TTL and the like
+ *   READ AT TIME|VERSION|SNAPSHOT <moment> <command …>    reads the past (read-past.ts)
+ *
+ *   mode:  linearizable | lease | follower | stale <milliseconds>
+ */
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { type CommandEntry, type CommandHandler, type KeyCommand, withList } from "../../command/command-table.ts";
+import type { ReadChoice } from "../../port/session.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
+import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
+
+const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";
+
+/** `onKeys`: the commands that can run against any source of keys. */
+export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEntry[] {
+  const at: CommandHandler = (client, request) => {
+    const kind = pastKindOf(request);
+    if (kind !== null) readPast(client, request, kind, onKeys);
+    else read(client, request);
+  };
+  return [
+    containerCommand("read", "Whether reads are linearizable, or how old they may be", [
+      subcommand("mode", -2, MODE_USAGE, "All reads of single keys of this connection from now on.", read),
+      withList(
+        subcommand(
+          "at",
+          -2,
+          `${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`,
+          "The reads of one command.",
+          at,
+        ),
+      ),
+    ]),
+  ];
+}
+
+const STALE_MS_MAX = 86_400_000n;
+const MODES = new Set(["linearizable", "lease", "follower", "stale"]);
+
+function read(client: ConnectedClient, request: RequestArguments): void {
+  const action = request.word(1);
+  const choice = choiceIn(request) ?? wrongArity(`read|${action}`);
+  if (typeof choice === "string") return client.replyError(choice);
+  const next = choice.mode === "stale" ? 4 : 3;
+  if (action === "at") readAt(client, request, next, choice);
+  else if (request.count !== next) client.replyError(wrongArity("read|mode"));
+  else {
+    client.setReadMode(choice);
+    client.replyOk();
+  }
+}
+
+/** The mode in the third and fourth argument, an error, or null if there is none. */
+function choiceIn(request: RequestArguments): ReadChoice | string | null {
+  if (request.count < 3) return null;
+  const mode = request.word(2) as ReadChoice["mode"];
+  if (!MODES.has(mode)) return SYNTAX;
+  if (mode !== "stale") return { mode, staleMs: 0 };
+  if (request.count < 4) return null;
+  const staleMs = request.integer(3);
+  if (staleMs === null) return NOT_AN_INTEGER;
+  if (staleMs < 0n || staleMs > STALE_MS_MAX) return `ERR the milliseconds are 0 to ${STALE_MS_MAX}`;
+  return { mode, staleMs: Number(staleMs) };
+}
+
+/** The reads take the mode with them when they are submitted, which is at once for up to 1,024 keys. */
+function readAt(client: ConnectedClient, request: RequestArguments, first: number, choice: ReadChoice): void {
+  if (first >= request.count) return client.replyError(wrongArity("read|at"));
+  const inner = innerRequest(request, first);
+  const entry = client.port.commands.find(inner.bytes, inner.starts[0]!, inner.ends[0]!);
+  if (entry === null || entry.exclusive || !entry.flags.includes("readonly")) {
+    return client.replyError("ERR READ AT takes a command that reads keys, such as GET");
+  }
+  const usual = client.session.read;
+  client.setReadMode(choice);
+  client.runInner(inner);
+  client.setReadMode(usual);
+}

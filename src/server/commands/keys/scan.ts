@@ -1,0 +1,140 @@
+/** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
+import type { BucketRef, Coordinator } from "../../../cluster/api/coordinator.ts";
+import type { PageResult, Result } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { errorOf } from "../../command/error-reply.ts";
+import { hashPage, LeastHashes } from "../../scan/hash-page.ts";
+import { KeyWalk, pagedKeys } from "../../scan/key-walk.ts";
+import type { ScanCursors, ScanPosition } from "../../scan/scan-cursors.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import type { Pace } from "../../port/turn-shares.ts";
+import { countBucket } from "../../admin/bucket-steps.ts";
+import { randomKey } from "../../scan/random-key.ts";
+import { reply, replyLater } from "../../command/replies.ts";
+
+export const SCAN_COMMANDS: readonly CommandEntry[] = [
+  bucketCommand("scan", -2, "A page of keys, and the cursor of the next", scan),
+  bucketCommand("keys", 2, "All keys that match a pattern", keys),
+  bucketCommand("dbsize", 1, "How many keys there are, counted", dbsize),
+  bucketCommand("randomkey", 1, "A random key", randomKey),
+];
+
+const U64_RANGE = 2n ** 64n;
+const SCAN_COUNT_DEFAULT = 10;
+const SCAN_COUNT_MAX = 10_000;
+/** Size of a key in a reply besides its bytes. */
+const KEY_OVERHEAD_BYTES = 16;
+
+interface ScanPort {
+  readonly coordinator: Coordinator;
+  readonly cursors: ScanCursors;
+  readonly settings: { readonly outputBytesMax: number };
+}
+
+interface ScanOptions {
+  pattern: Uint8Array | null;
+  count: number;
+  type: string;
+}
+
+function scan(client: ConnectedClient, request: RequestArguments): void {
+  const cursor = scanCursor(request);
+  if (cursor === null) return client.replyError("ERR invalid cursor");
+  const options = scanOptions(request);
+  if (typeof options === "string") return client.replyError(options);
+  if (options.type !== "string") return reply(client, ["0", []]);
+  const { cursors, settings } = client.port;
+  const answer = replyLater(client);
+  scanPage(
+    { coordinator: client.coordinator, cursors, settings },
+    client.share,
+    { ...options, bucket: client.session.bucket, cursor },
+    (error, next, keys) => answer(error, [String(next), keys]),
+  );
+}
+
+/** The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53. */
+export function scanCursor(request: RequestArguments): number | null {
+  const [text = ""] = request.text(1).split("\0");
+  if (text === "") return 0;
+  if (!/^[+-]?\d+$/.test(text)) return null;
+  const value = BigInt(text.replace(/^\+/, ""));
+  if (value >= U64_RANGE || value <= -U64_RANGE) return null;
+  return Number(BigInt.asUintN(64, value));
+}
+
+export function scanOptions(request: RequestArguments): ScanOptions | string {
+  const options: ScanOptions = { pattern: null, count: SCAN_COUNT_DEFAULT, type: "string" };
+  for (let i = 2; i < request.count; i += 2) {
+    if (i + 1 >= request.count) return SYNTAX;
+    const word = request.word(i);
+    if (word === "match") options.pattern = request.copy(i + 1);
+    else if (word === "type") options.type = request.word(i + 1);
+    else if (word === "count") {
+      const count = request.integer(i + 1);
+      if (count === null) return NOT_AN_INTEGER;
+      if (count < 1n) return SYNTAX;
+      options.count = Math.min(SCAN_COUNT_MAX, Number(count));
+    } else return SYNTAX;
+  }
+  return options;
+}
+
+/** `done` gets an error reply, or the next cursor and keys that are valid during the call. */
+export function scanPage(
+  port: ScanPort,
+  share: Pace | null,
+  { bucket, cursor, pattern, count }: ScanOptions & { readonly bucket: BucketRef; readonly cursor: number },
+  done: (error: string | null, next: number, keys: readonly Uint8Array[]) => void,
+): void {
+  const { coordinator } = port;
+  const found = port.cursors.position(bucket.name, cursor);
+  const isShard = found.shard < coordinator.shardCount;
+  const shard = isShard ? found.shard : 0;
+  // `further` null: the shard has no more keys.
+  const finish = (error: string | null, page: readonly Uint8Array[], further: ScanPosition | null): void => {
+    if (error !== null) return done(error, 0, []);
+    const next: ScanPosition = further ?? { order: "keys", shard: shard + 1, after: null };
+    done(null, next.shard < coordinator.shardCount ? port.cursors.remember(bucket.name, next) : 0, page);
+  };
+  if (found.order === "hashes") {
+    const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);
+    return hashPage(coordinator, bucket, shard, pattern, hashes, share, (error) =>
+      finish(error, hashes.keys(), hashes.next === null ? null : { order: "hashes", shard, from: hashes.next }),
+    );
+  }
+  const resolve = (_: number, result: Result): void => {
+    if (result.kind !== "page") return finish(errorOf(result), [], null);
+    finish(null, result.keys, result.next === null ? null : { order: "keys", shard, after: result.next.slice() });
+  };
+  const after = isShard ? found.after : null;
+  const examineMax = pagedKeys(share, count);
+  coordinator.page(bucket, shard, { after, examineMax, pattern, mode: "keys" }, { resolve }, 0);
+}
+
+function keys(client: ConnectedClient, request: RequestArguments): void {
+  const answer = replyLater(client);
+  const found: Uint8Array[] = [];
+  const bytesMax = client.port.settings.outputBytesMax;
+  let byteCount = 0;
+  const visitor = {
+    onPage(page: PageResult): boolean {
+      for (const key of page.keys) {
+        byteCount += key.length + KEY_OVERHEAD_BYTES;
+        found.push(key.slice());
+      }
+      return byteCount <= bytesMax;
+    },
+    onEnd(error: string | null): void {
+      const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
+      answer(error ?? tooLarge, found);
+    },
+  };
+  new KeyWalk(client.coordinator, client.session.bucket, request.copy(1), "keys", visitor, client.share).start();
+}
+
+function dbsize(client: ConnectedClient): void {
+  countBucket(client, client.session.bucket, replyLater(client));
+}

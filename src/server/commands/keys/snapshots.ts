@@ -1,0 +1,83 @@
+/** SNAPSHOT holds a moment for READ AT SNAPSHOT; VERSIONS lists the history of a key. */
+import { stampMs, stampNumber, stampOfNumber } from "../../../core/stamp-order.ts";
+import { type Stamp, ZERO_STAMP } from "../../../core/stamp.ts";
+import type { Result, ScanEntry } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { errorOf, withGoneNamed } from "../../command/error-reply.ts";
+import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX } from "../../scan/past-points.ts";
+import { SYNTAX } from "../../command/texts.ts";
+import { INVALID_TOKEN, INVALID_VERSION, parseToken, parseVersion, tokenOf } from "./past-arguments.ts";
+import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import { containerCommand, subcommand } from "../../command/subcommands.ts";
+
+const LEASE_MS = 60_000;
+const VERSIONS_DEFAULT = 100;
+
+export const SNAPSHOT_COMMANDS: readonly CommandEntry[] = [
+  {
+    ...containerCommand("snapshot", "A moment of all buckets, for READ AT SNAPSHOT", [
+      subcommand("take", -2, "[<lease milliseconds>]", "Take a snapshot and return its token.", take),
+      subcommand("renew", -3, "<token> [<lease milliseconds>]", "Begin its lease anew.", renewOrRelease),
+      subcommand("release", 3, "<token>", "End a snapshot.", renewOrRelease),
+    ]),
+    exclusive: true,
+  },
+  { ...bucketCommand("versions", -2, "The kept versions of a key, newest first", versions), keys: [1, 1, 1] },
+];
+
+function take(client: ConnectedClient, request: RequestArguments): void {
+  const leaseMs = leaseAt(request, 2);
+  if (typeof leaseMs === "string") return client.replyError(leaseMs);
+  const { moments } = client.coordinator;
+  const answer = replyLater(client);
+  moments.take({ leaseMs, owner: client.login.sessionOwner }, (taken) => {
+    if ("kind" in taken) return answer(errorOf(taken), null);
+    if (client.isGone) moments.release(taken);
+    answer(null, tokenOf(taken));
+  });
+}
+
+function renewOrRelease(client: ConnectedClient, request: RequestArguments): void {
+  const named = parseToken(request.text(2));
+  const leaseMs = leaseAt(request, 3);
+  if (named === null) return client.replyError(INVALID_TOKEN);
+  if (typeof leaseMs === "string") return client.replyError(leaseMs);
+  const moment = { ...named, owner: client.login.sessionOwner };
+  const answer = replyWhenDone(client);
+  const done = (result: Result): void => answer(errorOf(withGoneNamed(result)));
+  if (request.word(1) === "renew") client.coordinator.moments.renew(moment, leaseMs, done);
+  else client.coordinator.moments.release(moment, done);
+}
+
+/** The optional last argument, or an error reply. */
+function leaseAt(request: RequestArguments, index: number): number | string {
+  if (request.count > index + 1) return SYNTAX;
+  const leaseMs = request.count > index ? Number(request.integer(index) ?? 0) : LEASE_MS;
+  return isLease(leaseMs) ? leaseMs : `ERR ${INVALID_LEASE}`;
+}
+
+/** `VERSIONS key [COUNT n] [BEFORE version]` */
+function versions(client: ConnectedClient, request: RequestArguments): void {
+  let before: Stamp | null = null;
+  let entriesMax = VERSIONS_DEFAULT;
+  for (let i = 2; i < request.count; i += 2) {
+    const option = i + 1 < request.count ? request.word(i) : "";
+    if (option !== "count" && option !== "before") return client.replyError(SYNTAX);
+    const number = parseVersion(request.text(i + 1));
+    if (option === "before") {
+      if (number === null) return client.replyError(INVALID_VERSION);
+      before = stampOfNumber(number);
+    } else if (number === null || number === 0n) return client.replyError(SYNTAX);
+    else entriesMax = Math.min(Number(number), VERSIONS_OF_PAGE_MAX);
+  }
+  const answer = replyLater(client);
+  const resolve = (_: number, result: Result): void =>
+    answer(errorOf(withGoneNamed(result)), result.kind === "entries" ? result.entries.map(versionReply) : null);
+  client.coordinator.moments.versions(client.session.bucket, request.copy(1), { before, entriesMax }, { resolve }, 0);
+}
+
+function versionReply({ stamp = ZERO_STAMP, change, value, expiryMs }: ScanEntry): ReplyValue {
+  return [String(stampNumber(stamp)), stampMs(stamp), change === "deleted" ? null : value.slice(), expiryMs];
+}

@@ -1,0 +1,84 @@
+/**
+ * MULTI, EXEC, DISCARD, WATCH, UNWATCH. Queued commands become one transaction: all or nothing, and isolated. A
+ * failing command has its error in its place, as in Redis.
+ */
+import type { Waiter } from "../../../cluster/api/coordinator.ts";
+import type { Result } from "../../../record/result.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { ConnectedClient } from "../../command/command-client.ts";
+import { ALL_KEYS, type CommandEntry, controlCommand, sessionCommand } from "../../command/command-table.ts";
+import { errorOf } from "../../command/error-reply.ts";
+import { addsData, OUT_OF_MEMORY } from "../admin/max-memory.ts";
+import { WatchList } from "../../command/watch-list.ts";
+import { NULL_ARRAY, reply, replyWhenDone } from "../../command/replies.ts";
+
+export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [
+  controlCommand("multi", 1, "Begins a transaction: commands are queued until EXEC", multi),
+  { ...controlCommand("exec", 1, "Carries out what is queued, all or nothing", exec), exclusive: true },
+  controlCommand("discard", 1, "Forgets what is queued", discard),
+  { ...controlCommand("watch", -2, "EXEC does nothing if one of these keys has changed", watch), keys: ALL_KEYS },
+  sessionCommand("unwatch", 1, "Watches no key any more", (client) => {
+    client.transactions.watches = null;
+    client.replyOk();
+  }),
+];
+
+const ABORTED = "EXECABORT Transaction discarded because of previous errors.";
+
+function multi(client: ConnectedClient): void {
+  if (client.transactions.isQueueing) client.replyError("ERR MULTI calls can not be nested");
+  else {
+    client.transactions.beginQueue();
+    client.replyOk();
+  }
+}
+
+function exec(client: ConnectedClient): void {
+  const { watches } = client.transactions;
+  const queue = client.transactions.endQueue();
+  if (queue === null) return client.replyError("ERR EXEC without MULTI");
+  client.transactions.watches = null;
+  if (queue.isSpoiled) return client.replyError(ABORTED);
+  const { commands, maxMemoryBytes } = client.port;
+  if (
+    maxMemoryBytes !== 0 &&
+    queue.requests.some(({ bytes, starts, ends }) => addsData(commands.find(bytes, starts[0]!, ends[0]!)!))
+  )
+    return client.replyError(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
+  const conditions = watches === null ? [] : watches.conditions;
+  if (conditions !== null) return client.transactions.run(queue, conditions);
+  reply(client, NULL_ARRAY);
+}
+
+function discard(client: ConnectedClient): void {
+  if (client.transactions.endQueue() === null) return client.replyError("ERR DISCARD without MULTI");
+  client.transactions.watches = null;
+  client.replyOk();
+}
+
+function watch(client: ConnectedClient, request: RequestArguments): void {
+  if (client.transactions.isQueueing) return client.replyError("ERR WATCH inside MULTI is not allowed");
+  const { bucket } = client.session;
+  client.transactions.watches ??= new WatchList();
+  const { watches } = client.transactions;
+  if (watches.isFullWith(request.count - 1)) return client.replyError("ERR too many keys are watched");
+  const keys: Uint8Array[] = [];
+  for (let i = 1; i < request.count; i++) {
+    const key = request.copy(i);
+    if (watches.add(bucket.name, key)) keys.push(key);
+  }
+  if (keys.length === 0) return client.replyOk();
+  const done = replyWhenDone(client);
+  let missing = keys.length;
+  let error: string | null = null;
+  const waiter: Waiter = {
+    resolve(place: number, result: Result): void {
+      // After an error the transaction fails too, in case the client ignores this reply.
+      watches.found(bucket.name, keys[place]!, result);
+      error ??= errorOf(result);
+      missing -= 1;
+      if (missing === 0) done(error);
+    },
+  };
+  for (const [i, key] of keys.entries()) client.coordinator.watch(client.session.ordering, bucket, key, waiter, i);
+}

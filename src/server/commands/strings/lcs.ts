@@ -1,0 +1,79 @@
+/**
+ * LCS: the longest common subsequence of two values, which are read one after another, not at one moment. It may take ten
+ * milliseconds, so a connection runs only one at a time, and its cost is charged before the next one begins.
+ */
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import type { RespWriter } from "../../../wire/resp-writer.ts";
+import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import type { CommandClient } from "../../command/command-client.ts";
+import { type KeyCommand, readCommand } from "../../command/command-table.ts";
+import { commonSubsequence, tableBytes } from "./common-subsequence.ts";
+import { GatherValues } from "../keys/gather.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { writeReply } from "../../command/replies.ts";
+
+export const LCS_COMMANDS: readonly KeyCommand[] = [
+  {
+    ...readCommand("lcs", -3, "The longest common subsequence of two values", lcs, [1, 2, 1]),
+    exclusive: true,
+  },
+];
+
+/** Cells of the table that are calculated in a microsecond. */
+const CELLS_PER_COST = 256;
+const EITHER_OR = "ERR If you want both the length and indexes, please just use IDX.";
+/** Redis's own words; clients know `valueBytesMax` by that name. */
+const TABLE_TOO_LARGE = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len";
+
+interface LcsOptions {
+  readonly wants: "bytes" | "length" | "runs";
+  readonly leastBytes: bigint;
+  readonly withLengths: boolean;
+}
+
+function lcs(client: CommandClient, request: RequestArguments): void {
+  const options = optionsOf(request);
+  if (typeof options === "string") return client.replyError(options);
+  const tableBytesMax = client.limits.valueBytesMax;
+  const gather = new GatherValues(client, 2, (reply, [first, second]) => {
+    const [a, b] = [first ?? EMPTY_BYTES, second ?? EMPTY_BYTES];
+    client.portions().charge((a.length * b.length) / CELLS_PER_COST);
+    if (tableBytes(a, b) > tableBytesMax) reply.error(TABLE_TOO_LARGE);
+    else writeCommon(reply, a, b, options);
+  });
+  gather.read(request, false);
+}
+
+function optionsOf(request: RequestArguments): LcsOptions | string {
+  let wantsLength = false;
+  let wantsRuns = false;
+  let withLengths = false;
+  let leastBytes = 0n;
+  for (let i = 3; i < request.count; i++) {
+    const option = request.word(i);
+    if (option === "len") wantsLength = true;
+    else if (option === "idx") wantsRuns = true;
+    else if (option === "withmatchlen") withLengths = true;
+    else if (option === "minmatchlen" && i + 1 < request.count) {
+      i += 1;
+      const least = request.integer(i);
+      if (least === null) return NOT_AN_INTEGER;
+      leastBytes = least;
+    } else return SYNTAX;
+  }
+  if (wantsLength && wantsRuns) return EITHER_OR;
+  return { wants: wantsRuns ? "runs" : wantsLength ? "length" : "bytes", leastBytes, withLengths };
+}
+
+function writeCommon(reply: RespWriter, a: Uint8Array, b: Uint8Array, options: LcsOptions): void {
+  const { bytes, runs } = commonSubsequence(a, b);
+  if (options.wants === "length") return reply.integer(bytes.length);
+  if (options.wants === "bytes") return reply.bulk(bytes);
+  const shown = runs.filter(({ aFirst, aLast }) => BigInt(aLast - aFirst + 1) >= options.leastBytes);
+  const matches = shown.map(({ aFirst, aLast, bFirst, bLast }) => [
+    [aFirst, aLast],
+    [bFirst, bLast],
+    ...(options.withLengths ? [aLast - aFirst + 1] : []),
+  ]);
+  writeReply(reply, { matches, len: bytes.length });
+}

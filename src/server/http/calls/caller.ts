@@ -1,0 +1,141 @@
+/**
+ * The client behind one REST or gRPC request. It has no operations of its own: it makes requests of the binary protocol
+ * (session-call.ts) and commands of Redis's (command-call.ts) without a socket. So rights, rates, limits, audit and error codes
+ * are those of the client port. Main thread only.
+ */
+import type { AuditDetails } from "../../../core/reports/audit-format.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import type { Timer } from "../../../env/clock.ts";
+import type { BinaryReply, BinaryRequest } from "../../../wire/binary-messages.ts";
+import type { Identity } from "../../access/access.ts";
+import { ConnectionLogin } from "../../access/connection-login.ts";
+import type { RecordedAct } from "../../access/recorded-act.ts";
+import type { ClientPort } from "../../client-port.ts";
+import { CommandCall, type CommandValue } from "./command-call.ts";
+import type { CookieSession } from "../login/cookie-sessions.ts";
+import type { Exchange } from "../exchange.ts";
+import { thrown } from "../http-error.ts";
+import { checkSizes } from "./request-sizes.ts";
+import { SessionCall } from "./session-call.ts";
+
+/** A request or command under way. */
+interface OpenCall {
+  loginChanged(identity: Identity | null): void;
+  /** Ends the call unless its only answer is already on the way. */
+  finish(reason: EnvelopeError): void;
+  /** Ends the call at once. */
+  cancel(reason: EnvelopeError): void;
+}
+
+const OVER = new EnvelopeError("CANCELLED", "the request has ended");
+const LATE = new EnvelopeError("DEADLINE_EXCEEDED", "the deadline has passed");
+
+export class Caller {
+  readonly port: ClientPort;
+  readonly exchange: Exchange;
+  readonly login: ConnectionLogin;
+  /** Null unless the login is by cookie. */
+  readonly session: CookieSession | null;
+  #identity: Identity | null;
+  readonly #calls = new Set<OpenCall>();
+  /** Why no further call begins. */
+  #refusal: EnvelopeError | null = null;
+  #deadline: Timer | null = null;
+
+  constructor(port: ClientPort, exchange: Exchange, identity: Identity | null, session: CookieSession | null) {
+    this.port = port;
+    this.exchange = exchange;
+    this.session = session;
+    this.#identity = identity;
+    this.login = new ConnectionLogin(port.access, port.clock, {
+      remoteAddress: exchange.connection.remoteAddress,
+      principalChanged: () => undefined,
+      abort: () => exchange.cut(),
+    });
+    this.login.assume(identity);
+    exchange.onGone = (reason) => this.#cancel(reason);
+  }
+
+  /** Whether the client has gone, the deadline has passed, or the node is stopping. */
+  get isEnding(): boolean {
+    return this.#refusal !== null;
+  }
+
+  /** The reply to a request. Rejects with its error. */
+  async ask(request: BinaryRequest): Promise<BinaryReply> {
+    const call = this.open(request);
+    try {
+      return await call.next();
+    } finally {
+      this.#calls.delete(call);
+      call.end();
+    }
+  }
+
+  /** Begins a request that has several replies. It ends with the caller. */
+  open(request: BinaryRequest): SessionCall {
+    checkSizes(request, this.port.settings.keyBytesMax);
+    return this.#begin(() => new SessionCall(this.port, this.login, this.exchange, request));
+  }
+
+  /** The reply to a command, with maps as objects. Rejects with its error. */
+  command(...words: readonly (string | Uint8Array)[]): Promise<CommandValue> {
+    const { remoteAddress } = this.exchange.connection;
+    return this.#begin(() => new CommandCall(this.port, remoteAddress, this.#identity, words)).reply;
+  }
+
+  /** Runs an act that is no command, once it is in the audit log. */
+  async act<Value>(name: string, run: () => Promise<Value>, details: AuditDetails | null = null): Promise<Value> {
+    const act = await new Promise<RecordedAct | null>((resolve) => this.login.record(name, "", resolve, details));
+    if (act === null) throw new EnvelopeError("IO", "the audit log cannot be written, so this is not done");
+    act.begin();
+    try {
+      const value = await run();
+      act.end(null);
+      return value;
+    } catch (cause) {
+      act.end(cause instanceof EnvelopeError ? `${cause.code} ${cause.message}` : "failed");
+      throw cause;
+    }
+  }
+
+  setDeadline(afterMs: number | undefined): void {
+    if (afterMs === undefined) return;
+    if (afterMs <= 0) this.#cancel(LATE);
+    else this.#deadline = this.port.clock.after(afterMs, () => this.#cancel(LATE));
+  }
+
+  // ── for the gate ──
+
+  reviewLogin(isSessionValid: boolean): void {
+    if (!isSessionValid) this.#identity = null;
+    const before = this.login.principal;
+    this.login.assume(this.#identity);
+    if (this.login.principal !== before) for (const call of this.#calls) call.loginChanged(this.#identity);
+  }
+
+  finish(reason: EnvelopeError): void {
+    this.#refusal ??= reason;
+    for (const call of this.#calls) call.finish(reason);
+  }
+
+  end(): void {
+    this.#deadline?.cancel();
+    this.#cancel(OVER);
+    this.login.end();
+  }
+
+  #begin<Call extends OpenCall>(create: () => Call): Call {
+    const refusal = this.#refusal;
+    if (refusal !== null) throw thrown({ code: refusal.code, message: refusal.message, retry: "safe" });
+    const call = create();
+    this.#calls.add(call);
+    return call;
+  }
+
+  #cancel(reason: EnvelopeError): void {
+    this.#refusal ??= reason;
+    for (const call of this.#calls) call.cancel(reason);
+    this.#calls.clear();
+  }
+}

@@ -1,0 +1,149 @@
+/** Operations on keys as REST and gRPC share them. Each of the two adds its parsing and its reply shape. Main thread only. */
+import { assert, unreachable } from "../../../core/assert.ts";
+import type {
+  BinaryReadMode,
+  ErrorReply,
+  KeyOperation,
+  OperationReply,
+  ScanReplyEntry,
+} from "../../../wire/binary-messages.ts";
+import { batchResults } from "./batch-portions.ts";
+import type { Caller } from "./caller.ts";
+import { badRequest, HttpError, thrown } from "../http-error.ts";
+
+export const OPERATIONS_MAX = 10_000;
+
+/** The result of an operation. Each kind of operation fills some of the fields. */
+export interface Outcome {
+  readonly found?: boolean | undefined;
+  readonly changed?: boolean | undefined;
+  readonly value?: Uint8Array | undefined;
+  readonly valueBytes?: number | undefined;
+  readonly number?: bigint | undefined;
+  readonly version?: bigint | undefined;
+  readonly expiresAtMs?: number | undefined;
+  readonly error?: ErrorReply | undefined;
+}
+
+export interface ReadWish {
+  readonly consistency?: BinaryReadMode | undefined;
+  readonly staleMs?: number | undefined;
+}
+
+export interface BatchWish extends ReadWish {
+  /** That of each operation. */
+  readonly buckets: readonly string[];
+  readonly operations: readonly KeyOperation[];
+  readonly isAtomic: boolean;
+}
+
+export interface ScanWish {
+  readonly bucket: string;
+  readonly prefix: Uint8Array;
+  /** The range is from `start` to before `end`, in either direction. */
+  readonly start?: Uint8Array | undefined;
+  readonly end?: Uint8Array | undefined;
+  /** The last key of an earlier scan in the same direction. */
+  readonly after?: Uint8Array | undefined;
+  readonly reverse: boolean;
+  readonly keysOnly: boolean;
+  /** 0: all. */
+  readonly limit: number;
+}
+
+/** Rejects with the operation's error. */
+export async function operate(
+  caller: Caller,
+  bucket: string,
+  given: KeyOperation,
+  read: ReadWish = {},
+): Promise<Outcome> {
+  const operation = withVersion(given, read);
+  const reply = await caller.ask({ type: "operation", bucket, operation, ...requestOptions(read) });
+  return outcomeOf(operation, reply as OperationReply);
+}
+
+/** An operation that fails by itself has its error in its outcome. */
+export async function operateAll(caller: Caller, wish: BatchWish): Promise<Outcome[]> {
+  const { buckets, isAtomic } = wish;
+  const [bucket] = buckets;
+  if (bucket === undefined) return [];
+  const isMixed = buckets.some((other) => other !== bucket);
+  if (isMixed && !isAtomic) throw badRequest("a batch stays within its bucket; a transaction takes several");
+  if (wish.operations.length > OPERATIONS_MAX) {
+    throw new HttpError(413, "TOO_LARGE", `a request has at most ${OPERATIONS_MAX} operations`);
+  }
+  const operations = isAtomic ? wish.operations : wish.operations.map((operation) => withVersion(operation, wish));
+  const results = await batchResults(caller, {
+    type: "batch",
+    bucket,
+    ...(isMixed ? { buckets } : {}),
+    operations,
+    isAtomic,
+    ...requestOptions(wish),
+  });
+  return results.map((result, i) => outcomeOf(operations[i]!, result));
+}
+
+export function succeeded(outcome: Outcome): Outcome {
+  if (outcome.error !== undefined) throw thrown(outcome.error);
+  return outcome;
+}
+
+/** Each page is read when the one before has been taken. */
+export async function* scanPages(caller: Caller, wish: ScanWish): AsyncGenerator<readonly ScanReplyEntry[]> {
+  const { bucket, prefix, start, end, after, reverse: isReverse, keysOnly, limit } = wish;
+  let lower = start === undefined ? null : { key: start, isInclusive: true };
+  let upper = end === undefined ? null : { key: end, isInclusive: false };
+  if (after !== undefined) {
+    const resumed = { key: after, isInclusive: false };
+    if (!isReverse && (start === undefined || Buffer.compare(after, start) >= 0)) lower = resumed;
+    if (isReverse && (end === undefined || Buffer.compare(after, end) < 0)) upper = resumed;
+  }
+  const range = { bucket, prefix, lower, upper, isReverse };
+  const call = caller.open({ type: "scan", deadlineMs: 0, ...range, keysOnly, limit, pageEntries: 0, credits: 1 });
+  for (;;) {
+    const reply = await call.next();
+    assert(reply.type === "page", "a scan is answered with pages");
+    yield reply.entries;
+    if (reply.isLast) return;
+    call.grant();
+  }
+}
+
+function requestOptions({ consistency = "linearizable", staleMs }: ReadWish) {
+  if ((consistency === "stale") !== (staleMs !== undefined))
+    throw badRequest("staleMs and the consistency stale go together");
+  return { deadlineMs: 0, mode: consistency, staleMs: staleMs ?? 0, once: null, tellsVersion: true };
+}
+
+/** Only the leader knows versions, so the cheaper ways to read go without. */
+function withVersion(operation: KeyOperation, { consistency = "linearizable" }: ReadWish): KeyOperation {
+  return "versioned" in operation ? { ...operation, versioned: consistency === "linearizable" } : operation;
+}
+
+function outcomeOf({ type }: KeyOperation, reply: OperationReply): Outcome {
+  switch (reply.type) {
+    case "error":
+      return { error: reply };
+    case "done":
+      return { version: reply.version };
+    case "absent":
+      return { found: false };
+    case "flag":
+      return type === "delete" ? { found: reply.value } : { changed: reply.value };
+    case "integer":
+      return {
+        version: reply.version,
+        ...(type === "append" ? { valueBytes: Number(reply.value) } : { number: reply.value }),
+      };
+    case "value":
+    case "metadata": {
+      const content = reply.type === "value" ? { value: reply.value } : { valueBytes: reply.valueBytes };
+      if (type === "incrementFloat") return content;
+      return { found: true, ...content, version: reply.version || undefined, expiresAtMs: reply.expiryMs || undefined };
+    }
+    default:
+      return unreachable(reply);
+  }
+}

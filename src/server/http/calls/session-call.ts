@@ -1,0 +1,248 @@
+/**
+ * One request of the binary protocol, made for an HTTP client. Like a connection, it waits while the node is congested and until
+ * its tenant has a share of the turn. The session runs in events of the node's clock and never within a promise, so a defect
+ * there stops the node as anywhere else. Main thread only.
+ */
+import type { EnvelopeError } from "../../../core/errors.ts";
+import { NO_REQUEST } from "../../../wire/binary-format.ts";
+import type { BinaryReply, BinaryRequest, ErrorReply } from "../../../wire/binary-messages.ts";
+import type { ConnectionLogin } from "../../access/connection-login.ts";
+import type { BinaryPort } from "../../binary/binary-connection.ts";
+import { BinarySession } from "../../binary/binary-session.ts";
+import { LoginGuard } from "../../binary/guard.ts";
+import { bytesIn, failure, formOf } from "../../binary/replies.ts";
+import type { ReplySink } from "../../binary/reply-sink.ts";
+import { actOf, isWrite } from "../../binary/rights.ts";
+import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
+import type { PortClient } from "../../port/connection-port.ts";
+import { ConnectionShare } from "../../port/connection-share.ts";
+import { errorReply } from "../../command/error-reply.ts";
+import { FIRST_BUCKET } from "../../port/session.ts";
+import type { TurnTaker } from "../../port/turn-shares.ts";
+import type { Exchange } from "../exchange.ts";
+import { thrown } from "../http-error.ts";
+import type { LongValues } from "./long-values.ts";
+
+const REQUEST_ID = 1;
+/** Costs in the units of connection-share.ts. */
+const HTTP_COST = 40;
+const ARGUMENTS_PER_OPERATION = 4;
+/** Reserved for a page of a scan or a history: two copies of a long value, or this much if that is less. */
+const WALK_BYTES = 32 * 1024 * 1024;
+const OVER_RATE = failure("RATE_LIMITED", "too many requests a second; it was not executed");
+const NO_MEMORY = failure("OVERLOADED", "clients hold too much memory (clientMemoryBytes) for this reply");
+
+export class SessionCall implements PortClient, ReplySink, TurnTaker {
+  /** The client port does not list it. */
+  readonly id = 0;
+  readonly commandCount = 1;
+  /** Credits limit the replies. */
+  readonly isFull = false;
+  readonly #port: BinaryPort;
+  readonly #exchange: Exchange;
+  readonly #request: BinaryRequest;
+  readonly #guard: LoginGuard;
+  readonly #session: BinarySession;
+  readonly #share: ConnectionShare;
+  readonly #replies: BinaryReply[] = [];
+  #wake: (() => void) | null = null;
+  /** Ends the reservation for the next reply; null: there is none. */
+  #unreserve: (() => void) | null = null;
+  #state: "waiting" | "running" | "ended" = "waiting";
+
+  constructor(port: BinaryPort, login: ConnectionLogin, exchange: Exchange, request: BinaryRequest) {
+    this.#port = port;
+    this.#exchange = exchange;
+    this.#request = request;
+    this.#guard = new LoginGuard(login);
+    this.#session = new BinarySession(port.binary, this, this.#guard);
+    this.#session.skipGreeting();
+    const tenant = login.tenantName("bucket" in request ? request.bucket : FIRST_BUCKET);
+    this.#share = new ConnectionShare(port.shares, this, tenant);
+    port.clock.soon(() => this.takeTurn());
+  }
+
+  /** The next reply. Rejects with an error reply. */
+  async next(): Promise<BinaryReply> {
+    if (this.#replies.length === 0) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+    const reply = this.#replies.shift()!;
+    if (reply.type === "error") throw thrown(reply);
+    return reply;
+  }
+
+  /** Waits for a reply without taking it. */
+  async hasReplyWithin(ms: number): Promise<boolean> {
+    if (this.#replies.length > 0) return true;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    const timer = this.#port.clock.after(ms, resolve);
+    await promise;
+    timer.cancel();
+    return this.#replies.length > 0;
+  }
+
+  /** Allows one more reply of a stream. */
+  grant(): void {
+    this.#countResult(0);
+    this.#port.clock.soon(() => this.takeTurn());
+  }
+
+  end(): void {
+    if (this.#state === "ended") return;
+    this.#state = "ended";
+    this.#unreserve?.();
+    this.#session.end();
+    this.#share.end();
+    this.#port.forget(this);
+  }
+
+  // ── for the caller ──
+
+  loginChanged(): void {
+    const objection = this.#isStream && this.#state === "running" ? this.#guard.objection(this.#request) : null;
+    if (objection !== null) this.#fail(objection);
+  }
+
+  finish(reason: EnvelopeError): void {
+    if (this.#isStream || this.#state === "waiting") this.cancel(reason);
+  }
+
+  cancel({ code, message }: EnvelopeError): void {
+    if (this.#state === "waiting" || !mayWrite(this.#request)) this.#fail(failure(code, message, "safe"));
+    else this.#fail(failure(code, `${message}; it may have been executed`, "unknown"));
+  }
+
+  // ── for the port ──
+
+  /** Sends the request, or later a credit. */
+  takeTurn(): void {
+    if (this.#state === "ended") return;
+    const { coordinator, shares, clock } = this.#port;
+    if (this.#state === "running") {
+      if (!shares.hasShare(this.#share.tenant)) return this.#share.wait();
+      if (!this.#hasRoom()) return;
+      return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
+    }
+    if (coordinator.congested) return this.#port.waitForRelief(this);
+    const { isCounted } = this.#exchange;
+    const { tenant } = this.#share;
+    if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();
+    if (!this.#hasRoom()) return;
+    const request = this.#request;
+    const operationCount = "operations" in request ? request.operations.length : 1;
+    this.#share.worked(HTTP_COST + operationCount);
+    if (!isCounted && !this.#share.command(operationCount * ARGUMENTS_PER_OPERATION, bytesIn(request))) {
+      return this.reply(REQUEST_ID, OVER_RATE);
+    }
+    this.#state = "running";
+    this.#exchange.isCounted = true;
+    this.#exchange.timer.begun(request);
+    this.#session.handle(REQUEST_ID, request, clock.monotonicMs());
+  }
+
+  tryContinue(): void {
+    this.takeTurn();
+  }
+
+  flush(): void {}
+
+  // ── from the session ──
+
+  reply(_id: number, reply: BinaryReply): void {
+    if (this.#state === "ended") return;
+    const { memory, traffic } = this.#port;
+    if (reply.type === "error") traffic.noteError(errorReply(reply.code, ""));
+    const byteCount = bytesIn(reply);
+    const { connection, longValues } = this.#exchange;
+    if (byteCount > LONG_REPLY_BYTES) {
+      connection.commons.readRoom.noteLongReply(byteCount);
+      // Watches share what the node has read.
+      if (reply.type !== "changes") memory.noteCopied(byteCount);
+    }
+    this.#unreserve?.();
+    this.#unreserve = null;
+    if (byteCount > LONG_REPLY_BYTES && memory.isOver) {
+      const dropped = failure("TOO_LARGE", `it was done, but ${NO_MEMORY.message}`);
+      return this.#deliver(mayWrite(this.#request) ? dropped : NO_MEMORY);
+    }
+    this.#share.sent(byteCount);
+    const heldBefore = longValues.byteCount;
+    const isOwned = byteCount === 0 || (reply.type === "page" && !reply.entries.some(isLong));
+    const own = isOwned ? reply : copied(reply, longValues);
+    this.#countResult(byteCount - (longValues.byteCount - heldBefore));
+    this.#deliver(own);
+  }
+
+  agreed(): void {}
+
+  /** The port executes reads before it flushes. */
+  gathering(): void {
+    this.#port.flushSoon(this);
+  }
+
+  eased(): void {}
+
+  get #isStream(): boolean {
+    return "credits" in this.#request;
+  }
+
+  /** False if the next step has to wait for its reservation; then `takeTurn` is called again. */
+  #hasRoom(): boolean {
+    if (this.#unreserve !== null) return true;
+    const { readRoom } = this.#exchange.connection.commons;
+    const { type } = this.#request;
+    // Reads of keys are frequent, so they reserve nothing until a long reply has been seen.
+    const isWalk = type === "scan" ? !this.#request.keysOnly : type === "versions";
+    if (!isWalk && (readRoom.expectedBytes === 0 || !bringsValues(this.#request))) return true;
+    const leastBytes = isWalk ? Math.min(WALK_BYTES, 2 * this.#port.settings.valueBytesMax) : 0;
+    this.#unreserve = readRoom.reserve(leastBytes, () => this.takeTurn());
+    return false;
+  }
+
+  /** A reply of a stream takes the place of the one before. */
+  #countResult(byteCount: number): void {
+    const exchange = this.#exchange;
+    const before = exchange.resultBytes;
+    exchange.resultBytes = byteCount + (this.#isStream ? this.#session.scans.heldBytes : before);
+    if (Math.max(before, exchange.resultBytes) > LONG_REPLY_BYTES) exchange.connection.changed();
+  }
+
+  #fail(error: ErrorReply): void {
+    if (this.#state === "ended") return;
+    this.end();
+    this.#deliver(error);
+  }
+
+  #deliver(reply: BinaryReply): void {
+    this.#exchange.timer.replied(reply, this.#isStream);
+    this.#replies.push(reply);
+    this.#wake?.();
+  }
+}
+
+function mayWrite(request: BinaryRequest): boolean {
+  if (request.type === "operation") return isWrite(request.operation);
+  return request.type === "batch" ? request.operations.some(isWrite) : actOf(request) !== null;
+}
+
+function bringsValues(request: BinaryRequest): boolean {
+  if (request.type === "operation") return formOf(request.operation).bringsValue;
+  return request.type === "batch" && request.operations.some((operation) => formOf(operation).bringsValue);
+}
+
+function isLong({ value }: { readonly value: Uint8Array }): boolean {
+  return value.length > LONG_REPLY_BYTES;
+}
+
+/** The bytes of a reply belong to the session, except those of a scan. Long values become stand-ins. */
+function copied<Part>(part: Part, values: LongValues, field = ""): Part {
+  if (typeof part !== "object" || part === null) return part;
+  if (part instanceof Uint8Array)
+    return (field === "value" || field === "previous" ? values.hold(part) : new Uint8Array(part)) as Part;
+  if (Array.isArray(part)) return part.map((inner) => copied(inner, values)) as Part;
+  return Object.fromEntries(Object.entries(part).map(([name, inner]) => [name, copied(inner, values, name)])) as Part;
+}

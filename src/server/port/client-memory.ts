@@ -1,0 +1,98 @@
+/**
+ * Limits the memory of all clients together: incomplete and waiting requests, commands queued since MULTI, and unread replies.
+ * Each connection has its own limits; this one is for thousands of connections that respect them. Beyond it, the connections that
+ * hold most are closed until the rest fits. Main thread only.
+ */
+import type { YoungGarbage } from "../../core/young-garbage.ts";
+import type { Clock } from "../../env/clock.ts";
+
+/** A longer reply is counted before it is copied, and refused while the memory is over its limit. */
+export const LONG_REPLY_BYTES = 64 * 1024;
+
+/** Dead copies of long replies that may gather until the runtime is asked to collect them. */
+const GARBAGE_BYTES_MAX = 8 * 1024 * 1024;
+
+export interface MemoryHolder {
+  /** Bytes held now. */
+  readonly heldBytes: number;
+  /** Its part of memory that several hold, which is counted by `add`. */
+  readonly sharedBytes?: number;
+  /** Bytes at the last count. */
+  countedBytes: number;
+  abort(reason: string): void;
+}
+
+export class ClientMemory {
+  /** Bytes of all holders at their last counts. */
+  bytes = 0;
+  /** Number of closed connections. */
+  cutOffCount = 0;
+  bytesMax: number;
+  /** Connections of the HTTP port. */
+  readonly others = new Set<MemoryHolder>();
+  garbage: YoungGarbage | undefined;
+  #garbageBytes = 0;
+  readonly #holders: () => Iterable<MemoryHolder>;
+  readonly #clock: Clock;
+  #isRelieving = false;
+
+  constructor(bytesMax: number, holders: () => Iterable<MemoryHolder>, clock: Clock) {
+    this.bytesMax = bytesMax;
+    this.#holders = holders;
+    this.#clock = clock;
+  }
+
+  get isOver(): boolean {
+    return this.bytes > this.bytesMax;
+  }
+
+  /** Call it whenever the memory of a holder has changed and its work is done. */
+  count(holder: MemoryHolder): void {
+    this.reserve(holder, holder.heldBytes - holder.countedBytes);
+  }
+
+  /** Counts bytes that a holder is about to take, until its next count. */
+  reserve(holder: MemoryHolder, byteCount: number): void {
+    holder.countedBytes += byteCount;
+    this.add(byteCount);
+  }
+
+  /** Counts bytes of no single holder; a negative number gives them back. */
+  add(byteCount: number): void {
+    this.bytes += byteCount;
+    if (this.bytes <= this.bytesMax || this.#isRelieving) return;
+    this.#isRelieving = true;
+    this.#clock.soon(() => {
+      this.#isRelieving = false;
+      this.#relieve();
+    });
+  }
+
+  /** Long replies leave dead copies much faster than the runtime collects them by itself. */
+  noteCopied(byteCount: number): void {
+    this.#garbageBytes += byteCount;
+    if (this.#garbageBytes < GARBAGE_BYTES_MAX) return;
+    this.garbage?.note(this.#garbageBytes);
+    this.#garbageBytes = 0;
+    this.garbage?.collectIfDue();
+  }
+
+  forget(holder: MemoryHolder): void {
+    this.bytes -= holder.countedBytes;
+    holder.countedBytes = 0;
+  }
+
+  #relieve(): void {
+    if (this.bytes <= this.bytesMax) return;
+    const largestFirst = [...this.#holders(), ...this.others]
+      .map((holder) => ({ holder, byteCount: holder.countedBytes + (holder.sharedBytes ?? 0) }))
+      .sort((a, b) => b.byteCount - a.byteCount);
+    for (const { holder } of largestFirst) {
+      if (this.bytes <= this.bytesMax) return;
+      this.cutOffCount += 1;
+      const before = this.bytes;
+      holder.abort(`clients hold ${this.bytes} bytes, the limit is ${this.bytesMax}, and this one most`);
+      this.noteCopied(before - this.bytes);
+    }
+  }
+}

@@ -1,0 +1,38 @@
+/** The interface of the port for its connections, in any protocol. Main thread only. */
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { Access } from "../access/access.ts";
+import type { ClientMemory } from "./client-memory.ts";
+import type { Operations } from "../monitor/operations.ts";
+import type { ClientPortSettings } from "./settings.ts";
+import type { Traffic } from "./traffic.ts";
+import type { TurnShares } from "./turn-shares.ts";
+
+/** A connection, as its port uses it. */
+export interface PortClient {
+  readonly id: number;
+  readonly commandCount: number;
+  flush(): void;
+  tryContinue(): void;
+}
+
+export interface ConnectionPort {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly access: Access;
+  readonly settings: ClientPortSettings;
+  readonly memory: ClientMemory;
+  readonly shares: TurnShares;
+  readonly operations: Operations;
+  readonly traffic: Traffic;
+  /** Unsent bytes of replies at which the requests of a connection wait. */
+  readonly outputPauseBytes: number;
+  /** Flushes the connection at the end of this turn. */
+  flushSoon(connection: PortClient): void;
+  /** Resumes the connection when the node is not congested any more. */
+  waitForRelief(connection: PortClient): void;
+  /** The connection is closed. */
+  forget(connection: PortClient): void;
+}

@@ -1,0 +1,45 @@
+/**
+ * Estimates the size of the answers to open reads: each counts as much as earlier ones, by a moving average that rises at once
+ * and falls slowly. A connection takes no more requests while the estimate exceeds what may wait for a slow reader.
+ */
+import type { Result } from "../../record/result.ts";
+
+/** Assumed size of a value before the first one. */
+const BYTES_AT_FIRST = 128 * 1024;
+
+/** Bytes of the value that a result is. */
+export function valueBytesOf(result: Result): number {
+  if (result.kind === "written") return valueBytesOf(result.result);
+  if (result.kind === "version" || result.kind === "stamped") return result.valueBytes;
+  return result.kind === "bytes" ? result.bytes.length : 0;
+}
+
+export class ReadEstimate {
+  /** The estimate for all open reads. */
+  bytes = 0;
+  #openCount = 0;
+  #bytesEach = BYTES_AT_FIRST;
+
+  get openCount(): number {
+    return this.#openCount;
+  }
+
+  opened(count = 1): void {
+    this.#openCount += count;
+    this.bytes += count * this.#bytesEach;
+  }
+
+  /** `count` reads have brought `byteCount` each. */
+  answered(byteCount: number, count = 1): void {
+    this.#openCount -= count;
+    if (byteCount >= this.#bytesEach) this.#bytesEach = byteCount;
+    else this.#bytesEach -= (this.#bytesEach - byteCount) >> 3;
+    this.bytes = this.#openCount * this.#bytesEach;
+  }
+
+  /** The answers to the open reads are not needed any more. */
+  abandoned(): void {
+    this.#openCount = 0;
+    this.bytes = 0;
+  }
+}

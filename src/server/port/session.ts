@@ -1,0 +1,24 @@
+/** The choices of a connection. */
+import type { BucketRef, Ordering, ReadMode } from "../../cluster/api/coordinator.ts";
+import type { RespVersion } from "../../wire/resp-writer.ts";
+
+/** The consistency of reads; `staleMs` applies only to the mode `stale`. */
+export interface ReadChoice {
+  readonly mode: ReadMode;
+  readonly staleMs: number;
+}
+
+export interface Session {
+  bucket: BucketRef;
+  read: ReadChoice;
+  ordering: Ordering;
+  version: RespVersion;
+  name: string;
+  libraryName: string;
+  libraryVersion: string;
+  /** CLIENT REPLY: off until changed, or only the next reply is omitted. */
+  replies: "on" | "off" | "skipNext" | "skip";
+}
+
+export const LINEARIZABLE: ReadChoice = { mode: "linearizable", staleMs: 0 };
+export const FIRST_BUCKET = "0";

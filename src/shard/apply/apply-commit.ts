@@ -1,0 +1,171 @@
+/**
+ * Applies the steps of a two-phase commit (record/system/commit-format.ts). What a step writes depends only on the command and on the
+ * records in the system bucket, never on a user's key. So damage on one replica cannot change an outcome. Conflicts between locks
+ * are not checked here: the leader proposes none (cluster/locks/lock-gate.ts).
+ *
+ *   no record ──lockPart──► lock ──finishPart, resolveCommit──► no record
+ *                            └──decideCommit──► decision ──forgetCommit, or the stream's next lockPart──►
+ *
+ * Each function returns null if there is no room, and then has written nothing. Shard thread.
+ */
+import { viewOf } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import type { Stamp } from "../../core/stamp.ts";
+import { stampOf } from "../../core/stamp-order.ts";
+import { CommandType, FLAG_SESSION } from "../../record/command-format.ts";
+import {
+  decodeDecision,
+  decodeFinish,
+  decodeLock,
+  EPOCH_KEY,
+  encodeDecision,
+  isAtLocks,
+  isCommitKey,
+  isLock,
+  type Lock,
+  lockAnswerResult,
+  type PartWrite,
+  sequenceOf,
+} from "../../record/system/commit-format.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { keepOutcome, knownOutcome, OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
+import type { CommandContext } from "../command-context.ts";
+import { readLocked } from "./locked-reads.ts";
+
+const EPOCH_BYTES = 4;
+const OUT_OF_PLACE = errorResult("INVALID_ARGUMENT", "a step of a commit belongs to a record of the system bucket");
+
+const STEPS = {
+  [CommandType.lockPart]: applyLockPart,
+  [CommandType.stagePart]: applyStagePart,
+  [CommandType.decideCommit]: applyDecideCommit,
+  [CommandType.finishPart]: applyFinishPart,
+  [CommandType.resolveCommit]: applyResolveCommit,
+  [CommandType.forgetCommit]: applyForgetCommit,
+};
+
+/** Each step decodes its value before it writes, so an invalid one changes nothing. */
+export function applyCommitStep(context: CommandContext, type: keyof typeof STEPS): Result | null {
+  const { command } = context;
+  if (command.bucket !== SYSTEM_BUCKET || !isCommitKey(command.key())) return OUT_OF_PLACE;
+  try {
+    return STEPS[type](context);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError) || cause.code !== "PROTOCOL") throw cause;
+    return errorResult("INVALID_ARGUMENT", cause.message);
+  }
+}
+
+/** If the command's session has executed the transaction already, the result is the first outcome, as `written`, or its error. */
+function applyLockPart(context: CommandContext): Result | null {
+  const { command } = context;
+  const lock = decodeLock(command.value());
+  if (!setRecord(context, command.value())) return null;
+  if (!context.wantsResults) return OK;
+  const known = (command.flags & FLAG_SESSION) === 0 ? null : knownOutcome(context);
+  if (known !== null) return known;
+  const stamp = stampOf(command);
+  return lockAnswerResult({ stamp, epoch: lock.part === 0 ? epochOf(context) : 0, found: readLocked(context, lock) });
+}
+
+function applyStagePart(context: CommandContext): Result | null {
+  decodeLock(context.command.value());
+  if (lockOf(context) === null) return NIL;
+  return setRecord(context, context.command.value()) ? OK : null;
+}
+
+/** The commit point. It fixes the stamp of all versions of the transaction. */
+function applyDecideCommit(context: CommandContext): Result | null {
+  const { command } = context;
+  const lock = lockOf(context);
+  if (lock === null) return NIL;
+  const { sequence, stream, parts, outcome, stamp: lastLock } = decodeDecision(command.value());
+  const stamp = isAtLocks(command) ? lastLock : stampOf(command);
+  const others = parts.map((part, number) => (number === 0 ? { shard: part.shard, writes: [] } : part));
+  const record = parts.length > 1 ? encodeDecision({ sequence, stream, stamp, parts: others }, null) : null;
+  if (!writePart(context, lock, parts[0]?.writes ?? [], stamp, record)) return null;
+  if (outcome !== null && (command.flags & FLAG_SESSION) !== 0) keepOutcome(context, outcome);
+  return committedAt(stamp);
+}
+
+function applyFinishPart(context: CommandContext): Result | null {
+  const lock = lockOf(context);
+  if (lock === null) return OK;
+  const { stamp, writes } = decodeFinish(context.command.value());
+  const isDone = stamp === null ? setRecord(context, null) : writePart(context, lock, writes, stamp, null);
+  return isDone ? OK : null;
+}
+
+/**
+ * Tells the decision, or makes one impossible. Without a record the home's lock may still be on its way. Then the epoch rises, and
+ * a coordinator does not decide an attempt during which that has happened.
+ */
+function applyResolveCommit(context: CommandContext): Result | null {
+  const record = recordOf(context);
+  if (record !== null && !isLock(record)) return committedAt(decodeDecision(record).stamp);
+  if (record !== null) return setRecord(context, null) ? integerResult(0) : null;
+  if (!context.hasRoom(EPOCH_KEY.length + EPOCH_BYTES, 1)) return null;
+  const epoch = new Uint8Array(EPOCH_BYTES);
+  viewOf(epoch).setUint32(0, epochOf(context) + 1, true);
+  context.setSystem(EPOCH_KEY, epoch);
+  return NIL;
+}
+
+function applyForgetCommit(context: CommandContext): Result | null {
+  return recordOf(context) === null || setRecord(context, null) ? OK : null;
+}
+
+/** Writes the versions of a part and replaces its lock. Leaves room for the outcome of a session. */
+function writePart(
+  context: CommandContext,
+  lock: Lock,
+  sent: readonly PartWrite[],
+  stamp: Stamp,
+  record: Uint8Array | null,
+): boolean {
+  const recordKey = context.command.key();
+  const writes = (sent.length > 0 ? sent : lock.staged).filter(({ position }) => {
+    const locked = lock.keys[position];
+    // A moment before the fence must see the whole transaction. Replicas may differ here, but only such a pin reads the bucket.
+    return (
+      locked !== undefined && (!context.fences.has(locked.bucket) || context.store.pins.holdsFenced(locked.bucket))
+    );
+  });
+  let byteCount = recordKey.length + (record?.length ?? 0) + OUTCOME_BYTES_MAX;
+  for (const { position, value } of writes) byteCount += lock.keys[position]!.key.length + (value?.length ?? 0);
+  if (!context.hasRoom(byteCount, writes.length + 1 + OUTCOME_VERSIONS_MAX)) return false;
+  for (const write of writes) {
+    const { bucket, key } = lock.keys[write.position]!;
+    context.setAt(stamp, bucket, key, write);
+  }
+  context.setSystem(recordKey, record);
+  return true;
+}
+
+/** The record of the command's attempt, or null. */
+function recordOf(context: CommandContext): Uint8Array | null {
+  const { command, store } = context;
+  if (!context.isPresent()) return null;
+  const record = slabCopy(store.valueBytes.subarray(store.valueStart, store.valueEnd));
+  return sequenceOf(record) === sequenceOf(command.value()) ? record : null;
+}
+
+function lockOf(context: CommandContext): Lock | null {
+  const record = recordOf(context);
+  return record !== null && isLock(record) ? decodeLock(record) : null;
+}
+
+function setRecord(context: CommandContext, record: Uint8Array | null): boolean {
+  return record === null ? context.remove() : context.put(record, 0, record.length, 0);
+}
+
+function epochOf(context: CommandContext): number {
+  const value = context.systemValue(EPOCH_KEY);
+  return value === null ? 0 : viewOf(slabCopy(value)).getUint32(0, true);
+}
+
+function committedAt({ high, low }: Stamp): Result {
+  return { kind: "written", stampHigh: high, stampLow: low, result: OK };
+}

@@ -1,0 +1,157 @@
+/**
+ * Commands of client sessions, each executed once however often it is sent. A session is opened in every shard before its use,
+ * and expires after its time to live without use, by the stamps of the log. Each command has a sequence number. Its result is
+ * kept until the client uses the number SESSION_WINDOW higher, which confirms the receipt. So a client has at most that many
+ * commands in flight, and retries none later than the time to live after its first attempt. A retry gets the first result.
+ * FENCED is not kept, because the command is sent again with the new id.
+ *
+ * Sessions are ordinary versions in a hidden bucket. Shard thread.
+ */
+
+import { compareBytes } from "../../core/bytes/bytes.ts";
+import { FLOAT_TEXT_BYTES_MAX } from "../../core/text/extended-float.ts";
+import { SESSION_BUCKET } from "../../core/ids.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import {
+  decodeKeptResult,
+  decodeSessionTtl,
+  encodeKeptResult,
+  encodeSessionTtl,
+  keptForm,
+  OPEN_SESSIONS_PREFIX,
+  RESULT_BYTES_MAX,
+  resultKey,
+  SESSION_ROOM_BYTES,
+  sessionKey,
+} from "../../record/system/session-format.ts";
+import { isVisible } from "../../record/version.ts";
+import type { CommandContext } from "../command-context.ts";
+
+/** Open sessions of one shard. */
+const SESSIONS_MAX = 4096;
+/** The command's own version, the result, and the session itself when its time is extended. */
+const WRITES_MAX = 3;
+/** Most bytes and versions of a stored outcome. */
+export const OUTCOME_BYTES_MAX = SESSION_ROOM_BYTES + RESULT_BYTES_MAX;
+export const OUTCOME_VERSIONS_MAX = WRITES_MAX - 1;
+/** Room for a number, and for the framing of keys and values. */
+const SHORT_VALUE_BYTES = 64;
+
+const NO_SUCH_SESSION = errorResult(
+  "SESSION_GONE",
+  "the session has ended; what it has not heard of may have been carried out",
+);
+const TOO_OLD = errorResult("SESSION_GONE", "the command is older than what the session remembers");
+const TOO_MANY = errorResult("OVERLOADED", "too many sessions are open");
+const NO_TIME = errorResult("INVALID_ARGUMENT", "a session lives for some milliseconds");
+
+export function applyOpenSession(context: CommandContext): Result | null {
+  const { sessionId } = context.command;
+  const ttlMs = decodeSessionTtl(context.command.value());
+  if (ttlMs === 0) return NO_TIME;
+  const isNew = timeOf(context) === null;
+  if (isNew && isFull(context)) return TOO_MANY;
+  if (!context.hasRoom(SESSION_ROOM_BYTES, 1)) return null;
+  const expiryMs = context.nowMs + ttlMs;
+  context.sessions.opened(isNew, expiryMs);
+  context.set(SESSION_BUCKET, sessionKey(sessionId), encodeSessionTtl(ttlMs), expiryMs);
+  return OK;
+}
+
+/** Its results expire later. */
+export function applyCloseSession(context: CommandContext): Result | null {
+  if (!context.hasRoom(SESSION_ROOM_BYTES, 1)) return null;
+  if (timeOf(context) !== null) context.sessions.closed();
+  context.set(SESSION_BUCKET, sessionKey(context.command.sessionId), null, 0);
+  return OK;
+}
+
+/**
+ * The result of a session's command that was carried out before; null: it was not. The result was kept under the stamp of
+ * that first command, so it comes as `written`. A two-phase commit keeps its own stamp with the result.
+ */
+export function knownOutcome(context: CommandContext): Result | null {
+  const { sessionId, sequence } = context.command;
+  if (timeOf(context) === null) return NO_SUCH_SESSION;
+  const value = context.valueAt(SESSION_BUCKET, resultKey(sessionId, sequence));
+  if (value === null) return null;
+  const kept = decodeKeptResult(value);
+  if (kept.sequence < sequence) return null;
+  if (kept.sequence > sequence) return TOO_OLD;
+  if (kept.result.kind === "error" || kept.result.kind === "written") return kept.result;
+  const { stampHigh, stampLow } = context.store;
+  return { kind: "written", stampHigh, stampLow, result: kept.result };
+}
+
+/** Whether there is room for any write of the command and its outcome. A transaction checks again when it knows its size. */
+export function hasRoomForOnce(context: CommandContext): boolean {
+  const { command } = context;
+  const byteCount = command.keyEnd - command.keyStart + longestValue(context) + OUTCOME_BYTES_MAX;
+  return context.hasRoom(byteCount, WRITES_MAX);
+}
+
+/** Stores the result and extends the session. The caller has checked the room. */
+export function keepOutcome(context: CommandContext, result: Result): void {
+  const { sessionId, sequence } = context.command;
+  const time = timeOf(context);
+  if (time === null) return;
+  const { nowMs } = context;
+  const whole = encodeKeptResult({ sequence, result });
+  const kept = whole.length > RESULT_BYTES_MAX ? encodeKeptResult({ sequence, result: keptForm(result) }) : whole;
+  context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, nowMs + 2 * time.ttlMs);
+  if (time.expiryMs - nowMs > time.ttlMs / 2) return;
+  context.set(SESSION_BUCKET, sessionKey(sessionId), encodeSessionTtl(time.ttlMs), nowMs + time.ttlMs);
+}
+
+function longestValue(context: CommandContext): number {
+  const { command, valueBytesMax } = context;
+  switch (command.type) {
+    case CommandType.put:
+    case CommandType.conditionalPut:
+      return command.valueEnd - command.valueStart;
+    case CommandType.append:
+    case CommandType.setRange:
+    case CommandType.setBit:
+    case CommandType.bitField:
+    case CommandType.expire:
+    case CommandType.persist:
+    case CommandType.getExpire:
+      // The present value is written again, and may exceed a limit that was lowered.
+      return Math.max(valueBytesMax, context.isPresent() ? context.store.valueEnd - context.store.valueStart : 0);
+    case CommandType.incrementFloat:
+      return Math.min(valueBytesMax, FLOAT_TEXT_BYTES_MAX);
+    default:
+      return SHORT_VALUE_BYTES;
+  }
+}
+
+/** The open session of the command, or null. */
+function timeOf(context: CommandContext): { readonly ttlMs: number; readonly expiryMs: number } | null {
+  const value = context.valueAt(SESSION_BUCKET, sessionKey(context.command.sessionId));
+  return value === null ? null : { ttlMs: decodeSessionTtl(value), expiryMs: context.store.expiryMs };
+}
+
+/** Whether no more sessions may be open. */
+function isFull(context: CommandContext): boolean {
+  const { sessions, nowMs } = context;
+  if (sessions.atMost >= SESSIONS_MAX && nowMs >= sessions.exactUntilMs) countOpen(context);
+  return sessions.atMost >= SESSIONS_MAX;
+}
+
+function countOpen(context: CommandContext): void {
+  using cursor = context.store.cursor();
+  let count = 0;
+  let firstExpiryMs = Number.POSITIVE_INFINITY;
+  let last: Uint8Array | null = null;
+  for (cursor.seek(SESSION_BUCKET, OPEN_SESSIONS_PREFIX); cursor.valid; cursor.next()) {
+    if (cursor.bucket !== SESSION_BUCKET || cursor.key[0] !== OPEN_SESSIONS_PREFIX[0]) break;
+    const isOlder = last !== null && compareBytes(last, cursor.key) === 0;
+    if (isOlder) continue;
+    last = cursor.key.slice();
+    if (!isVisible(cursor.kind, cursor.expiryMs, context.nowMs)) continue;
+    count += 1;
+    firstExpiryMs = Math.min(firstExpiryMs, cursor.expiryMs);
+  }
+  context.sessions.counted(count, firstExpiryMs);
+}

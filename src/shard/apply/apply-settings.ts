@@ -1,0 +1,27 @@
+/** Applies the command that gives a shard the settings of a bucket. It may arrive late or repeatedly. Shard thread. */
+import { decodeWhole } from "../../core/bytes/whole-message.ts";
+import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { CommandContext } from "../command-context.ts";
+
+const ROOM_BYTES = 64;
+
+export function applySetBucket(context: CommandContext): Result | null {
+  const { command, store } = context;
+  const chosen = decodeWhole(SET_BUCKET, command.value());
+  if (chosen === null) return errorResult("INVALID_ARGUMENT", "these are no settings of a bucket");
+  const before = store.settings.of(chosen.bucket);
+  if (context.fences.has(chosen.bucket) || chosen.revision < (before?.revision ?? 0)) return OK;
+  if (!context.hasRoom(ROOM_BYTES, 1)) return null;
+  const now = { high: command.stampHigh, low: command.stampLow };
+  const settings = {
+    ...chosen,
+    // A longer history does not bring back what the shorter one has dropped.
+    historySince: store.settings.historyStart(chosen.bucket, context.nowMs) ?? now,
+    changesSince: before !== undefined && before.changesMs > 0 ? before.changesSince : now,
+  };
+  store.writeOpen();
+  context.setSystem(settingsKey(chosen.bucket), encodeSettings(settings));
+  store.settings.set(settings);
+  return OK;
+}

@@ -1,0 +1,103 @@
+/**
+ * Applies a transaction within one shard and one bucket. It is one command of the log, so every replica has all of it or nothing.
+ * All its versions get the command's stamp. Shard thread.
+ */
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/keys-ahead.ts";
+import { assert } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { CONFLICT, Evaluation } from "../../keys/evaluation.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { type ByteRange, CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { type EncodedTransaction, transactionIn } from "../../record/transaction-format.ts";
+import { OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
+import type { CommandContext } from "../command-context.ts";
+
+/** One of each for the thread. */
+const AHEAD = new KeysAhead();
+const PUT = new CommandReader();
+
+/** Puts of different keys, as MSET and scripts make them. They cannot fail or see each other, so they need no pending versions. */
+interface PlainPuts {
+  readonly commands: readonly ByteRange[];
+  readonly hashes: readonly number[];
+  readonly lastValueBytes: number;
+  /** As the limit of a transaction counts them. */
+  readonly byteCount: number;
+}
+
+/** Null if there was no room, and then nothing was written. */
+export function applyTransaction(context: CommandContext): Result | null {
+  const transaction = transactionIn(context.command.value());
+  if (transaction instanceof EnvelopeError) return errorResult(transaction.code, transaction.message);
+  const puts = plainPuts(context, transaction);
+  if (puts === null) return applyOperations(context, transaction);
+  warm(context, puts);
+  const { conditions } = transaction;
+  return conditions.length === 0 || new Evaluation(context).hold(conditions) ? applyPuts(context, puts) : CONFLICT;
+}
+
+function applyOperations(context: CommandContext, transaction: EncodedTransaction): Result | null {
+  const run = new Evaluation(context);
+  const result = run.outer(transaction);
+  if (result.kind === "error") return result;
+  const { versions, byteCount } = run.changes;
+  const { bucket } = context.command;
+  const isWritten = writeTogether(context, byteCount, versions.size, () => {
+    for (const { key, value, expiryMs, cause } of versions.values()) context.set(bucket, key, value, expiryMs, cause);
+  });
+  return isWritten ? result : null;
+}
+
+/** Null if it has other operations or long values, may repeat a key, or is too large. */
+function plainPuts(
+  { command, store, valueBytesMax }: CommandContext,
+  { operations }: EncodedTransaction,
+): PlainPuts | null {
+  const commands: ByteRange[] = [];
+  const hashes: number[] = [];
+  let byteCount = 0;
+  for (const operation of operations) {
+    if (operation.kind === "read") return null;
+    PUT.readWhole(operation.command);
+    const { type, bytes, keyStart, keyEnd, valueStart, valueEnd } = PUT;
+    if (type !== CommandType.put || valueEnd - valueStart >= store.longBytes) return null;
+    const hash = murmur3(bytes, keyStart, keyEnd, command.bucket);
+    if (hashes.includes(hash)) return null;
+    commands.push(operation.command);
+    hashes.push(hash);
+    byteCount += KEY_OVERHEAD_BYTES + keyEnd - keyStart + valueEnd - valueStart;
+  }
+  return byteCount > valueBytesMax
+    ? null
+    : { commands, hashes, byteCount, lastValueBytes: PUT.valueEnd - PUT.valueStart };
+}
+
+/** Lets the waits for memory of the first keys overlap. */
+function warm({ store }: CommandContext, { hashes, lastValueBytes }: PlainPuts): void {
+  AHEAD.count = Math.min(hashes.length, KEYS_AHEAD_MAX);
+  AHEAD.valueBytes = lastValueBytes;
+  for (let i = 0; i < AHEAD.count; i++) AHEAD.hashes[i] = hashes[i]!;
+  if (AHEAD.count > 1) store.active.warm(AHEAD);
+}
+
+function applyPuts(context: CommandContext, { commands, hashes, byteCount }: PlainPuts): Result | null {
+  const isWritten = writeTogether(context, byteCount, commands.length, () => {
+    for (let i = 0; i < commands.length; i++) {
+      PUT.readWhole(commands[i]!);
+      assert(context.putCommand(hashes[i]!, PUT), "there is room for all puts");
+    }
+  });
+  return isWritten ? { kind: "results", results: commands.map(() => OK) } : null;
+}
+
+/** False if there is no room for the versions and the session's outcome. `byteCount` includes the overhead of each key. */
+function writeTogether(context: CommandContext, byteCount: number, count: number, writeAll: () => void): boolean {
+  const isOnce = (context.command.flags & FLAG_SESSION) !== 0;
+  const neededBytes = byteCount - count * KEY_OVERHEAD_BYTES + (isOnce ? OUTCOME_BYTES_MAX : 0);
+  if (!context.hasRoom(neededBytes, count + (isOnce ? OUTCOME_VERSIONS_MAX : 0))) return false;
+  if (count > 1) context.store.insertTogether(writeAll);
+  else writeAll();
+  return true;
+}

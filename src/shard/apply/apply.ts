@@ -1,0 +1,300 @@
+/**
+ * Applies entries, command by command. It may stop in the middle of an entry when the arena is full and no other is
+ * free, and continues later with the command that found no room: a command writes everything or nothing.
+ *
+ * Because stamps increase strictly along the log, "up to this stamp" names a place inside an entry. That is how a
+ * memtable frozen half-way through an entry is flushed: the flushed position holds the last whole entry and the last
+ * stamp, and the replay leaves out the commands that the tables already have. Shard thread.
+ */
+import { assert } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { type LogIndex, SESSION_BUCKET, SYSTEM_BUCKET, type Term } from "../../core/ids.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/keys-ahead.ts";
+import type { CommandResult } from "../../bridge/shard-protocol.ts";
+import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryKind,
+  entryCommandCount,
+  entryKind,
+  entryIndex,
+  entryTerm,
+} from "../../record/entry-format.ts";
+import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { applyChangeSettings } from "./apply-cluster-settings.ts";
+import { encodedKeys } from "../../record/transaction-format.ts";
+import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
+import { applyReportBackup } from "./apply-backup-run.ts";
+import {
+  applyAlterBucket,
+  applyCreateBucket,
+  applyDropBucket,
+  applyFence,
+  applyFenceDone,
+  applyRenewBucket,
+} from "./apply-catalog.ts";
+import { applyKeyCommand } from "../../keys/apply-key.ts";
+import { applySetLimits } from "./apply-limits.ts";
+import {
+  applyAdmitMember,
+  applyForgetMember,
+  applyFoundCluster,
+  applyRetireMember,
+  applySetReplication,
+} from "./apply-members.ts";
+import {
+  applyCloseSession,
+  applyOpenSession,
+  hasRoomForOnce,
+  keepOutcome,
+  knownOutcome,
+  OUTCOME_BYTES_MAX,
+  OUTCOME_VERSIONS_MAX,
+} from "./apply-session.ts";
+import { applyCommitStep } from "./apply-commit.ts";
+import { applySetBucket } from "./apply-settings.ts";
+import { applyTransaction } from "./apply-transaction.ts";
+import { ShardChanges } from "../changes/shard-changes.ts";
+import type { CommandContext } from "../command-context.ts";
+import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
+
+const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
+
+const YES = (): boolean => true;
+
+export class Applier {
+  readonly #context: CommandContext;
+  readonly changes: ShardChanges;
+  /** Term of the entry begun last. */
+  entryTerm = 0 as Term;
+  /** Results since they were last taken, in order. */
+  results: CommandResult[] = [];
+  /** The largest stamp applied. */
+  stampHigh = 0;
+  stampLow = 0;
+  /** The last applied configuration. */
+  configuration: LoggedConfiguration = NO_CONFIGURATION;
+  #flushedStamp: Stamp = ZERO_STAMP;
+  /** The entry in whose middle the flushed memtable was frozen, if it was; 0 later on. */
+  #flushedInside = 0;
+  /** Whether the current entry is that one. */
+  #isSplit = false;
+  #offset = 0;
+  #ordinal = 0;
+  #commandCount = 0;
+  #entryBytes = 0;
+  #index = 0 as LogIndex;
+  /** Called when a command meets damage. True if the file is durably quarantined. */
+  onDamage: (cause: EnvelopeError) => boolean = () => false;
+  /** Called when a command of a session is refused for damage. True if that is recorded durably. */
+  onSessionLost: () => boolean = () => false;
+  /** Called when a transaction on these keys is refused. True if that is recorded durably. */
+  onUndecided: (bucket: number, keys: readonly Uint8Array[]) => boolean = () => false;
+  readonly #ahead = new CommandReader();
+  /** The keys of the next commands, by their ordinal modulo the most there can be. */
+  readonly #keysAhead = new KeysAhead();
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+    this.changes = new ShardChanges(context, this);
+  }
+
+  /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
+  continueBehind({ index, stampHigh, stampLow, configuration }: FlushedPosition): void {
+    this.#flushedInside = index + 1;
+    this.#flushedStamp = { high: stampHigh, low: stampLow };
+    this.stampHigh = stampHigh;
+    this.stampLow = stampLow;
+    this.configuration = configuration;
+  }
+
+  /** The entry that `run` works on from now. */
+  begin(entry: Uint8Array, wantResults: boolean): void {
+    const command = this.#context.command.over(entry);
+    this.#index = entryIndex(entry);
+    this.entryTerm = entryTerm(entry);
+    this.#isSplit = this.#index === this.#flushedInside;
+    this.#entryBytes = entry.length;
+    this.#offset = ENTRY_HEADER_BYTES;
+    this.#ordinal = 0;
+    this.#context.wantsResults = wantResults;
+    this.#context.store.places?.beginEntry(this.#index);
+    const kind = entryKind(command.view);
+    this.#commandCount = kind === EntryKind.commands ? entryCommandCount(command.view) : 0;
+    if (kind === EntryKind.configuration) this.configuration = loggedConfiguration(entry) ?? this.configuration;
+  }
+
+  /** Applies the rest of the entry. False if a command found no room; the next call begins with it. */
+  run(): boolean {
+    const context = this.#context;
+    const command = context.command;
+    const { store, fences } = context;
+    while (this.#ordinal < this.#commandCount) {
+      if (this.#ordinal % KEYS_AHEAD_MAX === 0) this.#lookAhead();
+      const next = command.read(this.#offset, this.#entryBytes);
+      assert(next > 0, "an entry in the log has been verified");
+      if (!this.#isSplit || this.#isAheadOfTables()) {
+        // A plain put reads nothing and has no result.
+        const isPut =
+          command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
+        const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
+        let isDone: boolean;
+        if (this.changes.recordsCommand) isDone = this.changes.writer.apply(this.#applyStaged);
+        else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
+        if (!isDone) return false;
+        if (isPut) store.places?.note(command, this.#offset, next - this.#offset);
+        this.stampHigh = command.stampHigh;
+        this.stampLow = command.stampLow;
+      }
+      this.#offset = next;
+      this.#ordinal += 1;
+    }
+    return true;
+  }
+
+  /** Hashes the keys of the next commands and brings what they will touch into the cache. */
+  #lookAhead(): void {
+    const { command, store } = this.#context;
+    const ahead = this.#ahead;
+    const keys = this.#keysAhead;
+    const count = Math.min(KEYS_AHEAD_MAX, this.#commandCount - this.#ordinal);
+    ahead.bytes = command.bytes;
+    ahead.view = command.view;
+    keys.count = count;
+    let offset = this.#offset;
+    for (let i = 0; i < count; i++) {
+      offset = ahead.read(offset, this.#entryBytes);
+      if (i === 0) keys.valueBytes = ahead.valueEnd - ahead.valueStart;
+      const { bucket, bytes, keyStart, keyEnd } = ahead;
+      keys.hashes[i] = murmur3(bytes, keyStart, keyEnd, bucket);
+    }
+    store.active.warm(keys);
+  }
+
+  #isAheadOfTables(): boolean {
+    const { stampHigh, stampLow } = this.#context.command;
+    return compareStamps(stampHigh, stampLow, this.#flushedStamp.high, this.#flushedStamp.low) > 0;
+  }
+
+  readonly #applyStaged = (): boolean => this.#applyOne();
+
+  #applyOne(): boolean {
+    const context = this.#context;
+    const { type, bucket, flags } = context.command;
+    const isOnce = (flags & FLAG_SESSION) !== 0 && bucket !== SESSION_BUCKET && bucket !== SYSTEM_BUCKET;
+    const result = isOnce ? this.#decideOnce(bucket) : this.#decide(bucket);
+    if (result === null) return false;
+    if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
+      this.results.push({ index: this.#index, ordinal: this.#ordinal, result });
+    }
+    return true;
+  }
+
+  /** Like `#decide`, for a command of a session: a repeated one gets its first result. */
+  #decideOnce(bucket: number): Result | null {
+    const context = this.#context;
+    // Damage to sessions ends the shard, because any key could be affected.
+    const known = knownOutcome(context);
+    if (known !== null) return known;
+    if (context.fences.has(bucket)) return FENCED;
+    if (!context.hasRoom(OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX)) return null;
+    const result = this.#withoutDamage(bucket, this.onSessionLost, () =>
+      hasRoomForOnce(context) ? applyCommand(context) : null,
+    );
+    // A refusal for damage is kept too. The other replicas have executed the command, so its retry must not be executed here.
+    if (result !== null) keepOutcome(context, result);
+    return result;
+  }
+
+  /**
+   * The result of a command, or null if it found no room. A command that needs a quarantined table changes nothing and returns
+   * the damage; quarantine.ts explains why that is safe. Damage to the catalog or to sessions ends the shard.
+   */
+  #decide(bucket: number): Result | null {
+    const context = this.#context;
+    if (bucket !== SYSTEM_BUCKET && context.fences.has(bucket)) return FENCED;
+    return this.#withoutDamage(bucket, YES, () => applyCommand(context));
+  }
+
+  /** `mayForget` records further consequences of a refusal, and returns whether they are durable. */
+  #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
+    try {
+      return decide();
+    } catch (cause) {
+      const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
+      if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget()) throw cause;
+      const { command } = this.#context;
+      if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
+        throw cause;
+      this.changes.damaged(bucket, cause);
+      return errorResult(cause.code, cause.message);
+    }
+  }
+}
+
+function applyCommand(context: CommandContext): Result | null {
+  switch (context.command.type) {
+    case CommandType.fence:
+      return applyFence(context);
+    case CommandType.createBucket:
+      return applyCreateBucket(context);
+    case CommandType.dropBucket:
+      return applyDropBucket(context);
+    case CommandType.renewBucket:
+      return applyRenewBucket(context);
+    case CommandType.fenceDone:
+      return applyFenceDone(context);
+    case CommandType.alterBucket:
+      return applyAlterBucket(context);
+    case CommandType.setLimits:
+      return applySetLimits(context);
+    case CommandType.setBucket:
+      return applySetBucket(context);
+    case CommandType.pinMoment:
+      return applyPinMoment(context);
+    case CommandType.renewPins:
+      return applyRenewPins(context);
+    case CommandType.foundCluster:
+      return applyFoundCluster(context);
+    case CommandType.admitMember:
+      return applyAdmitMember(context);
+    case CommandType.retireMember:
+      return applyRetireMember(context);
+    case CommandType.forgetMember:
+      return applyForgetMember(context);
+    case CommandType.reportBackup:
+      return applyReportBackup(context);
+    case CommandType.changeSettings:
+      return applyChangeSettings(context);
+    case CommandType.setReplication:
+      return applySetReplication(context);
+    case CommandType.changeAccess:
+      return applyChangeAccess(context);
+    case CommandType.removeAccess:
+      return applyRemoveAccess(context);
+    case CommandType.foundAccess:
+      return applyFoundAccess(context);
+    case CommandType.openSession:
+      return applyOpenSession(context);
+    case CommandType.closeSession:
+      return applyCloseSession(context);
+    case CommandType.lockPart:
+    case CommandType.stagePart:
+    case CommandType.decideCommit:
+    case CommandType.finishPart:
+    case CommandType.resolveCommit:
+    case CommandType.forgetCommit:
+      return applyCommitStep(context, context.command.type);
+    case CommandType.noteExpiry:
+      // It changes only the feed (changes/feed-writer.ts).
+      return OK;
+    case CommandType.transaction:
+      return applyTransaction(context);
+    default:
+      return applyKeyCommand(context);
+  }
+}

@@ -1,0 +1,65 @@
+/** Reads the keys and counts the ranges of a lock that has just been applied. Only the leader does. Shard thread. */
+import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { RESULT_VALUES_MAX, TOO_LARGE } from "../../keys/evaluation.ts";
+import { type Lock, type LockedKey, type LockedRange, Wanted } from "../../record/system/commit-format.ts";
+import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
+import { isVisible } from "../../record/version.ts";
+import type { CommandContext } from "../command-context.ts";
+import { skipKey } from "../reads/reads.ts";
+
+/** Keys that the ranges of one lock may hold, removed ones included. The shard does nothing else while it counts. */
+const RANGE_KEYS_MAX = 500_000;
+const LONG_RANGES = errorResult(
+  "TOO_LARGE",
+  `the scans of the transaction pass over more than ${RANGE_KEYS_MAX} keys in one shard, removed ones included; nothing was done`,
+);
+
+/** As `LockAnswer.found`. After an error nothing follows. */
+export function readLocked(context: CommandContext, { keys, ranges }: Lock): readonly Result[] {
+  try {
+    const found = readKeys(context, keys);
+    return ranges.length === 0 ? found : [...found, ...countRanges(context, ranges)];
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    context.onReadDamage(cause);
+    return [errorResult(cause.code, cause.message)];
+  }
+}
+
+function readKeys(context: CommandContext, keys: readonly LockedKey[]): readonly Result[] {
+  const found: Result[] = [];
+  let bytesLeft = RESULT_VALUES_MAX * context.valueBytesMax;
+  for (const { bucket, key, wanted } of keys) {
+    if (wanted === Wanted.nothing || !context.isPresentAt(key, bucket)) {
+      found.push(NIL);
+      continue;
+    }
+    const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = context.store;
+    const value = (wanted & Wanted.value) !== 0 ? context.presentValue() : EMPTY_BYTES;
+    bytesLeft -= value.length;
+    if (bytesLeft < 0) return [TOO_LARGE];
+    found.push({ kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value });
+  }
+  return found;
+}
+
+/** A count stops one above the expected number. */
+function countRanges({ store, nowMs }: CommandContext, ranges: readonly LockedRange[]): readonly Result[] {
+  using cursor = store.cursor();
+  const counts: Result[] = [];
+  let keysLeft = RANGE_KEYS_MAX;
+  for (const { bucket, low, high, count: expected } of ranges) {
+    store.undecided.checkBucket(bucket);
+    let count = 0;
+    cursor.seek(bucket, low);
+    while (count <= expected && cursor.valid && cursor.bucket === bucket) {
+      if (high !== null && compareBytes(cursor.key, high) >= 0) break;
+      if (--keysLeft < 0) return [LONG_RANGES];
+      if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) count += 1;
+      skipKey(cursor, bucket, cursor.key.slice());
+    }
+    counts.push(integerResult(count));
+  }
+  return counts;
+}

@@ -1,0 +1,173 @@
+/**
+ * The running compactions of a shard. They begin when they are due, several at once if the tree permits it. With compactor
+ * threads each of these has one. Otherwise at most two run here, the later one first: it was begun although another was running,
+ * so it is more urgent. Collections of value files come last. A request to compact everything waits until nothing else runs.
+ *
+ * A compaction needs room for all of its output, which may be far more than the log and a flush need. So one that finds no room
+ * stops neither of them. Each attempt fills the disk for a moment, so the pause before the next one doubles. Shard thread.
+ */
+import { at } from "../../core/assert.ts";
+import { type EnvelopeError, isDiskFull } from "../../core/errors.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import { dropRule, type FrozenRule } from "../../storage/compaction/job.ts";
+import type { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
+import type { Tree } from "../../storage/tree.ts";
+import type { Compactors } from "./compactors.ts";
+import { type Progress, runHere, type RunningJob } from "./running-job.ts";
+import type { ShardEnvironment } from "../shard-environment.ts";
+
+/** A long one, and one that cannot wait for it. */
+const HERE_MAX = 2;
+const PAUSE_MS_MIN = 1000;
+const PAUSE_MS_MAX = 32_000;
+
+const NO_ROOM = errorResult("DISKFULL", "the disk has no room for the output of this compaction");
+
+export class Compactions {
+  readonly #tree: Tree;
+  readonly #compactors: Compactors | null;
+  readonly #env: Pick<ShardEnvironment, "clock" | "log">;
+  /** In the order of their starts. */
+  readonly #running: RunningJob[] = [];
+  /** Whether the running one compacts everything. */
+  #isForAll = false;
+  /** Whether the next one must run here, because a compactor could not do it. */
+  #staysHere = false;
+  /** The last pause for lack of room; 0 after a success. */
+  #pauseMs = 0;
+  #resumeAtMs = 0;
+
+  constructor(tree: Tree, env: ShardEnvironment) {
+    this.#tree = tree;
+    this.#compactors = env.compactors ?? null;
+    this.#env = env;
+  }
+
+  get isElsewhere(): boolean {
+    return this.#running.some((job) => job.isElsewhere);
+  }
+
+  /** Milliseconds until a pause for lack of room ends; infinite without one. */
+  get dueInMs(): number {
+    if (this.#resumeAtMs === 0) return Number.POSITIVE_INFINITY;
+    return Math.max(0, this.#resumeAtMs - this.#env.clock.monotonicMs());
+  }
+
+  /**
+   * Begins due compactions, or one of everything, and works. `rule` freezes what may be dropped. Returns whether there is more to
+   * do now, or the outcome of compacting everything.
+   */
+  step(budgetBytes: number, rule: () => FrozenRule, wantsAll: boolean): boolean | Result {
+    if (this.dueInMs === 0) this.resume();
+    if (!this.#isForAll) this.#begin(rule, wantsAll);
+    const finished = this.#stepElsewhere();
+    const here = this.#running.findLastIndex((job) => !job.isElsewhere);
+    if (here >= 0) this.#stepAt(here, budgetBytes);
+    if (this.#isForAll && this.#running.length === 0) {
+      this.#isForAll = false;
+      return this.#pauseMs === 0 ? OK : NO_ROOM;
+    }
+    return finished || here >= 0;
+  }
+
+  /** Aborts the running ones, whose results are not visible yet. */
+  abort(): void {
+    this.#isForAll = false;
+    for (const job of this.#running.splice(0)) job.abort();
+  }
+
+  /** Ends a pause, for example because tables of an emptied bucket can be removed. */
+  resume(): void {
+    this.#resumeAtMs = 0;
+  }
+
+  /** Aborts the running ones, so that a flush gets their room. False if there are none. */
+  yieldRoom(cause: EnvelopeError): boolean {
+    if (this.#running.length === 0) return false;
+    for (const job of this.#running.splice(0)) job.abort();
+    this.#pause(cause);
+    return true;
+  }
+
+  #pause(cause: EnvelopeError): void {
+    this.#pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, 2 * this.#pauseMs));
+    this.#resumeAtMs = this.#env.clock.monotonicMs() + this.#pauseMs;
+    this.#env.log.warn("no room for a compaction; trying again", { error: cause.message, retryMs: this.#pauseMs });
+  }
+
+  /** Values are moved on this thread, because only it knows their files, and only while it has no other compaction. */
+  #beginCollection(rule: () => FrozenRule): void {
+    if (this.#running.some((job) => !job.isElsewhere)) return;
+    const job = this.#tree.nextCollection(() => dropRule(rule()));
+    if (job !== null) this.#running.push(runHere(job));
+  }
+
+  #begin(rule: () => FrozenRule, wantsAll: boolean): void {
+    if (wantsAll) {
+      if (this.#running.length > 0) return;
+      const frozen = rule();
+      this.#isForAll = true;
+      this.#start(this.#tree.compactAll(dropRule(frozen)), frozen);
+      return;
+    }
+    if (this.#resumeAtMs > 0) return;
+    while (this.#tree.mayBeDue && this.#hasThread) {
+      const frozen = rule();
+      const job = this.#tree.nextCompaction(dropRule(frozen));
+      if (job === null) break;
+      this.#start(job, frozen);
+    }
+    this.#beginCollection(rule);
+  }
+
+  /** Without a living compactor the work is done here. */
+  get #hasThread(): boolean {
+    if (this.#compactors === null || this.#compactors.aliveCount === 0) return this.#running.length < HERE_MAX;
+    return this.#compactors.hasIdle && this.#running.length < this.#compactors.aliveCount;
+  }
+
+  #start(job: RewriteJob, rule: FrozenRule): void {
+    const { inputs } = job.work;
+    let inputBytes = 0;
+    for (const table of inputs.flat()) inputBytes += table.fileBytes;
+    const source = { kind: "tables", runs: inputs } as const;
+    const isOffered = inputBytes > 0 && !this.#staysHere;
+    this.#staysHere = false;
+    const elsewhere = isOffered ? this.#compactors?.offer(job, source, inputBytes, rule) : null;
+    this.#running.push(elsewhere ?? runHere(job));
+  }
+
+  /** True if one has ended. */
+  #stepElsewhere(): boolean {
+    let hasEnded = false;
+    for (let i = this.#running.length - 1; i >= 0; i--) {
+      if (this.#running[i]?.isElsewhere === true && this.#stepAt(i, 0)) hasEnded = true;
+    }
+    return hasEnded;
+  }
+
+  /** True if it has ended. A lost or outgrown one becomes due again by itself. */
+  #stepAt(place: number, budgetBytes: number): boolean {
+    const job = at(this.#running, place);
+    let progress: Progress;
+    try {
+      progress = job.step(budgetBytes);
+    } catch (cause) {
+      if (!isDiskFull(cause)) throw cause;
+      this.#running.splice(place, 1);
+      job.abort();
+      this.#pause(cause);
+      return true;
+    }
+    if (progress === "working" || progress === "waiting") return false;
+    this.#running.splice(place, 1);
+    if (progress === "done") {
+      this.#pauseMs = 0;
+      return true;
+    }
+    if (progress === "outgrown") this.#staysHere = true;
+    job.abort();
+    this.#isForAll = false;
+    return true;
+  }
+}

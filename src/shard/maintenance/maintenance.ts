@@ -1,0 +1,459 @@
+/**
+ * Schedules the flushes and compactions of a shard, in bounded steps between turns whose size follows the writes (pace.ts).
+ * Flushes come first, because writers wait for their arenas. During a flush, compaction does only the work that its debt
+ * requires.
+ *
+ * Jobs drop versions by the stamp and fences of the flushed position, not of the last applied entry. After a crash the log is
+ * replayed from there, and each command must find the same state as the first time.
+ *
+ * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts the
+ * compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
+ *
+ * Length: the order of all jobs is decided in one place; the jobs have their own files.
+ */
+import { assert } from "../../core/assert.ts";
+import { isDiskFull } from "../../core/errors.ts";
+import type { LogPosition } from "../../core/ids.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
+import type { SharedState } from "../../bridge/shared-state.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import { errorResult, OK, type Result } from "../../record/result.ts";
+import type { VersionCursor } from "../../record/version.ts";
+import { type DropRule, dropRule, type FrozenRule } from "../../storage/compaction/job.ts";
+import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import type { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
+import type { ValueLocator } from "../../storage/compaction/separating-cursor.ts";
+import type { Tree } from "../../storage/tree.ts";
+import { Compactions } from "./compactions.ts";
+import type { Compactors } from "./compactors.ts";
+import type { Fences } from "../store/fences.ts";
+import type { MaintenanceEvents } from "./maintenance-events.ts";
+import { compactionRatio, flushRatio, Instalments, type Pressure, writeDelayMicros } from "./pace.ts";
+import { keepingRule } from "../store/keeping-rule.ts";
+import { type Progress, runHere, type RunningJob } from "./running-job.ts";
+import type { ShardEnvironment } from "../shard-environment.ts";
+import type { ShardOptions } from "../shard-options.ts";
+import type { VersionStore } from "../store/version-store.ts";
+
+const DISK_FULL_RETRY_MS = 1000;
+/** Steps of a flush that the writer waits for, before requests have their turn. */
+const STALLED_STEPS = 64;
+/** A memtable filled to this part is nearly full: long versions wait unless another one is free. */
+const FULL_SHARE = 0.75;
+/** Linking a node of a memtable takes about as long as flushing this many bytes. */
+const LINK_BYTES = 16;
+/** How often a job that is carried out elsewhere is looked at. */
+const ELSEWHERE_POLL_MS = 2;
+
+const QUARANTINED = errorResult("CORRUPTION", "a damaged table is quarantined, so not everything can be compacted");
+
+export type MaintenanceLimits = Pick<
+  ShardOptions,
+  "memtableAgeMs" | "replayBytesMax" | "stepBytes" | "debtBytesMax" | "tree"
+>;
+
+interface FrozenArena {
+  readonly arena: number;
+  /** Approximate bytes of its versions. */
+  readonly byteCount: number;
+  readonly position: FlushedPosition;
+  /** So many fences had been applied. */
+  readonly fenceCount: number;
+}
+
+interface Request {
+  /** Called once: it has been carried out, or refused. */
+  readonly done: (result: Result) => void;
+  readonly isCompaction: boolean;
+  /** The last arena that has to be in tables; null until the active one has been frozen for this request. */
+  throughArena: number | null;
+}
+
+export class Maintenance {
+  readonly #store: VersionStore;
+  readonly #tree: Tree;
+  readonly #state: SharedState;
+  readonly #fences: Fences;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #garbage: ShardEnvironment["garbage"];
+  readonly #compactors: Compactors | null;
+  readonly #events: MaintenanceEvents;
+  readonly #ageMs: number;
+  readonly #stepBytes: number;
+  /** Oldest first. */
+  readonly #frozen: FrozenArena[] = [];
+  readonly #requests: Request[] = [];
+  #flush: RunningJob | null = null;
+  /** An arena whose tables were too many for a compactor: a table repeats a key among its kept versions. */
+  #outgrownArena = 0;
+  /** Fenced buckets whose space cannot be freed before a pinned moment ends. */
+  readonly #unnotedFences: number[] = [];
+  readonly #compactions: Compactions;
+  /** How far the log has been written, and had been when the active memtable began: a restart reads what lies between. */
+  #logPosition = 0;
+  #activeFrom = 0;
+  readonly #replayBytesMax: number;
+  /** When the first version came into the active memtable; null while it is empty. */
+  #activeSinceMs: number | null = null;
+  #retryAtMs = 0;
+  /** The flush that was last tried found no room. */
+  #isFlushStuck = false;
+  readonly #debtBytesMax: number;
+  readonly #level0Tables: number;
+  readonly #flushWork: Instalments;
+  readonly #compactionWork: Instalments;
+  /** Times the writer had to wait for a flush. */
+  #stallCount = 0;
+  #isStalled = false;
+
+  constructor(
+    store: VersionStore,
+    state: SharedState,
+    fences: Fences,
+    env: ShardEnvironment,
+    limits: MaintenanceLimits,
+    events: MaintenanceEvents,
+  ) {
+    this.#store = store;
+    this.#tree = store.tree;
+    this.#state = state;
+    this.#fences = fences;
+    this.#clock = env.clock;
+    this.#log = env.log;
+    this.#garbage = env.garbage;
+    this.#compactors = env.compactors ?? null;
+    this.#compactions = new Compactions(store.tree, env);
+    this.#ageMs = limits.memtableAgeMs;
+    this.#replayBytesMax = limits.replayBytesMax;
+    this.#stepBytes = limits.stepBytes;
+    this.#flushWork = new Instalments(limits.stepBytes);
+    this.#compactionWork = new Instalments(limits.stepBytes);
+    this.#debtBytesMax = limits.debtBytesMax;
+    this.#level0Tables = limits.tree.level0Tables;
+    this.#events = events;
+  }
+
+  /** Whether a flush was stopped by a full disk and waits. */
+  get isDiskFull(): boolean {
+    return this.#retryAtMs > 0 && this.#retryAtMs > this.#clock.monotonicMs();
+  }
+
+  /** Whether a flush waits for disk space. New writes may then find no free arena. */
+  get isFlushStuck(): boolean {
+    return this.#isFlushStuck;
+  }
+
+  /**
+   * Notes how many bytes have been applied, those of long versions apart, and how far the log has been written, padding
+   * included.
+   */
+  noteWritten(shortBytes: number, longBytes: number, logPosition: LogPosition): void {
+    this.#flushWork.written(shortBytes, longBytes);
+    this.#compactionWork.written(shortBytes, longBytes);
+    // Main must know it before it hears that these have been applied.
+    if (longBytes > 0) this.#state.setCatchingUp(this.#isBehind);
+    const { active, arenas } = this.#store;
+    if (active.bytesUsed > active.bytesMax * FULL_SHARE) this.#state.noteNearlyFull(arenas.activeArena);
+    if (this.#logPosition === 0) this.#activeFrom = logPosition;
+    this.#logPosition = logPosition;
+    if (this.#activeSinceMs === null && this.#store.active.entryCount > 0) {
+      this.#activeSinceMs = this.#clock.monotonicMs();
+    }
+  }
+
+  /** Milliseconds until a step has something to do that is not known now: age, or a full disk tried again. */
+  get dueInMs(): number {
+    if (this.#flush?.isElsewhere === true || this.#compactions.isElsewhere) return ELSEWHERE_POLL_MS;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#retryAtMs > nowMs) return this.#retryAtMs - nowMs;
+    return Math.min(Math.max(0, this.#ageAtMs - nowMs), this.#compactions.dueInMs);
+  }
+
+  /** When the active memtable is due by age: never while it is empty, or when age does not count. */
+  get #ageAtMs(): number {
+    return this.#activeSinceMs === null || this.#ageMs === 0
+      ? Number.POSITIVE_INFINITY
+      : this.#activeSinceMs + this.#ageMs;
+  }
+
+  /** `done` is called when it has been carried out, or refused. */
+  request(what: "flush" | "compact", done: (result: Result) => void): void {
+    this.#requests.push({ done, isCompaction: what === "compact", throughArena: null });
+  }
+
+  /** Whether a memtable is being read on another thread. */
+  get isFlushingElsewhere(): boolean {
+    return this.#flush?.isElsewhere === true;
+  }
+
+  /** Removes and returns the unfinished requests. */
+  takeRequests(): readonly { readonly what: "flush" | "compact"; readonly done: (result: Result) => void }[] {
+    return this.#requests
+      .splice(0)
+      .map(({ isCompaction, done }) => ({ what: isCompaction ? "compact" : "flush", done }));
+  }
+
+  /** Uses a pause to put new keys in order, so that the next scan need not. True if there is more to do. */
+  stepOrder(): boolean {
+    return !this.#store.active.link(this.#stepBytes / LINK_BYTES);
+  }
+
+  /** Freezes the active memtable; false when no arena is free to follow it. */
+  freeze(): boolean {
+    const arena = this.#store.arenas.activeArena;
+    const byteCount = this.#store.active.bytesUsed;
+    const position = this.#events.position();
+    if (!this.#store.rotate()) return false;
+    this.#frozen.push({ arena, byteCount, position, fenceCount: this.#fences.size });
+    this.#isStalled = false;
+    this.#activeSinceMs = null;
+    this.#activeFrom = this.#logPosition;
+    return true;
+  }
+
+  /** The writer needs an arena now, and none is free: works off as much of the oldest flush as one turn may take. */
+  pushFlush(): void {
+    if (this.#frozen.length === 0) return;
+    this.#noteStall();
+    this.#guarded(() => {
+      let left = this.#stepBytes * STALLED_STEPS;
+      while (left > 0) {
+        const before = this.#flush?.doneBytes ?? 0;
+        if (this.#stepFlush(left) !== "working") return true;
+        left -= Math.max(Math.ceil(this.#stepBytes / STALLED_STEPS), (this.#flush?.doneBytes ?? 0) - before);
+      }
+      return true;
+    });
+  }
+
+  /** Flushes and clears the active memtable at once. No other thread may read it. */
+  flushInPlace(): void {
+    const store = this.#store;
+    store.active.link();
+    const position = this.#events.position();
+    const rule = this.#frozenRule(position, this.#fences.size);
+    const cursor = store.memtables.cursorOf(store.arenas.activeArena);
+    const job = this.#newFlush(cursor, position, rule, store.places?.active ?? null);
+    while (job.step(Number.POSITIVE_INFINITY));
+    this.#fences.flushed(this.#fences.size);
+    store.active.reset();
+    store.places?.reset();
+    this.#activeSinceMs = null;
+    this.#activeFrom = this.#logPosition;
+  }
+
+  /** One bounded step: of `stepBytes`, or more if the writes require it. True: there may be more to do. */
+  step(stepBytes: number = this.#stepBytes): boolean {
+    const isClearing = this.#tree.clearStep();
+    if (this.isDiskFull) return isClearing;
+    const isMore = this.#guarded(() => {
+      this.#freezeWhatIsDue();
+      const pacedFlush = this.#flushWork.next(this.#flushRatio);
+      const flushing = this.#stepFlush(Math.max(stepBytes, pacedFlush));
+      if (this.#answerFlushes()) return true;
+      const isFree = flushing === "idle" || flushing === "waiting";
+      const paced = this.#compactionWork.next(this.#compactionRatio);
+      this.#garbage?.noteStored(pacedFlush + paced);
+      const compaction = isFree ? Math.max(stepBytes, paced) : paced;
+      return this.#stepCompaction(compaction) || !isFree;
+    });
+    this.#publishPressure();
+    return isMore || isClearing;
+  }
+
+  /** Aborts jobs that may read a quarantined file or point into it. They become due again. */
+  abandonReaders(): void {
+    this.#compactions.abort();
+    if (this.#store.places !== null) this.#abandonFlush();
+  }
+
+  /** The rule for a job that begins now. */
+  dropRule(): DropRule {
+    return dropRule(this.#ruleOfTables());
+  }
+
+  /** Aborts all jobs. Their results are not visible yet. */
+  abort(): void {
+    this.#abandonFlush();
+    this.#compactions.abort();
+  }
+
+  #abandonFlush(): void {
+    this.#flush?.abort();
+    this.#flush = null;
+  }
+
+  #freezeWhatIsDue(): void {
+    const isLong = this.#logPosition - this.#activeFrom > this.#replayBytesMax || this.#events.wantsLogBack();
+    if ((isLong && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs()) this.freeze();
+    for (const request of this.#requests) {
+      if (request.throughArena !== null) continue;
+      if (this.#store.active.entryCount > 0 && !this.freeze()) return;
+      request.throughArena = this.#store.arenas.activeArena - 1;
+    }
+  }
+
+  get #pressure(): Pressure {
+    const { excessRuns, debtBytes } = this.#tree;
+    return { excessRuns, level0Tables: this.#level0Tables, debtBytes, debtBytesMax: this.#debtBytesMax };
+  }
+
+  #publishPressure(): void {
+    const delayMicros = writeDelayMicros(this.#pressure);
+    this.#state.publishPressure(delayMicros, this.#tree.debtBytes, this.#stallCount);
+    this.#state.setCatchingUp(this.#isBehind);
+  }
+
+  /** Whether long writes should wait, because background work is overdue or the arenas are nearly full. */
+  get #isBehind(): boolean {
+    if (this.#flushWork.isBehind(this.#flushRatio) || this.#compactionWork.isBehind(this.#compactionRatio)) return true;
+    const { active, arenas } = this.#store;
+    const isNearlyFull = active.bytesUsed > active.bytesMax * FULL_SHARE;
+    return isNearlyFull && this.#frozen.length > 0 && !arenas.canRotate;
+  }
+
+  get #flushRatio(): number {
+    const frozen = this.#frozen[0];
+    if (frozen === undefined) return 0;
+    const { bytesMax, bytesUsed } = this.#store.active;
+    const room = { leftBytes: bytesMax - bytesUsed, arenaBytes: bytesMax };
+    return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
+  }
+
+  get #compactionRatio(): number {
+    return compactionRatio(this.#store.active.bytesMax, this.#pressure);
+  }
+
+  #noteStall(): void {
+    if (this.#isStalled) return;
+    this.#isStalled = true;
+    this.#stallCount += 1;
+    this.#publishPressure();
+    this.#log.debug("the writer waits for a flush", { stallCount: this.#stallCount });
+  }
+
+  #stepFlush(budgetBytes: number): "idle" | "working" | "waiting" | "flushed" {
+    const frozen = this.#frozen[0];
+    if (frozen === undefined) return "idle";
+    if (!this.#store.arenas.writerOf(frozen.arena).link(budgetBytes / LINK_BYTES)) return "working";
+    this.#flush ??= this.#beginFlush(frozen);
+    const progress = this.#advance(this.#flush, budgetBytes);
+    if (progress === "working" || progress === "waiting") return progress;
+    if (progress === "outgrown") this.#outgrownArena = frozen.arena;
+    if (progress === "lost" || progress === "outgrown") {
+      this.#abandonFlush();
+      return "working";
+    }
+    this.#isFlushStuck = false;
+    this.#flush = null;
+    this.#frozen.shift();
+    this.#fences.flushed(frozen.fenceCount);
+    this.#store.memtables.retire(frozen.arena);
+    this.#store.places?.drop(frozen.arena);
+    this.#events.arenaFlushed(frozen.arena);
+    return "flushed";
+  }
+
+  /** A segment that is found damaged when a flush wants to point into it is quarantined, and the flush lost. */
+  #advance(flush: RunningJob, budgetBytes: number): Progress {
+    try {
+      return flush.step(budgetBytes);
+    } catch (cause) {
+      this.#isFlushStuck = isDiskFull(cause);
+      if (this.#store.places === null || !this.#events.damaged(cause)) throw cause;
+      return "lost";
+    }
+  }
+
+  /** A flush that leaves values in the log runs on this thread, because only it knows their places. */
+  #beginFlush({ arena, byteCount, position, fenceCount }: FrozenArena): RunningJob {
+    const { places, memtables, arenas } = this.#store;
+    const rule = this.#frozenRule(position, fenceCount);
+    const job = this.#newFlush(memtables.cursorOf(arena), position, rule, places?.of(arena) ?? null);
+    if (places !== null || arena === this.#outgrownArena) return runHere(job);
+    const source = { kind: "memtable", arena: arenas.memoryOf(arena) } as const;
+    return this.#compactors?.offer(job, source, byteCount, rule) ?? runHere(job);
+  }
+
+  #newFlush(source: VersionCursor, at: FlushedPosition, rule: FrozenRule, locator: ValueLocator | null): RewriteJob {
+    const position = { ...at, sequence: this.#tree.flushed.sequence + 1 };
+    return this.#tree.beginFlush(source, position, dropRule(rule), locator);
+  }
+
+  /** True: a request was answered. */
+  #answerFlushes(): boolean {
+    const request = this.#requests.findIndex((waiting) => !waiting.isCompaction && this.#isFlushed(waiting));
+    if (request < 0) return false;
+    const [answered] = this.#requests.splice(request, 1);
+    assert(answered !== undefined, "the request was found");
+    answered.done(OK);
+    return true;
+  }
+
+  #isFlushed(request: Request): boolean {
+    return request.throughArena !== null && this.#store.memtables.oldestArena > request.throughArena;
+  }
+
+  #stepCompaction(budgetBytes: number): boolean {
+    if (this.#refuseCompactions()) return true;
+    this.#noteFences();
+    const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
+    let progress: boolean | Result;
+    try {
+      progress = this.#compactions.step(budgetBytes, () => this.#ruleOfTables(), request !== undefined);
+    } catch (cause) {
+      if (!this.#events.damaged(cause)) throw cause;
+      this.#compactions.abort();
+      return true;
+    }
+    if (typeof progress === "object" && request !== undefined) {
+      this.#requests.splice(this.#requests.indexOf(request), 1);
+      request.done(progress);
+    }
+    return progress !== false;
+  }
+
+  #noteFences(): void {
+    const unnoted = this.#unnotedFences;
+    for (const bucket of this.#fences.takeFlushed()) unnoted.push(bucket);
+    while (unnoted.length > 0 && !this.#store.pins.holdsFenced(unnoted[0]!)) {
+      this.#tree.noteFence(unnoted.shift()!);
+      this.#compactions.resume();
+    }
+  }
+
+  /** Refuses a request to compact everything while a table is quarantined. True if there was one. */
+  #refuseCompactions(): boolean {
+    if (!this.#tree.hasDamage) return false;
+    const request = this.#requests.findIndex((waiting) => waiting.isCompaction);
+    if (request < 0) return false;
+    const [refused] = this.#requests.splice(request, 1);
+    assert(refused !== undefined, "the request was found");
+    refused.done(QUARANTINED);
+    return true;
+  }
+
+  #ruleOfTables(): FrozenRule {
+    return this.#frozenRule(this.#tree.flushed, this.#fences.inTables);
+  }
+
+  /** A job's fixed rule: fences and expiry as of the flushed position, and the present snapshots. */
+  #frozenRule(at: FlushedPosition, fenceCount: number): FrozenRule {
+    return keepingRule(this.#store, stampMilliseconds(at.stampHigh, at.stampLow), this.#fences.first(fenceCount));
+  }
+
+  #guarded(run: () => boolean): boolean {
+    try {
+      return run();
+    } catch (cause) {
+      if (!isDiskFull(cause)) throw cause;
+      this.#abandonFlush();
+      if (this.#compactions.yieldRoom(cause)) return true;
+      this.#log.warn("no room for tables; trying again", { error: cause.message, retryMs: DISK_FULL_RETRY_MS });
+      this.#retryAtMs = this.#clock.monotonicMs() + DISK_FULL_RETRY_MS;
+      return false;
+    }
+  }
+}

@@ -1,0 +1,29 @@
+/** A running flush, compaction or collection, executed in steps on the shard's thread or by a compactor. */
+import type { Job } from "../../storage/compaction/job.ts";
+
+/**
+ * working  there is more to do here            waiting  it is being worked on elsewhere
+ * done     it has been published               lost     its compactor has died: abort it and begin anew
+ * outgrown it needs more file numbers than were reserved: abort it and begin anew on the shard's thread
+ */
+export type Progress = "working" | "waiting" | "done" | "lost" | "outgrown";
+
+export interface RunningJob {
+  readonly isElsewhere: boolean;
+  /** Bytes processed here. */
+  readonly doneBytes: number;
+  /** Throws errors of disk or files. After an error, "lost" or "outgrown" only `abort` may be called. */
+  step(budgetBytes: number): Progress;
+  abort(): void;
+}
+
+export function runHere(job: Job): RunningJob {
+  return {
+    isElsewhere: false,
+    get doneBytes() {
+      return job.doneBytes;
+    },
+    step: (budgetBytes) => (job.step(budgetBytes) ? "working" : "done"),
+    abort: () => job.abort(),
+  };
+}

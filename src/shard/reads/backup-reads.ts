@@ -1,0 +1,127 @@
+/**
+ * Answers the reads of backups and of the archive, one bounded page each. The archive gets the last version of a key in each
+ * millisecond, which is all that a point in time can select. Of the system bucket only buckets, users and roles are read: the keys
+ * that sign tokens never leave the cluster. Shard thread.
+ */
+import type { BackupRead } from "../../bridge/backup-read-format.ts";
+import { beginPage, encodeRow, endPage, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES, equalBytes, text } from "../../core/bytes/bytes.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { firstStampAt, laterStamp, stampMs } from "../../core/stamp-order.ts";
+import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
+import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
+import { isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
+import { isCutMark } from "../../storage/table/retention.ts";
+import { successorOf } from "../store/key-range.ts";
+import type { VersionStore } from "../store/version-store.ts";
+
+/** Moves of the cursor after which a page takes no further key: about a millisecond. */
+const MOVES_MAX = 4096;
+/** Versions of one key that are passed one by one before the cursor seeks past them. */
+const NEIGHBOURS_MAX = 8;
+const SAVED_SYSTEM_KEY = /^(bucket|user|role)\//;
+
+const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
+
+/** Throws CORRUPTION. */
+export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: number): Result {
+  const { bucket, stamp, since } = read;
+  const { pins } = store;
+  if (!pins.has(stamp, nowMs) || (since !== null && !pins.keepsFrom(since, nowMs))) return PIN_GONE;
+  store.undecided.checkBucket(bucket);
+  using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
+  if (read.bytesMax === 0) {
+    cursor.seek(bucket, EMPTY_BYTES);
+    return cursor.valid && cursor.bucket === bucket ? OK : NIL;
+  }
+  const page = beginPage();
+  const next = new PageWalk(cursor, read, page).run();
+  return { kind: "bytes", bytes: endPage(page, next) };
+}
+
+class PageWalk {
+  readonly #cursor: VersionCursor;
+  readonly #read: BackupRead;
+  readonly #page: ByteWriter;
+  #key: Uint8Array = EMPTY_BYTES;
+  #isOnKey = false;
+  #moveCount = 0;
+
+  constructor(cursor: VersionCursor, read: BackupRead, page: ByteWriter) {
+    this.#cursor = cursor;
+    this.#read = read;
+    this.#page = page;
+  }
+
+  /** Returns the place of the next page. */
+  run(): RowPlace | null {
+    const cursor = this.#cursor;
+    const { bucket, place, since, stamp } = this.#read;
+    cursor.seek(bucket, place === null ? EMPTY_BYTES : place.beforeMs === 0 ? successorOf(place.key) : place.key);
+    while (cursor.valid && cursor.bucket === bucket) {
+      const key = cursor.key.slice();
+      this.#key = key;
+      this.#isOnKey = true;
+      if (bucket !== SYSTEM_BUCKET || SAVED_SYSTEM_KEY.test(text(key))) {
+        for (let stepCount = 0; this.#isAbove(stamp); this.#move()) leapAtTimes(cursor, stamp, stepCount++);
+        if (since === null) this.#takeVisible();
+        else {
+          const beforeMs = this.#takeVersions(since);
+          if (beforeMs !== 0) return { key, beforeMs };
+        }
+      }
+      if (this.#isFull || this.#moveCount >= MOVES_MAX) return { key, beforeMs: 0 };
+      for (let passed = 0; this.#isOnKey && passed < NEIGHBOURS_MAX; passed++) this.#move();
+      if (this.#isOnKey) cursor.seek(bucket, successorOf(key));
+    }
+    return null;
+  }
+
+  #takeVisible(): void {
+    const cursor = this.#cursor;
+    if (this.#isOnKey && isVisible(cursor.kind, cursor.expiryMs, stampMs(this.#read.stamp))) this.#take(0);
+  }
+
+  /** Returns the time before which the next page continues with this key; 0 if the key is complete. */
+  #takeVersions(since: Stamp): number {
+    const { place } = this.#read;
+    let beforeMs = place !== null && equalBytes(place.key, this.#key) ? place.beforeMs : Number.POSITIVE_INFINITY;
+    // Earlier pages have had the versions above this stamp.
+    const resumed = Number.isFinite(beforeMs) ? laterStamp(since, firstStampAt(beforeMs)) : null;
+    for (let stepCount = 0; this.#isAbove(since); this.#move()) {
+      if (resumed !== null) leapAtTimes(this.#cursor, resumed, stepCount++);
+      const timeMs = stampMilliseconds(this.#cursor.stampHigh, this.#cursor.stampLow);
+      if (isCutMark(this.#cursor)) {
+        this.#take(timeMs);
+        return 0;
+      }
+      if (timeMs >= beforeMs) continue;
+      this.#take(timeMs);
+      if (this.#isFull) return timeMs;
+      beforeMs = timeMs;
+    }
+    return 0;
+  }
+
+  #take(timeMs: number): void {
+    const cursor = this.#cursor;
+    const value = cursor.kind === VersionKind.tombstone ? null : cursor.value;
+    encodeRow({ key: this.#key, value, expiryMs: cursor.expiryMs, timeMs }, this.#page);
+  }
+
+  #move(): void {
+    const cursor = this.#cursor;
+    cursor.next();
+    this.#moveCount += 1;
+    this.#isOnKey = cursor.valid && cursor.bucket === this.#read.bucket && equalBytes(cursor.key, this.#key);
+  }
+
+  #isAbove({ high, low }: Stamp): boolean {
+    return this.#isOnKey && compareStamps(this.#cursor.stampHigh, this.#cursor.stampLow, high, low) > 0;
+  }
+
+  get #isFull(): boolean {
+    return this.#page.length >= this.#read.bytesMax;
+  }
+}

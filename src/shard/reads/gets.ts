@@ -1,0 +1,106 @@
+/**
+ * Answers a request `gets`. Keys that no memtable has are looked up in the tables together (look-up-batch.ts). Every other case,
+ * including damage, takes the path of a single look-up, so an error concerns only its own key. The answers leave in parts of
+ * bounded size. Shard thread.
+ */
+import { encodeOtherAnswer, encodeSameAnswer, encodeValue, GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
+import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import type { Clock } from "../../env/clock.ts";
+import { NIL, type Result, stampedResult } from "../../record/result.ts";
+import { isVisible, VersionKind } from "../../record/version.ts";
+import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
+import type { VersionStore } from "../store/version-store.ts";
+
+/** A part ends with the value that reaches this size. */
+const PART_BYTES = 32 * 1024;
+const KEPT_BYTES_MAX = 8 * PART_BYTES;
+/** A longer search has probably waited for the disk. A wrong guess costs the next one a system call for each key. */
+const WARM_REQUEST_MS = 0.05;
+const WARM_KEY_MS = 0.01;
+
+export class Gets {
+  readonly #clock: Clock;
+  readonly #failure: (cause: unknown) => Result;
+  readonly #reader = new ByteReader("PROTOCOL", "the main thread");
+  readonly #writer = new ByteWriter();
+  readonly #batch = new LookUpBatch();
+  readonly #wanted = Array.from({ length: GETS_MAX }, () => new WantedKey());
+  readonly #hashes = new Uint32Array(GETS_MAX);
+  /** Null: the key is not in the batch. */
+  readonly #batched = new Array<BatchedKey | null>(GETS_MAX).fill(null);
+
+  /** `failure` records the error of a look-up and returns its answer. */
+  constructor(clock: Clock, failure: (cause: unknown) => Result) {
+    this.#clock = clock;
+    this.#failure = failure;
+  }
+
+  answer(
+    store: VersionStore,
+    keys: Uint8Array,
+    nowMs: number,
+    send: (part: Uint8Array, isLast: boolean) => void,
+  ): void {
+    let count = 0;
+    for (const from = this.#reader.over(keys); from.remaining > 0; count++) {
+      this.#hashes[count] = this.#wanted[count]!.decode(from).hash;
+    }
+    this.#searchTables(store, keys, count);
+    for (let i = 0; i < count; i++) {
+      if (this.#writer.length === 0) this.#writer.u32(i);
+      try {
+        this.#encode(store, keys, i, nowMs);
+      } catch (cause) {
+        encodeOtherAnswer(this.#failure(cause), this.#writer);
+      }
+      if (i < count - 1 && this.#writer.length < PART_BYTES) continue;
+      // Many clients may read one long value at once. It is read and sent only once for them.
+      for (; i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!); i++) encodeSameAnswer(this.#writer);
+      send(this.#writer.written(), i === count - 1);
+      this.#writer.reset(KEPT_BYTES_MAX);
+    }
+  }
+
+  #searchTables(store: VersionStore, keys: Uint8Array, count: number): void {
+    const { memtables, tree } = store;
+    this.#batched.fill(null);
+    if (store.undecided.any) return;
+    this.#batch.clear();
+    memtables.warm(this.#hashes, count);
+    for (let i = 0; i < count; i++) {
+      const { bucket, start, end, hash } = this.#wanted[i]!;
+      if (memtables.find(bucket, keys, start, end, hash) !== null) continue;
+      this.#batched[i] = this.#batch.add(bucket, keys, start, end, hash);
+    }
+    try {
+      const begunMs = this.#clock.monotonicMs();
+      tree.findMany(this.#batch);
+      this.#batch.isCold = this.#clock.monotonicMs() - begunMs > WARM_REQUEST_MS + count * WARM_KEY_MS;
+    } catch (cause) {
+      this.#failure(cause);
+      this.#batched.fill(null);
+    }
+  }
+
+  #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): void {
+    const { bucket, start, end, hash, metadataOnly, isStamped } = this.#wanted[i]!;
+    const batched = this.#batched[i];
+    const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
+    const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
+    if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) return encodeOtherAnswer(NIL, this.#writer);
+    if (isStamped) {
+      const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
+      return encodeOtherAnswer(stampedResult(found, value), this.#writer);
+    }
+    if (!metadataOnly) return encodeValue(found, this.#writer);
+    const valueBytes = found.valueEnd - found.valueStart;
+    encodeOtherAnswer({ kind: "version", valueBytes, expiryMs: found.expiryMs, value: EMPTY_BYTES }, this.#writer);
+  }
+}
+
+function isSame(keys: Uint8Array, a: WantedKey, b: WantedKey): boolean {
+  if (a.bucket !== b.bucket || a.metadataOnly !== b.metadataOnly || a.isStamped !== b.isStamped) return false;
+  return Buffer.compare(keys.subarray(a.start, a.end), keys.subarray(b.start, b.end)) === 0;
+}

@@ -1,0 +1,104 @@
+/**
+ * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry, so that it
+ * sees no later write. Reads that need several steps take turns in the background. Shard thread.
+ */
+import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { stampOf } from "../../core/stamp-order.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
+import type { Clock } from "../../env/clock.ts";
+import { errorResult, type Result } from "../../record/result.ts";
+import { Gets } from "./gets.ts";
+import { answerPast } from "../past/past-reads.ts";
+import { answerRead } from "./reads.ts";
+import type { Recovered } from "../recovery.ts";
+import { ScanWalk } from "./scan-walk.ts";
+
+type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
+
+export class ReadRequests {
+  #parts: Recovered;
+  readonly #clock: Clock;
+  readonly #reply: (reply: ShardReply) => void;
+  /** Ordered by index, then by arrival. */
+  readonly #waiting: Read[] = [];
+  readonly #walks: { readonly requestId: number; readonly walk: ScanWalk }[] = [];
+  /** Made at its first use, so that an unused shard stays small. */
+  #gets: Gets | null = null;
+
+  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void) {
+    this.#parts = parts;
+    this.#clock = clock;
+    this.#reply = reply;
+  }
+
+  /** A snapshot has replaced the shard's data. */
+  continueOn(parts: Recovered): void {
+    this.#parts = parts;
+  }
+
+  /** Answers the read now, or when its index is applied. */
+  take(read: Read, appliedIndex: number): void {
+    if (read.minIndex <= appliedIndex) return this.#answer(read);
+    const before = this.#waiting.findLastIndex(({ minIndex }) => minIndex <= read.minIndex);
+    this.#waiting.splice(before + 1, 0, read);
+  }
+
+  /** Answers the reads that have waited for this index. */
+  answerThrough(appliedIndex: number): void {
+    const waiting = this.#waiting;
+    let count = 0;
+    while (count < waiting.length && waiting[count]!.minIndex <= appliedIndex) count += 1;
+    if (count === 0) return;
+    this.#parts.store.writeOpen();
+    for (const read of waiting.splice(0, count)) this.#answer(read);
+  }
+
+  /** One step of the long read that has waited longest. True if there is more to do. */
+  step(): boolean {
+    const next = this.#walks.shift();
+    if (next !== undefined) this.#run(next.requestId, () => next.walk.step() ?? next.walk);
+    return this.#walks.length > 0;
+  }
+
+  #answer(request: Read): void {
+    const { requestId } = request;
+    const { store } = this.#parts;
+    const nowMs = this.#readingMs(request.nowMs ?? 0);
+    if (request.type === "read") return this.#run(requestId, () => this.#read(request.read, nowMs));
+    this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
+    this.#gets.answer(store, request.keys, nowMs, (bytes, isLast) =>
+      this.#reply({ type: "values", requestId, bytes, isLast }),
+    );
+  }
+
+  #read(read: ReadRequest, nowMs: number): Result | ScanWalk {
+    const { store, context, applier } = this.#parts;
+    if (read.type !== "past") return answerRead(store, read, nowMs);
+    return answerPast({ store, fences: context.fences, applied: stampOf(applier), nowMs }, read.bucket, read.query);
+  }
+
+  #run(requestId: number, read: () => Result | ScanWalk): void {
+    let result: Result | ScanWalk;
+    try {
+      result = read();
+    } catch (cause) {
+      result = this.#failure(cause);
+    }
+    if (result instanceof ScanWalk) this.#walks.push({ requestId, walk: result });
+    else this.#reply({ type: "readResult", requestId, result });
+  }
+
+  /** Damage fails only the read that meets it. */
+  #failure(cause: unknown): Result {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    this.#parts.quarantine.note(cause);
+    return errorResult(cause.code, cause.message);
+  }
+
+  /** Never before the last applied stamp. Otherwise a key that a command found expired would reappear. */
+  #readingMs(nowMs: number): number {
+    const { stampHigh, stampLow } = this.#parts.applier;
+    return Math.max(nowMs === 0 ? this.#clock.wallMs() : nowMs, stampMilliseconds(stampHigh, stampLow));
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * The reads of a shard: one key, a page of a bucket in key order, a random key. They see everything applied, in memtables and
+ * tables, at the given wall-clock time. Results own their bytes, because main may keep them while a quorum confirms the read. A
+ * read that meets many removed keys continues later as a scan-walk.ts. Shard thread.
+ */
+import { assert, unreachable } from "../../core/assert.ts";
+import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { globMatches, globPrefix } from "../../core/text/glob.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { Random } from "../../core/random.ts";
+import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { NIL, type Result, stampedResult } from "../../record/result.ts";
+import { isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
+import { ValuePointer } from "../../storage/values/value-pointer-format.ts";
+import { readFeed } from "../changes/feed-reads.ts";
+import { answerBackupRead } from "./backup-reads.ts";
+import { successorOf } from "../store/key-range.ts";
+import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
+import type { VersionStore } from "../store/version-store.ts";
+
+/** Versions of one key that are passed one by one before the cursor seeks past them. */
+const NEIGHBOURS_MAX = 8;
+/** A sample is chosen from this many keys, which takes a fraction of a millisecond. */
+const SAMPLE_KEYS_MAX = 2_048;
+const SAMPLE_BYTES_MAX = 1024 * 1024;
+/** Bytes of a key that are chosen at random for a sample. */
+const SAMPLE_DEPTH_MAX = 48;
+
+/** One for each thread. */
+const POINTER = new ValuePointer();
+
+type SampledPage = Extract<Result, { kind: "page" }>;
+type PageRequest = Extract<ReadRequest, { type: "page" }>;
+
+export function answerRead(
+  store: VersionStore,
+  read: Exclude<ReadRequest, { type: "past" }>,
+  nowMs: number,
+): Result | ScanWalk {
+  switch (read.type) {
+    case "get":
+      return get(store, read.bucket, read.key, read.metadataOnly, nowMs);
+    case "stamped":
+      return stamped(store, read.bucket, read.key, read.metadataOnly, nowMs);
+    case "page": {
+      store.undecided.checkBucket(read.bucket);
+      using cursor = store.cursor();
+      return page(cursor, read, nowMs);
+    }
+    case "feed":
+      return readFeed(store, read, nowMs);
+    case "sample": {
+      store.undecided.checkBucket(read.bucket);
+      return sample(store, read.bucket, new Random(read.random), nowMs);
+    }
+    case "backup":
+      return answerBackupRead(store, read, nowMs);
+    case "scan":
+      return beginScan(store, read, nowMs);
+    default:
+      return unreachable(read);
+  }
+}
+
+function get(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly: boolean, nowMs: number): Result {
+  if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket))) return NIL;
+  if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
+  return {
+    kind: "version",
+    valueBytes: store.valueEnd - store.valueStart,
+    expiryMs: store.expiryMs,
+    value: metadataOnly ? EMPTY_BYTES : store.valueBytes.slice(store.valueStart, store.valueEnd),
+  };
+}
+
+function stamped(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly: boolean, nowMs: number): Result {
+  const result = get(store, bucket, key, metadataOnly, nowMs);
+  return result.kind === "version" ? stampedResult(store, result.value) : result;
+}
+
+function page(cursor: VersionCursor, request: PageRequest, nowMs: number): Result {
+  const { bucket, after, examineMax, bytesMax, pattern, mode } = request;
+  const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
+  const keys: Uint8Array[] = [];
+  let matchCount = 0;
+  let keyBytes = 0;
+  let byteCount = 0;
+  let last: Uint8Array | null = null;
+  cursor.seek(bucket, firstBehind(after, prefix));
+  for (let examined = 0; isInside(cursor, bucket, prefix); examined++) {
+    if (examined >= examineMax || (matchCount > 0 && keyBytes + cursor.key.length > bytesMax && mode === "keys")) {
+      return { kind: "page", keys, matchCount, byteCount, next: last };
+    }
+    const key = cursor.key.slice();
+    if (isVisible(cursor.kind, cursor.expiryMs, nowMs) && (pattern === null || globMatches(pattern, key))) {
+      matchCount += 1;
+      byteCount += key.length + valueBytesAt(cursor);
+      if (mode === "keys") {
+        keys.push(key);
+        keyBytes += key.length;
+      }
+    }
+    last = key;
+    skipKey(cursor, bucket, key);
+  }
+  return { kind: "page", keys, matchCount, byteCount, next: null };
+}
+
+/** Length of a value that may be in another file. */
+function valueBytesAt({ kind, value }: VersionCursor): number {
+  return kind === VersionKind.pointer ? POINTER.read(value, 0).valueBytes : value.length;
+}
+
+/** The first key to visit: after the last one, and not before the prefix of all matches. */
+function firstBehind(after: Uint8Array | null, prefix: Uint8Array): Uint8Array {
+  if (after === null) return prefix;
+  const successor = successorOf(after);
+  return compareBytes(successor, prefix) > 0 ? successor : prefix;
+}
+
+function isInside(cursor: VersionCursor, bucket: number, prefix: Uint8Array): boolean {
+  return cursor.valid && cursor.bucket === bucket && startsWith(cursor.key, prefix);
+}
+
+/** From the newest version of `key` to the first version of the next key. */
+export function skipKey(cursor: VersionCursor, bucket: number, key: Uint8Array): void {
+  for (let i = 0; i < NEIGHBOURS_MAX; i++) {
+    cursor.next();
+    if (!cursor.valid || cursor.bucket !== bucket || compareBytes(cursor.key, key) !== 0) return;
+  }
+  cursor.seek(bucket, successorOf(key));
+}
+
+function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  if (key.length < prefix.length) return false;
+  for (let i = 0; i < prefix.length; i++) {
+    if (key[i] !== prefix[i]) return false;
+  }
+  return true;
+}
+
+/**
+ * A random key of a bucket. If one page holds all keys, all have the same probability. In a larger bucket it is a key of a page
+ * that begins at a random place.
+ */
+function sample(store: VersionStore, bucket: number, random: Random, nowMs: number): Result | ScanWalk {
+  const all = sampledPage(store, bucket, null, nowMs);
+  if (all.next === null) return chosen(all.keys, random) ?? NIL;
+  const place = samplePlace(store, bucket, random);
+  return chosen(sampledPage(store, bucket, place, nowMs).keys, random) ?? beginSample(store, bucket, place, nowMs);
+}
+
+function sampledPage(store: VersionStore, bucket: number, after: Uint8Array | null, nowMs: number): SampledPage {
+  using cursor = store.cursor();
+  const request = { bucket, after, pattern: null, examineMax: SAMPLE_KEYS_MAX, bytesMax: SAMPLE_BYTES_MAX } as const;
+  const found = page(cursor, { type: "page", mode: "keys", ...request }, nowMs);
+  assert(found.kind === "page", "a walk over keys gives a page");
+  return found;
+}
+
+function chosen(keys: readonly Uint8Array[], random: Random): Result | null {
+  const key = keys[random.below(Math.max(1, keys.length))];
+  return key === undefined ? null : { kind: "bytes", bytes: key };
+}
+
+/**
+ * Descends the tree of prefixes, each time to a random byte that occurs there. The first visible key from there on is the sample.
+ * Every part of the key space has a chance, but not the same.
+ */
+function samplePlace(store: VersionStore, bucket: number, random: Random): Uint8Array {
+  using cursor = store.cursor();
+  const probe = new Uint8Array(SAMPLE_DEPTH_MAX);
+  let depth = 0;
+  while (depth < SAMPLE_DEPTH_MAX) {
+    const prefix = probe.slice(0, depth);
+    probe[depth] = random.below(256);
+    cursor.seek(bucket, probe.subarray(0, depth + 1));
+    if (!isInside(cursor, bucket, prefix)) cursor.seek(bucket, prefix);
+    if (!isInside(cursor, bucket, prefix) || cursor.key.length === depth) break;
+    probe[depth] = cursor.key[depth]!;
+    depth += 1;
+  }
+  return probe.slice(0, depth);
+}

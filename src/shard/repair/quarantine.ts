@@ -1,0 +1,355 @@
+/**
+ * The damage that is known in a shard: tables, sealed segments and value files with a wrong byte. It is recorded durably
+ * (quarantine-format.ts) before any decision depends on it, and stays recorded until the file is gone or has been repaired. Only
+ * records are ever deleted here.
+ *
+ *   damaged                               found by                     consequence
+ *   table, value file                     read, job, scrubber, start   quarantined; repaired by key ranges (range-repair.ts)
+ *   sealed segment with its entries in    scrubber, read of old        quarantined; leaves the log as soon as all tables are
+ *   tables                                entries                      valid; members that need more of the log get a snapshot
+ *   sealed segment, entries not yet in    the same, while running      entries are still in memory, are applied and flushed, then
+ *   tables                                                             as above; if one must be read back, the shard fails
+ *   log, where a start must read it       start                        open-log.ts: goes on without the lost part if there are
+ *                                                                      other members, otherwise refuses to start
+ *   hint, one copy of the hard state      start                        written again
+ *   footer, manifest, both hard states,   start, read                  no start, or the shard fails: the member is lost and has
+ *   node.meta, blocks of system bucket                                 to be replaced
+ *   or sessions
+ *
+ * A read that needs a quarantined file is an error, never a wrong value or a missing one. A command that needs it gets that error
+ * and changes nothing. From then on this replica lacks a change of the key that others have, but it never answers anything else
+ * for that key: the damaged table, or the pointer into the damaged value file, makes every look-up fail until a plain put has
+ * written a newer version. From there all replicas agree again. So the record must be durable first: after a restart the table
+ * must not happen to be readable.
+ *
+ * Two effects of refused commands are not covered by a damaged file, and have records of their own. A refused command of a client
+ * session leaves the error as its result, so the stored sessions are incomplete. A refused transaction may have been about keys outside of the
+ * damaged file, so the state of all keys in that range is unknown, and look-ups there fail too (undecided-keys.ts). A repair of
+ * `ranges` restores everything that one damaged file may have made wrong, and removes the records with the file. Shard thread.
+ */
+import { at } from "../../core/assert.ts";
+import { corruption, EnvelopeError } from "../../core/errors.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Disk } from "../../env/disk.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { Log } from "../../log/log.ts";
+import type { LogIdentity } from "../../log/log-options.ts";
+import {
+  decodeQuarantine,
+  encodeQuarantine,
+  QuarantineKind,
+  quarantinedName,
+  quarantinePath,
+  type QuarantineRecord,
+} from "../../log/recovery/quarantine-format.ts";
+import { replaceFile } from "../../log/replace-file.ts";
+import type { Segment } from "../../log/segments/segment.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { coversRange, joined, SESSION_RANGE, spanOf, tableKeyOf } from "../../storage/table/key-ranges.ts";
+import type { KeyRange } from "../../storage/table/key-ranges.ts";
+import { rangeOf, rangesOverlap } from "../../storage/compaction/older-ranges.ts";
+import type { Tree } from "../../storage/tree.ts";
+import type { UndecidedKeys } from "../store/undecided-keys.ts";
+import { keysRecord, type Parts, recordOf, sessionsRecord } from "./quarantine-records.ts";
+
+/** Prefix of the names of records about keys; the bucket's id follows. */
+const KEYS = "keys-";
+
+/** Name of the record that the stored sessions are incomplete. */
+const SESSIONS = "sessions";
+
+/** Time between two attempts while the disk is full. */
+const RETRY_MS = 500;
+
+/** Called when a file has been quarantined, with the segment if it is one of the log. */
+type QuarantineListener = (segment: Segment | null) => void;
+
+export class Quarantine {
+  readonly #disk: Disk;
+  readonly #directory: string;
+  readonly #identity: LogIdentity;
+  readonly #tree: Tree;
+  readonly #log: Log;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** By the path of the damaged file. */
+  readonly #records = new Map<string, QuarantineRecord>();
+  /** Records that are not on disk yet, because it is full. */
+  readonly #unwritten = new Set<string>();
+  readonly #undecided: UndecidedKeys;
+  #retryAtMs = 0;
+  #listener: QuarantineListener = () => undefined;
+
+  private constructor(
+    disk: Disk,
+    directory: string,
+    identity: LogIdentity,
+    tree: Tree,
+    log: Log,
+    clock: Clock,
+    logger: Logger,
+    undecided: UndecidedKeys,
+  ) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#identity = identity;
+    this.#tree = tree;
+    this.#log = log;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#undecided = undecided;
+  }
+
+  /** Reads the records of a directory and applies them to tree and log. Throws FOREIGN_DIRECTORY, NEWER_FORMAT, IO. */
+  static open(
+    disk: Disk,
+    directory: string,
+    identity: LogIdentity,
+    tree: Tree,
+    log: Log,
+    clock: Clock,
+    logger: Logger,
+    undecided: UndecidedKeys,
+  ): Quarantine {
+    const quarantine = new Quarantine(disk, directory, identity, tree, log, clock, logger, undecided);
+    for (const name of disk.list(directory)) quarantine.#load(name);
+    for (const { damage } of tree.liveTables) if (damage !== null) quarantine.note(damage);
+    return quarantine;
+  }
+
+  /** For repairs and statistics. */
+  get records(): readonly QuarantineRecord[] {
+    return [...this.#records.values()];
+  }
+
+  /** Whether every record is on disk. */
+  get isDurable(): boolean {
+    return this.#unwritten.size === 0;
+  }
+
+  /**
+   * Call before refusing a command of a session, whose true result is then missing. False while the record is not on disk: the command must
+   * not be refused yet. Throws IO.
+   */
+  noteSessions(): boolean {
+    const path = this.#sessionsPath;
+    if (!this.#records.has(path)) {
+      this.#records.set(path, sessionsRecord(this.#clock.wallMs()));
+      this.#unwritten.add(path);
+      this.#retryAtMs = 0;
+      this.#listener(null);
+    }
+    this.retry();
+    return this.isDurable;
+  }
+
+  /**
+   * Call before refusing a transaction on these keys of a bucket. False while the record is not on disk: the transaction must not
+   * be refused yet. Throws IO.
+   */
+  noteUndecided(bucket: number, keys: readonly Uint8Array[]): boolean {
+    const path = this.#keysPath(bucket);
+    const known = this.#records.get(path);
+    const named = keys.map((key) => tableKeyOf(bucket, key)).map((key) => ({ smallest: key, largest: key }));
+    const range = spanOf(known === undefined ? named : [known, ...named]);
+    if (range === null || (known !== undefined && coversRange([known], range))) return this.isDurable;
+    const record = keysRecord(bucket, range, this.#clock.wallMs());
+    this.#records.set(path, record);
+    this.#undecided.set(bucket, range, corruption(path, 0, record.reason));
+    this.#unwritten.add(path);
+    this.#retryAtMs = 0;
+    this.#listener(null);
+    this.retry();
+    return this.isDurable;
+  }
+
+  /** The content of these ranges has been restored from another member. */
+  keysRepaired(ranges: readonly KeyRange[]): void {
+    for (const [path, record] of this.#records) {
+      if (record.kind !== QuarantineKind.keys || !coversRange(ranges, record)) continue;
+      this.#undecided.forget(record.number);
+      this.#unwritten.delete(path);
+      this.#records.delete(path);
+      this.#remove(quarantinePath(path));
+    }
+  }
+
+  /** Whether the stored sessions are incomplete. */
+  get lacksSessions(): boolean {
+    return this.#records.has(this.#sessionsPath);
+  }
+
+  /** They have been restored from another member. */
+  sessionsRepaired(): void {
+    const path = this.#sessionsPath;
+    this.#unwritten.delete(path);
+    if (this.#records.delete(path)) this.#remove(quarantinePath(path));
+  }
+
+  /**
+   * The key ranges that one damaged file may have made wrong (the `attempt`-th of the damaged files), and the sessions if they are
+   * incomplete. Empty if no range can be repaired.
+   */
+  rangesOf(attempt: number): readonly KeyRange[] {
+    const damaged: (KeyRange | null)[] = this.#tree.damagedTables.map(({ footer }) => footer);
+    for (const file of this.#tree.valueFiles.live) {
+      if (file.damage !== null && !file.obsolete) damaged.push(rangeOf(this.#tree.tablesInto(file)));
+    }
+    const found = damaged.filter((range) => range !== null);
+    const ranges: KeyRange[] = found.length === 0 ? [] : [at(found, attempt % found.length)];
+    ranges.push(...this.#undecided.ranges);
+    return joined(this.lacksSessions ? [...ranges, SESSION_RANGE] : ranges);
+  }
+
+  /** Whether data between these keys may be wrong, so that it must not be sent to another member. */
+  concerns(ranges: readonly KeyRange[]): boolean {
+    const isHere = (own: KeyRange | null): boolean => own !== null && ranges.some((range) => rangesOverlap(range, own));
+    if (this.lacksSessions && isHere(SESSION_RANGE)) return true;
+    if (this.#undecided.ranges.some(isHere)) return true;
+    if (this.#tree.damagedTables.some(({ footer }) => isHere(footer))) return true;
+    return this.#tree.valueFiles.live.some(
+      (file) => file.damage !== null && isHere(rangeOf(this.#tree.tablesInto(file))),
+    );
+  }
+
+  onDamage(listener: QuarantineListener): void {
+    this.#listener = listener;
+  }
+
+  /**
+   * Quarantines the table, sealed segment or value file that an error names. False if it names none: the caller must not continue.
+   * Throws IO if the record cannot be written; on a full disk `retry` writes it later.
+   */
+  note(cause: unknown): boolean {
+    if (!(cause instanceof EnvelopeError) || cause.place === null) return false;
+    const seen = cause.place.file;
+    if (this.#records.get(seen)?.kind === QuarantineKind.keys) return true;
+    const values = this.#tree.valueFiles.live.find(({ path }) => path === seen) ?? null;
+    const file = values?.writtenAs ?? seen;
+    const parts = this.#partsOf(file);
+    const found = { offset: cause.place.offset, reason: cause.place.what, foundMs: this.#clock.wallMs() };
+    const record = recordOf(parts, found);
+    if (record === null) return false;
+    if (this.#records.has(file)) return true;
+    this.#heed(parts, cause);
+    this.#records.set(file, record);
+    this.#unwritten.add(file);
+    const { shard } = this.#identity;
+    this.#logger.error("damage found; the file is quarantined", {
+      shard,
+      file,
+      offset: record.offset,
+      why: record.reason,
+    });
+    this.#listener(parts.segment);
+    this.retry();
+    return true;
+  }
+
+  /** Writes the records for which the disk was full, if another attempt is due. Throws IO. */
+  retry(): void {
+    if (this.#unwritten.size === 0 || this.#clock.monotonicMs() < this.#retryAtMs) return;
+    for (const file of this.#unwritten) {
+      const record = this.#records.get(file);
+      const path = quarantinePath(file);
+      try {
+        if (record !== undefined)
+          replaceFile(this.#disk, this.#directory, path, encodeQuarantine(record, this.#identity));
+      } catch (cause) {
+        if (!(cause instanceof EnvelopeError) || cause.code !== "DISKFULL") throw cause;
+        this.#logger.warn("no room for a quarantine record; trying again", { file, error: cause.message });
+        this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
+        return;
+      }
+      this.#unwritten.delete(file);
+    }
+  }
+
+  /** Removes the records of files that do not exist any more. */
+  sweep(): void {
+    const live = new Set<string>([this.#sessionsPath]);
+    for (const [path, { kind }] of this.#records) if (kind === QuarantineKind.keys) live.add(path);
+    for (const { path } of this.#tree.damagedTables) live.add(path);
+    for (const { path } of this.#log.damagedSegments) live.add(path);
+    for (const { writtenAs, damage, obsolete } of this.#tree.valueFiles.live) {
+      if (damage !== null && !obsolete) live.add(writtenAs);
+    }
+    for (const file of this.#records.keys()) {
+      if (live.has(file)) continue;
+      this.#records.delete(file);
+      this.#unwritten.delete(file);
+      this.#remove(quarantinePath(file));
+    }
+  }
+
+  #load(name: string): void {
+    const path = `${this.#directory}/${name}`;
+    if (quarantinedName(name.replace(/\.next$/, "")) === null) return;
+    const damagedName = quarantinedName(name);
+    if (damagedName === null) return this.#remove(path);
+    const file = `${this.#directory}/${damagedName}`;
+    if (damagedName === SESSIONS) {
+      this.#records.set(file, sessionsRecord(0));
+      return;
+    }
+    if (damagedName.startsWith(KEYS)) return this.#loadKeys(path, file, Number(damagedName.slice(KEYS.length)));
+    const parts = this.#partsOf(file);
+    const record = this.#recordIn(path, parts);
+    const { table, segment, values } = parts;
+    const checksum = table?.record.footerChecksum ?? segment?.checksum ?? values?.record.checksum ?? null;
+    // The file is gone, or has been replaced by another one.
+    if (record === null || checksum !== record.fileChecksum) return this.#remove(path);
+    this.#heed(parts, corruption(file, record.offset, record.reason));
+    this.#records.set(file, record);
+    const { shard } = this.#identity;
+    this.#logger.error("a file is quarantined", { shard, file, offset: record.offset, why: record.reason });
+  }
+
+  /** A damaged record applies to the whole bucket. */
+  #loadKeys(path: string, file: string, bucket: number): void {
+    const read = decodeQuarantine(this.#disk.readWhole(path), this.#identity, path);
+    if (read instanceof EnvelopeError && read.code !== "CORRUPTION") throw read;
+    const whole = { smallest: tableKeyOf(bucket, EMPTY_BYTES), largest: tableKeyOf(bucket + 1, EMPTY_BYTES) };
+    const record = read instanceof EnvelopeError ? keysRecord(bucket, whole, 0) : read;
+    this.#records.set(file, record);
+    this.#undecided.set(bucket, record, corruption(file, 0, record.reason));
+  }
+
+  #keysPath(bucket: number): string {
+    return `${this.#directory}/${KEYS}${bucket}`;
+  }
+
+  get #sessionsPath(): string {
+    return `${this.#directory}/${SESSIONS}`;
+  }
+
+  /** A damaged record still names the file by its own name. */
+  #recordIn(path: string, parts: Parts): QuarantineRecord | null {
+    const record = decodeQuarantine(this.#disk.readWhole(path), this.#identity, path);
+    if (!(record instanceof EnvelopeError)) return record;
+    if (record.code !== "CORRUPTION") throw record;
+    const found = { offset: 0, reason: "it was found damaged once, and the record of that is damaged too", foundMs: 0 };
+    return recordOf(parts, found);
+  }
+
+  /** The users of the file that was written under this path. */
+  #partsOf(file: string): Parts {
+    return {
+      table: this.#tree.liveTables.find(({ path }) => path === file) ?? null,
+      segment: this.#log.sealedSegments.find(({ path }) => path === file) ?? null,
+      values: this.#tree.valueFiles.live.find(({ writtenAs }) => writtenAs === file) ?? null,
+    };
+  }
+
+  #heed({ table, segment, values }: Parts, damage: EnvelopeError): void {
+    if (table !== null) this.#tree.quarantine(table, damage);
+    if (segment !== null) this.#log.quarantine(segment);
+    if (values !== null) this.#tree.quarantineValues(values, damage);
+  }
+
+  #remove(path: string): void {
+    if (!this.#disk.exists(path)) return;
+    this.#disk.remove(path);
+    this.#disk.syncDirectory(this.#directory);
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * Reads files that are rarely read, to find damage while other copies exist: in each pass all tables, with the values to which
+ * they point, and all sealed segments. It verifies every checksum. A pass begins at a start, and then at most once per
+ * `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the shard has nothing
+ * better to do.
+ *
+ * Files are read with ordinary reads and never through a mapping, so that an unreadable sector is an error and not a signal. A
+ * failed read is repeated once, because a temporary failure on the way to the disk is no damage. After a second failure the file
+ * is quarantined. Shard thread.
+ */
+import { corruption, EnvelopeError } from "../../core/errors.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Disk } from "../../env/disk.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { Log } from "../../log/log.ts";
+import type { Segment } from "../../log/segments/segment.ts";
+import { scrubSegment } from "../../log/segments/segment-scrub.ts";
+import type { Table } from "../../storage/table/table.ts";
+import { scrubTable } from "../../storage/table/table-scrub.ts";
+import type { Tree } from "../../storage/tree.ts";
+import type { Quarantine } from "./quarantine.ts";
+
+export interface ScrubOptions {
+  /** 0: no scrubbing. */
+  readonly bytesPerSecond: number;
+  /** Least time from the start of one pass to the next. */
+  readonly intervalMs: number;
+  /** Approximate bytes of one step; a block or group is read completely. */
+  readonly stepBytes: number;
+}
+
+/** A file of the pass. The generator yields the number of bytes read, and throws damage. */
+interface Item {
+  readonly path: string;
+  readonly isLive: () => boolean;
+  readonly walk: () => Generator<number, void>;
+}
+
+export class Scrubber {
+  readonly #disk: Disk;
+  readonly #tree: Tree;
+  readonly #log: Log;
+  readonly #quarantine: Quarantine;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #options: ScrubOptions;
+  /** The rest of the pass, last item first; null if there is no pass. */
+  #items: Item[] | null = null;
+  #item: Item | null = null;
+  #walk: Generator<number, void> | null = null;
+  /** The item that has failed once. */
+  #suspect: Item | null = null;
+  #passBeganMs = 0;
+  #passBytes = 0;
+  /** Time of the next step. */
+  #dueMs: number;
+
+  constructor(
+    disk: Disk,
+    tree: Tree,
+    log: Log,
+    quarantine: Quarantine,
+    clock: Clock,
+    logger: Logger,
+    options: ScrubOptions,
+  ) {
+    this.#disk = disk;
+    this.#tree = tree;
+    this.#log = log;
+    this.#quarantine = quarantine;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#options = options;
+    this.#dueMs = options.bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs();
+  }
+
+  /** Milliseconds until the next step. */
+  get dueInMs(): number {
+    return Math.max(0, this.#dueMs - this.#clock.monotonicMs());
+  }
+
+  /** One bounded step if it is due. True if the next one is due already. */
+  step(): boolean {
+    if (this.dueInMs > 0) return false;
+    this.#items ??= this.#beginPass();
+    const readBytes = this.#read();
+    this.#passBytes += readBytes;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#item === null && this.#items.length === 0) this.#endPass(nowMs);
+    else this.#dueMs = nowMs + (readBytes / this.#options.bytesPerSecond) * 1000;
+    return this.dueInMs === 0;
+  }
+
+  /** Closes the current file. */
+  close(): void {
+    this.#walk?.return();
+    this.#walk = null;
+    this.#item = null;
+    this.#items = [];
+  }
+
+  #beginPass(): Item[] {
+    this.#quarantine.sweep();
+    this.#passBeganMs = this.#clock.monotonicMs();
+    this.#passBytes = 0;
+    const segments = this.#log.sealedSegments.filter(({ isDamaged }) => !isDamaged);
+    const tables = this.#tree.liveTables.filter(({ damage }) => damage === null);
+    return [...segments.map((one) => this.#segmentItem(one)), ...tables.map((one) => this.#tableItem(one))];
+  }
+
+  #segmentItem(segment: Segment): Item {
+    return {
+      path: segment.path,
+      // A released segment may be reused under another name while this file is still open.
+      isLive: () => !segment.isDamaged && this.#log.sealedSegments.includes(segment),
+      walk: () => scrubSegment(this.#disk, segment),
+    };
+  }
+
+  #tableItem(table: Table): Item {
+    return {
+      path: table.path,
+      isLive: () => table.damage === null && !table.obsolete,
+      walk: () => scrubTable(this.#disk, table, this.#tree.valueFiles, this.#tree.identity),
+    };
+  }
+
+  #endPass(nowMs: number): void {
+    const { intervalMs } = this.#options;
+    this.#logger.info("scrubbed", { byteCount: this.#passBytes, damagedFiles: this.#quarantine.records.length });
+    this.#items = null;
+    this.#dueMs = Math.max(nowMs, this.#passBeganMs + intervalMs);
+  }
+
+  /** Reads about one step; returns the number of bytes. */
+  #read(): number {
+    let readBytes = 0;
+    let checked: Item | null = null;
+    while (readBytes < this.#options.stepBytes) {
+      this.#item ??= this.#items?.pop() ?? null;
+      const item = this.#item;
+      if (item === null) return readBytes;
+      // The file may have changed between two steps, but not within one.
+      if (item !== checked && !item.isLive()) {
+        this.#leave();
+        continue;
+      }
+      checked = item;
+      readBytes += this.#advance(item);
+    }
+    return readBytes;
+  }
+
+  #advance(item: Item): number {
+    try {
+      this.#walk ??= item.walk();
+      const { value, done } = this.#walk.next();
+      if (done === true) this.#leave();
+      return value ?? 0;
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      this.#failed(item, cause);
+      return 0;
+    }
+  }
+
+  #failed(item: Item, cause: EnvelopeError): void {
+    const isSecond = this.#suspect === item;
+    this.#suspect = item;
+    this.#walk = null;
+    if (!isSecond) return;
+    this.#leave();
+    this.#quarantine.note(cause.place === null ? corruption(item.path, 0, cause.message) : cause);
+  }
+
+  #leave(): void {
+    this.#walk?.return();
+    this.#walk = null;
+    this.#item = null;
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * Snapshots of the shard for members that are too far behind for its log: a directory with hard links to the tables and to the
+ * files to which they point, and with a manifest of just these. So creating one takes no time, and no space until a compaction
+ * replaces its files.
+ *
+ *   reserve   counts it, before the memtables are flushed for it
+ *   make      creates the links: the state is the flushed position of that moment
+ *   step      reads the files in pieces to compute the checksums for the receiver, then verifies the tables and their values, so
+ *             that no damage, not even a new one, gets a valid checksum and spreads. Then writes the description and sends
+ *             `snapshotMade`
+ *   read      reads a piece of a file         drop      removes the directory, file by file
+ *
+ * A segment with values must not be written any more before it gets a link, so the log continues in the next segment. Nothing is
+ * synced, because a snapshot ends with the process. Errors of a snapshot concern only its requester. Shard thread.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { corruption, EnvelopeError } from "../../core/errors.ts";
+import type { ShardReply } from "../../bridge/shard-protocol.ts";
+import type { Disk } from "../../env/disk.ts";
+import type { Log } from "../../log/log.ts";
+import { errorResult } from "../../record/result.ts";
+import { FileChecksum } from "../../storage/file-checksum.ts";
+import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import { snapshotDirectory, snapshotIds } from "../../storage/shard-directories.ts";
+import {
+  encodeSnapshotDescription,
+  SNAPSHOT_DESCRIPTION_NAME,
+  type SnapshotFile,
+} from "../../storage/snapshot-format.ts";
+import type { Table } from "../../storage/table/table.ts";
+import { scrubTable } from "../../storage/table/table-scrub.ts";
+import type { Tree } from "../../storage/tree.ts";
+import type { TreeIdentity } from "../../storage/tree-options.ts";
+import { stemOf } from "../../storage/values/value-pointer-format.ts";
+import type { FileClearing } from "../maintenance/file-clearing.ts";
+
+const SNAPSHOTS_MAX = 2;
+/** Largest answer to one read. */
+const PIECE_BYTES_MAX = 1024 * 1024;
+
+interface Making {
+  readonly requestId: number;
+  readonly id: number;
+  readonly position: FlushedPosition;
+  readonly identity: TreeIdentity;
+  /** Files without a checksum yet. */
+  readonly names: string[];
+  readonly files: SnapshotFile[];
+  reading: FileChecksum | null;
+  /** Held until they have been verified. */
+  readonly tables: readonly Table[];
+  readonly verification: Generator<number, void>;
+}
+
+export class ShardSnapshots {
+  readonly #disk: Disk;
+  readonly #root: string;
+  readonly #stepBytes: number;
+  readonly #clearing: FileClearing;
+  readonly #reply: (reply: ShardReply) => void;
+  readonly #onDamage: (cause: unknown) => void;
+  /** The readable snapshots, with their files. */
+  readonly #made = new Map<number, readonly SnapshotFile[]>();
+  /** Oldest first. */
+  readonly #making: Making[] = [];
+  /** Number of snapshots that wait for the memtables. */
+  #reservedCount = 0;
+  #lastId: number;
+
+  /** Directories of an earlier process are passed to `clearing`. */
+  constructor(
+    disk: Disk,
+    root: string,
+    stepBytes: number,
+    clearing: FileClearing,
+    reply: (reply: ShardReply) => void,
+    onDamage: (cause: unknown) => void,
+  ) {
+    this.#onDamage = onDamage;
+    this.#disk = disk;
+    this.#root = root;
+    this.#stepBytes = stepBytes;
+    this.#clearing = clearing;
+    this.#reply = reply;
+    const left = snapshotIds(disk, root);
+    for (const id of left) clearing.addDirectory(snapshotDirectory(root, id));
+    this.#lastId = left.at(-1) ?? 0;
+  }
+
+  /** Counts a snapshot that will be made. Throws OVERLOADED if there are too many, CORRUPTION for known damage. */
+  reserve(tree: Tree): void {
+    if (this.#reservedCount + this.#making.length + this.#made.size >= SNAPSHOTS_MAX) {
+      throw new EnvelopeError("OVERLOADED", "there are as many snapshots of the shard as there may be");
+    }
+    refuseDamage(tree);
+    this.#reservedCount += 1;
+  }
+
+  /** Makes a reserved snapshot of the present tables. Throws IO if the log could not continue in the next segment. */
+  make(requestId: number, tree: Tree, log: Log): void {
+    this.#reservedCount -= 1;
+    this.#lastId += 1;
+    const id = this.#lastId;
+    const directory = snapshotDirectory(this.#root, id);
+    const obstacle = sealSegments(tree, log);
+    if (obstacle !== null) return this.#refused(requestId, id, obstacle);
+    try {
+      if (tree.flushed.index === 0) throw new EnvelopeError("UNAVAILABLE", "there is nothing in tables yet");
+      refuseDamage(tree);
+      this.#disk.makeDirectory(directory);
+      const names = tree.linkInto(directory);
+      const { flushed: position, identity, liveTables: tables } = tree;
+      const verification = verify(this.#disk, tables, tree);
+      for (const table of tables) table.retain();
+      this.#making.push({ requestId, id, position, identity, names, files: [], reading: null, tables, verification });
+    } catch (cause) {
+      this.#refused(requestId, id, cause);
+    }
+  }
+
+  /** Reads one piece of a file for its checksum. True if there is more to do. Throws IO if an obsolete table cannot be removed. */
+  step(): boolean {
+    const making = this.#making[0];
+    if (making === undefined) return false;
+    let outcome: Uint8Array | EnvelopeError | null;
+    try {
+      outcome = this.#stepOne(making);
+    } catch (cause) {
+      // A failed assertion is no error of the disk.
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      outcome = cause;
+    }
+    if (outcome === null) return true;
+    this.#making.shift();
+    this.#endOf(making);
+    if (outcome instanceof EnvelopeError) {
+      this.#onDamage(outcome);
+      this.#refused(making.requestId, making.id, outcome);
+    } else this.#finished(making, outcome);
+    return this.#making.length > 0;
+  }
+
+  /** A piece of a file, shorter only at its end. Throws MISSING_FILE if the snapshot does not exist, IO. */
+  read(id: number, file: number, offset: number, byteCount: number): Uint8Array {
+    const name = this.#made.get(id)?.[file]?.name;
+    if (name === undefined) throw new EnvelopeError("MISSING_FILE", `there is no file ${file} in a snapshot ${id}`);
+    const opened = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${name}`, "read");
+    try {
+      const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX, Math.max(0, opened.size() - offset)));
+      return bytes.length === 0 ? EMPTY_BYTES : bytes.subarray(0, opened.read(bytes, offset));
+    } finally {
+      opened.close();
+    }
+  }
+
+  /** The snapshot is not needed any more. No effect if it does not exist. */
+  drop(id: number): void {
+    if (this.#made.delete(id)) this.#clearing.addDirectory(snapshotDirectory(this.#root, id));
+  }
+
+  close(): void {
+    for (const making of this.#making.splice(0)) this.#endOf(making);
+  }
+
+  #endOf({ reading, verification, tables }: Making): void {
+    reading?.close();
+    verification.return();
+    for (const table of tables) table.release();
+  }
+
+  /** The description, once the snapshot is complete. */
+  #stepOne(making: Making): Uint8Array | null {
+    const name = making.names[0];
+    if (name === undefined) return this.#verify(making);
+    const path = `${snapshotDirectory(this.#root, making.id)}/${name}`;
+    making.reading ??= new FileChecksum(this.#disk, path, this.#stepBytes);
+    const { reading } = making;
+    if (reading.step()) return null;
+    making.reading = null;
+    reading.close();
+    making.names.shift();
+    making.files.push({ name, byteCount: reading.byteCount, checksum: reading.checksum });
+    return null;
+  }
+
+  /** One piece of the tables. */
+  #verify(making: Making): Uint8Array | null {
+    for (let left = this.#stepBytes; left > 0; ) {
+      const { done, value } = making.verification.next();
+      if (done === true) return this.#describe(making);
+      left -= value;
+    }
+    return null;
+  }
+
+  #describe({ id, identity, position, files }: Making): Uint8Array {
+    const description = encodeSnapshotDescription({ ...identity, position, files });
+    const file = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${SNAPSHOT_DESCRIPTION_NAME}`, "create");
+    try {
+      file.write(description, 0);
+    } finally {
+      file.close();
+    }
+    return description;
+  }
+
+  #finished({ requestId, id, position, files }: Making, description: Uint8Array): void {
+    const { index, term, configuration } = position;
+    this.#made.set(id, files);
+    this.#reply({ type: "snapshotMade", requestId, id, index, term, configuration: configuration.body, description });
+  }
+
+  #refused(requestId: number, id: number, cause: unknown): void {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    const directory = snapshotDirectory(this.#root, id);
+    if (this.#disk.exists(directory)) this.#clearing.addDirectory(directory);
+    this.#reply({ type: "done", requestId, result: errorResult(cause.code, cause.message) });
+  }
+}
+
+/** Yields the bytes read by each step. Throws CORRUPTION, IO. */
+function* verify(disk: Disk, tables: readonly Table[], { valueFiles, identity }: Tree): Generator<number, void> {
+  for (const table of tables) yield* scrubTable(disk, table, valueFiles, identity);
+}
+
+/**
+ * Ends all writes to the segments to which tables point. On a full disk no snapshot can be made; any other failure is that of the
+ * log.
+ */
+function sealSegments(tree: Tree, log: Log): EnvelopeError | null {
+  try {
+    for (const { record, isInLog } of tree.valueFiles.live) if (isInLog) log.seal(stemOf(record.id));
+    return null;
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError) || cause.code !== "DISKFULL") throw cause;
+    return cause;
+  }
+}
+
+/** Known damage must not be sent to others. */
+function refuseDamage(tree: Tree): void {
+  const [table] = tree.damagedTables;
+  if (table !== undefined) throw corruption(table.path, 0, "a quarantined table");
+  if (tree.valueFiles.hasDamage) throw new EnvelopeError("CORRUPTION", "a file that tables point into is quarantined");
+}

@@ -1,0 +1,172 @@
+/**
+ * The snapshots of a shard: stamps at which reads are possible, so that the versions visible then are kept. A snapshot is only a
+ * stamp and a clock time; it holds no table and no arena. Code that drops versions asks here first: the memtable when a version is
+ * overwritten, and a flush or compaction when it begins.
+ *
+ * A job uses the snapshots that existed at its start. Later ones are safe: their stamps are not below any version that the job
+ * reads, so they need only the newest version of each key, which a job never drops. And what had expired for the job has expired
+ * for the snapshot, whose time is later.
+ *
+ * Snapshots are limited in number and age. One that is too old protects nothing any more, and reads through it are refused. They
+ * are in memory only, so a restart ends them. Shard thread.
+ */
+import { EnvelopeError } from "../../core/errors.ts";
+import { compareStamps, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Retention } from "../../storage/table/retention.ts";
+import type { LateWrites } from "./late-writes.ts";
+
+export interface SnapshotLimits {
+  readonly snapshotsMax: number;
+  /** 0: no limit. */
+  readonly snapshotAgeMs: number;
+}
+
+/** A readable moment. */
+export interface ReadPoint {
+  /** Reads see the newest version of each key not above this. */
+  readonly stamp: Stamp;
+  /** The time for expiry, so that the visible keys do not change later. */
+  readonly nowMs: number;
+}
+
+export interface Snapshot extends ReadPoint {
+  /** Ends the snapshot; further calls have no effect. */
+  release(): void;
+}
+
+interface Taken {
+  readonly stamp: Stamp;
+  readonly nowMs: number;
+  readonly takenMs: number;
+  readonly late: LateWrites | null;
+}
+
+export class Snapshots {
+  readonly #clock: Clock;
+  readonly #limits: SnapshotLimits;
+  readonly #changed: () => void;
+  /** In the order of their creation, which is that of their stamps. */
+  readonly #live: Taken[] = [];
+  /** Every moment from this one on stays readable. */
+  #from: Stamp | null = null;
+  #isEnded = false;
+
+  /** `changed` is called when the newest stamp to keep changes. */
+  constructor(clock: Clock, limits: SnapshotLimits, changed: () => void) {
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#changed = changed;
+  }
+
+  get count(): number {
+    this.#endOld();
+    return this.#live.length;
+  }
+
+  /** Age of the oldest snapshot in milliseconds; 0 if there is none. */
+  get oldestAgeMs(): number {
+    this.#endOld();
+    const oldest = this.#live[0];
+    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.takenMs;
+  }
+
+  /** The stamp of the newest snapshot: overwritten versions may be read at or below it. Null if there is none. */
+  get newestStamp(): Stamp | null {
+    return this.#live.at(-1)?.stamp ?? null;
+  }
+
+  get keepsEverything(): boolean {
+    return this.#from !== null;
+  }
+
+  /** A snapshot at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many. */
+  take(stamp: Stamp, late: LateWrites | null = null): Snapshot {
+    this.#endOld();
+    if (this.#live.length >= this.#limits.snapshotsMax) {
+      throw new EnvelopeError(
+        "OVERLOADED",
+        `there are ${this.#live.length} snapshots, as many as snapshotsMax allows: release one and try again`,
+      );
+    }
+    const nowMs = Math.max(this.#clock.wallMs(), stampMilliseconds(stamp.high, stamp.low));
+    const taken: Taken = { stamp, nowMs, takenMs: this.#clock.monotonicMs(), late };
+    this.#live.push(taken);
+    this.#changed();
+    return { stamp, nowMs, release: () => this.#release(taken) };
+  }
+
+  /**
+   * From now on every moment from `stamp` on stays readable, except those before `lastStamp`, the last applied one. Null ends
+   * this.
+   */
+  retainFrom(stamp: Stamp | null, lastStamp: Stamp): void {
+    const floor = this.#from ?? lastStamp;
+    this.#from =
+      stamp === null ? null : compareStamps(stamp.high, stamp.low, floor.high, floor.low) > 0 ? stamp : floor;
+    this.#changed();
+  }
+
+  /** A two-phase commit writes this key. */
+  noteCommitted(stamp: Stamp, bucket: number, key: Uint8Array): void {
+    for (const { late } of this.#live) late?.note(stamp, bucket, key);
+  }
+
+  /** The data have been replaced, so no earlier moment is readable any more. */
+  end(): void {
+    this.#isEnded = true;
+    this.#from = null;
+    this.#live.length = 0;
+  }
+
+  /** Of some keys only the present state is known, so earlier moments are not readable any more. */
+  forgetPast(lastStamp: Stamp): void {
+    this.#live.length = 0;
+    if (this.#from !== null) this.#from = lastStamp;
+    this.#changed();
+  }
+
+  /** Throws HISTORY_GONE unless everything that was visible at the stamp is still there. */
+  check(stamp: Stamp, lastStamp: Stamp): void {
+    this.#endOld();
+    if (!this.#isEnded && compareStamps(stamp.high, stamp.low, lastStamp.high, lastStamp.low) >= 0) return;
+    const from = this.#from;
+    if (from !== null && compareStamps(stamp.high, stamp.low, from.high, from.low) >= 0) return;
+    for (const { stamp: live } of this.#live) if (live.high === stamp.high && live.low === stamp.low) return;
+    throw new EnvelopeError(
+      "HISTORY_GONE",
+      "versions of that moment are no longer kept: the snapshot was released or grew older than snapshotAgeMs allows",
+    );
+  }
+
+  /** The versions that a job beginning now has to keep. */
+  retention(): Retention {
+    this.#endOld();
+    const stamps = this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
+    return { snapshots: stamps.sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)), from: this.#from };
+  }
+
+  /** Keys that expired at or before this moment are invisible to all readers of the past. */
+  get oldestMoment(): number {
+    let oldest = this.#from === null ? Number.POSITIVE_INFINITY : stampMilliseconds(this.#from.high, this.#from.low);
+    for (const { nowMs } of this.#live) oldest = Math.min(oldest, nowMs);
+    return oldest;
+  }
+
+  #release(taken: Taken): void {
+    const position = this.#live.indexOf(taken);
+    if (position < 0) return;
+    this.#live.splice(position, 1);
+    this.#changed();
+  }
+
+  #endOld(): void {
+    const { snapshotAgeMs } = this.#limits;
+    if (snapshotAgeMs === 0 || this.#live.length === 0) return;
+    const bornAfter = this.#clock.monotonicMs() - snapshotAgeMs;
+    const young = this.#live.findIndex(({ takenMs }) => takenMs > bornAfter);
+    if (young === 0) return;
+    this.#live.splice(0, young < 0 ? this.#live.length : young);
+    this.#changed();
+  }
+}

@@ -1,0 +1,359 @@
+/**
+ * All versions of a shard. `write` is the only way in. `find` searches the memtables, newest first, then the tables; the first
+ * hit is the newest version, because the stamps of a key rise with the log (memtable-set.ts).
+ *
+ * After a successful `find` the fields describe that version. Its value is a range of an arena, a table or a value file, valid
+ * until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws CORRUPTION at damage.
+ * Look-ups and plain writes allocate nothing. Shard thread.
+ */
+import { ArenaPool } from "../../bridge/memtable/arena-pool.ts";
+import { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableWriter } from "../../bridge/memtable/memtable.ts";
+import type { ShardMemory } from "../../bridge/shard-memory.ts";
+import type { SharedState } from "../../bridge/shared-state.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { assert } from "../../core/assert.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { isUserBucket } from "../../core/ids.ts";
+import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import type { Clock } from "../../env/clock.ts";
+import { type FoundVersion, type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
+import type { Tree } from "../../storage/tree.ts";
+import { ChangingValue } from "../../keys/changing-value.ts";
+import type { FoundValue } from "../../keys/key-context.ts";
+import { AppliedSettings } from "./applied-settings.ts";
+import { OpenVersions, type ShardVersion } from "./open-versions.ts";
+import { Pins } from "./pins.ts";
+import { type Snapshot, type SnapshotLimits, Snapshots } from "./read-points.ts";
+import { UndecidedKeys } from "./undecided-keys.ts";
+import type { ValuePlaces } from "./value-places.ts";
+import type { PreviousVersion, WriteObserver } from "./write-observer.ts";
+
+/** Most bytes of a node and its version besides key and value: 6 + 12 + 7 words, and padding. */
+const VERSION_OVERHEAD_BYTES = 116;
+/** A value is long from LONG_BYTES on, or from 1 / LONG_PART of a small arena. */
+const LONG_BYTES = 64 * 1024;
+const LONG_PART = 1024;
+
+type ValueHolder = Pick<FoundVersion, "valueBytes">;
+
+/** A cursor stays valid as long as this state is unchanged. */
+export interface StoreState {
+  readonly publishCount: number;
+  readonly oldestArena: number;
+  readonly activeArena: number;
+  readonly insertCount: number;
+}
+
+export class VersionStore implements FoundValue {
+  readonly tree: Tree;
+  readonly arenas: ArenaPool;
+  readonly memtables: MemtableSet;
+  readonly snapshots: Snapshots;
+  readonly pins: Pins;
+  readonly settings = new AppliedSettings();
+  /** Where the values of the memtables lie in the log; null when tables hold every value. */
+  readonly places: ValuePlaces | null;
+  /** Keys whose look-ups must fail. */
+  readonly undecided: UndecidedKeys;
+  /** A computed value of at least this length may stay open (open-versions.ts). */
+  readonly longBytes: number;
+  kind: VersionKind = VersionKind.tombstone;
+  stampHigh = 0;
+  stampLow = 0;
+  expiryMs = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  readonly #state: SharedState;
+  /** The largest stamp in arenas before the active one. */
+  #rotatedStamp: Stamp = ZERO_STAMP;
+  #active: MemtableWriter;
+  /** Another store has taken the place of this one. */
+  #isEnded = false;
+  /** Holds the value that was found last. */
+  #hit: ValueHolder = { valueBytes: EMPTY_BYTES };
+  readonly #open = new OpenVersions();
+  /** Whether a version was opened since the last `writeOpen`, even if it has been replaced. */
+  #wasOpened = false;
+  readonly #observers = new Map<number, WriteObserver[]>();
+  /** Bit `bucket % 32` is set for each observed bucket, so that other writes skip the map. */
+  #observedBits = 0;
+  #observerOfAll: readonly WriteObserver[] | undefined;
+  #staged: ShardVersion[] | null = null;
+
+  constructor(
+    tree: Tree,
+    memory: ShardMemory,
+    state: SharedState,
+    places: ValuePlaces | null,
+    clock: Clock,
+    limits: SnapshotLimits,
+    firstArena = 1,
+  ) {
+    this.tree = tree;
+    this.places = places;
+    this.#state = state;
+    this.undecided = new UndecidedKeys(state);
+    this.snapshots = new Snapshots(clock, limits, () => this.#keep());
+    this.pins = new Pins(clock, limits, () => this.#keep());
+    this.settings.onChange(() => this.#keep());
+    this.arenas = new ArenaPool(state, memory.arenas, firstArena);
+    this.memtables = new MemtableSet(state, memory.arenas, firstArena);
+    this.#active = this.arenas.active;
+    this.longBytes = Math.min(LONG_BYTES, this.#active.bytesMax / LONG_PART);
+  }
+
+  /** The writer of the active memtable. */
+  get active(): MemtableWriter {
+    return this.#active;
+  }
+
+  /** The value is at [valueStart, valueEnd) of these bytes. Throws CORRUPTION. */
+  get valueBytes(): Uint8Array {
+    return this.#hit.valueBytes;
+  }
+
+  find(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): boolean {
+    if (this.undecided.any) this.undecided.check(bucket, key.subarray(keyStart, keyEnd));
+    const open = this.#open.count === 0 ? null : this.#open.find(bucket, key, keyStart, keyEnd, keyHash);
+    if (open !== null) return this.#take(open, open.pages ?? open);
+    const hit = this.memtables.find(bucket, key, keyStart, keyEnd, keyHash);
+    if (hit !== null) return this.#take(hit, hit);
+    if (this.tree.tableCount === 0) return false;
+    const found = this.tree.find(bucket, key, keyStart, keyEnd, keyHash, MAX_STAMP);
+    return found !== null && this.#take(found, found);
+  }
+
+  /** Finds the newest version not above `asOf`. The caller has checked that this moment is kept (`snapshots.check`). */
+  findAsOf(bucket: number, key: Uint8Array, keyHash: number, asOf: Stamp): boolean {
+    this.undecided.check(bucket, key);
+    const hit = this.memtables.findAsOf(bucket, key, 0, key.length, keyHash, asOf.high, asOf.low);
+    if (hit !== null) return this.#take(hit, hit);
+    const found = this.tree.find(bucket, key, 0, key.length, keyHash, asOf);
+    return found !== null && this.#take(found, found);
+  }
+
+  /** The largest stamp written. */
+  get lastStamp(): Stamp {
+    const { stampHigh: high, stampLow: low } = this.tree.flushed;
+    return later(this.#active.newestStamp, later(this.#rotatedStamp, { high, low }));
+  }
+
+  /** A snapshot of the present, which the caller releases. Throws OVERLOADED. */
+  snapshot(): Snapshot {
+    return this.snapshots.take(this.lastStamp);
+  }
+
+  /** Reports all later writes of the bucket to the observer. */
+  observe(bucket: number, observer: WriteObserver): void {
+    this.writeOpen();
+    this.#observers.set(bucket, [...(this.#observers.get(bucket) ?? []), observer]);
+    this.#observedBits |= 1 << bucket;
+  }
+
+  /** Sets the one observer of all users' buckets; null removes it. */
+  observeAll(observer: WriteObserver | null): void {
+    this.writeOpen();
+    this.#observerOfAll = observer === null ? undefined : [observer];
+    this.#observedBits = observer === null ? 0 : -1;
+    for (const bucket of this.#observers.keys()) this.#observedBits |= 1 << bucket;
+  }
+
+  /** Returns copies of the versions that `execute` writes, and inserts none of them. Null if `execute` returns false. */
+  stage(execute: () => boolean): readonly ShardVersion[] | null {
+    this.writeOpen();
+    this.#staged = [];
+    try {
+      return execute() ? this.#staged : null;
+    } finally {
+      this.#staged = null;
+    }
+  }
+
+  /**
+   * Writes a version. False if the active arena is full; then nothing was written. For a value in pages the caller has checked
+   * `hasRoom`. The result of the last `find` is invalid afterwards.
+   */
+  write(version: ShardVersion): boolean {
+    if (this.#staged !== null) {
+      this.#staged.push(version.detached());
+      return true;
+    }
+    if (this.#open.count > 0) {
+      if (version.pages === null && !this.hasRoom(version.byteCount, 1)) return false;
+      this.#open.dropReplaced(version);
+    }
+    const observers =
+      (this.#observedBits & (1 << version.bucket)) === 0 ? undefined : this.#observersOf(version.bucket);
+    if (observers !== undefined) return this.#writeObserved(version, observers);
+    return (version.pages !== null && this.#keepOpen(version)) || this.#active.insert(version);
+  }
+
+  #observersOf(bucket: number): readonly WriteObserver[] | undefined {
+    const own = this.#observers.get(bucket);
+    const ofAll = isUserBucket(bucket) ? this.#observerOfAll : undefined;
+    return own === undefined || ofAll === undefined ? (own ?? ofAll) : [...own, ...ofAll];
+  }
+
+  /** An observed version never stays open, because the next command would change its value in place. */
+  #writeObserved(version: ShardVersion, observers: readonly WriteObserver[]): boolean {
+    const previous = observers.some(({ needsPrevious }) => needsPrevious) ? this.#previous(version) : null;
+    if (!this.#active.insert(version)) return false;
+    for (const observer of observers) observer.written(version, previous);
+    return true;
+  }
+
+  #previous({ bucket, keyBytes, keyStart, keyEnd, keyHash }: ShardVersion): PreviousVersion | EnvelopeError | null {
+    try {
+      if (!this.find(bucket, keyBytes, keyStart, keyEnd, keyHash) || this.kind === VersionKind.tombstone) return null;
+      const { stampHigh, stampLow, expiryMs } = this;
+      return { stampHigh, stampLow, expiryMs, value: this.valueBytes.slice(this.valueStart, this.valueEnd) };
+    } catch (cause) {
+      if (cause instanceof EnvelopeError) return cause;
+      throw cause;
+    }
+  }
+
+  /** Defers a long version until `writeOpen`. False if it has to be inserted now. */
+  #keepOpen(version: ShardVersion): boolean {
+    if (
+      version.valueEnd < this.longBytes ||
+      this.#keepsEverything ||
+      this.settings.withHistory.has(version.bucket) ||
+      !this.#open.add(version)
+    )
+      return false;
+    // Main must not see later writes before this one.
+    this.#state.setHalfWritten(true);
+    this.#wasOpened = true;
+    return true;
+  }
+
+  byteAt(offset: number): number {
+    const hit = this.#hit;
+    return hit instanceof ChangingValue ? hit.byteAt(offset) : hit.valueBytes[this.valueStart + offset]!;
+  }
+
+  /** The value that was found last, to be changed. That of an open version changes with it, so `write` has to follow. */
+  changingValue(): ChangingValue {
+    const { valueStart, valueEnd } = this;
+    return this.#hit instanceof ChangingValue ? this.#hit : ChangingValue.of(this.valueBytes, valueStart, valueEnd);
+  }
+
+  /** Bytes that `writeOpen` has to copy. */
+  get openBytes(): number {
+    return this.#open.byteCount;
+  }
+
+  /** Inserts the open versions and returns their bytes. Call this before a read and before the arena is frozen. */
+  writeOpen(): number {
+    const { byteCount } = this.#open;
+    if (!this.#wasOpened) return 0;
+    this.#wasOpened = false;
+    for (const version of this.#open.take()) assert(this.#active.insert(version), "open versions have room");
+    this.#state.setHalfWritten(false);
+    return byteCount;
+  }
+
+  /** Main sees all writes of `insert` or none. */
+  insertTogether(insert: () => void): void {
+    this.#state.setHalfWritten(true);
+    insert();
+    if (this.#open.count === 0) this.#state.setHalfWritten(false);
+  }
+
+  /**
+   * Whether so many versions, with so many bytes of keys and values together, fit into the active arena. If not, the open
+   * versions are written: the arena is about to be frozen.
+   */
+  hasRoom(byteCount: number, versionCount: number): boolean {
+    const { bytesUsed, bytesMax, keyCount, keyCountMax } = this.#active;
+    const versions = versionCount + this.#open.count;
+    const needed = byteCount + this.#open.byteCount + versions * VERSION_OVERHEAD_BYTES;
+    if (bytesUsed + needed <= bytesMax && keyCount + versions <= keyCountMax) return true;
+    this.writeOpen();
+    return false;
+  }
+
+  /** Like `hasRoom`, for a version that replaces the one found last. An open version passes on its room. */
+  hasRoomInstead(isPresent: boolean, byteCount: number): boolean {
+    const openBytes = isPresent && this.#hit instanceof ChangingValue ? this.#hit.byteCount : 0;
+    return this.hasRoom(byteCount - openBytes, 1);
+  }
+
+  /** Freezes the active arena and goes on to the next; false when none is free. */
+  rotate(): boolean {
+    this.writeOpen();
+    const frozen = this.arenas.activeArena;
+    if (!this.arenas.rotate()) return false;
+    this.#rotatedStamp = later(this.#active.newestStamp, this.#rotatedStamp);
+    this.places?.freeze(frozen);
+    this.#active = this.arenas.active;
+    this.#keep();
+    return true;
+  }
+
+  #take(found: Omit<FoundVersion, "value">, holder: ValueHolder): true {
+    this.kind = found.kind;
+    this.stampHigh = found.stampHigh;
+    this.stampLow = found.stampLow;
+    this.expiryMs = found.expiryMs;
+    this.#hit = holder;
+    this.valueStart = found.valueStart;
+    this.valueEnd = found.valueEnd;
+    return true;
+  }
+
+  /** Tells the memtable what overwritten versions to keep. */
+  #keep(): void {
+    const newest = later(this.snapshots.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    this.#active.keepThrough(this.#keepsEverything ? MAX_STAMP : newest);
+    this.#active.keepBuckets(this.settings.withHistory);
+  }
+
+  get #keepsEverything(): boolean {
+    return this.snapshots.keepsEverything || this.pins.from !== null;
+  }
+
+  state(): StoreState {
+    return {
+      publishCount: this.tree.publishCount,
+      oldestArena: this.memtables.oldestArena,
+      activeArena: this.arenas.activeArena,
+      insertCount: this.#active.entryCount,
+    };
+  }
+
+  /** Another store replaces this one, so its snapshots and iterators become invalid. */
+  end(): void {
+    this.#isEnded = true;
+    this.snapshots.end();
+  }
+
+  /** Whether the store is unchanged since that state. */
+  isAsOf(state: StoreState): boolean {
+    return (
+      !this.#isEnded &&
+      this.#active.entryCount === state.insertCount &&
+      this.tree.publishCount === state.publishCount &&
+      this.memtables.oldestArena === state.oldestArena &&
+      this.arenas.activeArena === state.activeArena
+    );
+  }
+
+  /**
+   * All versions in internal-key order, or at least those `within` a prefix. Dispose of it before the next change of arenas
+   * or tables.
+   */
+  cursor(within: KeyPrefix | null = null): TwoWayCursor & Disposable {
+    this.writeOpen();
+    const { arenas, memtables } = this;
+    for (let arena = memtables.oldestArena; arena <= arenas.activeArena; arena++) arenas.writerOf(arena).link();
+    return this.tree.cursor(memtables.cursors(), within);
+  }
+}
+
+function later(a: Stamp, b: Stamp): Stamp {
+  return compareStamps(a.high, a.low, b.high, b.low) > 0 ? a : b;
+}

@@ -1,0 +1,102 @@
+/**
+ * Checks the lifetimes of keys when everything else is at rest: they must be as requested, whichever nodes write and read them,
+ * and whatever their clocks show. While the first key lives, the clock of a node is set wrong; while the second one lives, it is
+ * set right again. Keys may end early only after a clock was set forward.
+ */
+import { Write } from "../../cluster/api/write.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import type { Random } from "../../core/random.ts";
+import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { SimNode } from "../sim-node.ts";
+
+const LIFE_MS = 5000;
+/**
+ * Clocks run up to 5 % fast or slow. A node corrects its time only after three consistent reports, a second apart: 450 ms. The
+ * lifetime itself is 250 ms longer or shorter by such a clock. The rest is for repeated requests.
+ */
+const BOUND_MS = 2000;
+/** Within this time every node has learned the cluster's time. */
+const SETTLING_MS = 5000;
+const WRONG_MS = [10_000, 3_600_000, -10_000, -3_600_000] as const;
+/** The network still loses frames, so a request may stay unanswered. */
+const ASKED_MAX = 3;
+/** A put may be repeated after these results. */
+const AGAIN = ["no answer", "UNAVAILABLE", "UNKNOWN_OUTCOME"];
+const ANSWER_MS = 400;
+
+/** Lets virtual time pass until `done`. */
+export type Pass = (ms: number, done: () => boolean) => void;
+
+/** The failures; empty if there are none. */
+export function judgeLifetimes(nodes: readonly SimNode[], random: Random, pass: Pass): readonly string[] {
+  pass(SETTLING_MS, () => false);
+  const victim = any(nodes, random);
+  const wrongMs = WRONG_MS[random.below(WRONG_MS.length)] ?? 0;
+  return [wrongMs, -wrongMs].flatMap((jumpMs) => {
+    const [writer, reader] = [any(nodes, random), any(nodes, random)];
+    const key = `life-${jumpMs}`;
+    const written = put(writer, key, pass);
+    victim.jumpClock(jumpMs);
+    pass(LIFE_MS - BOUND_MS, () => false);
+    const early = get(reader, key, pass);
+    pass(2 * BOUND_MS, () => false);
+    const late = get(reader, key, pass);
+    const isInTime = early === "version" || (early === "nil" && jumpMs > 0);
+    // The network may lose all answers. Then the key itself proves that a put was executed.
+    const isWritten = written === "ok" || (written === "UNKNOWN_OUTCOME" && early === "version");
+    if (isWritten && isInTime && late === "nil") return [];
+    const clocks = `the clock of ${victim.name} set by ${jumpMs} ms`;
+    return [`a key written by ${writer.name} (${written}) was ${early}, then ${late} for ${reader.name}, ${clocks}`];
+  });
+}
+
+function any(nodes: readonly SimNode[], random: Random): SimNode {
+  const node = nodes[random.below(nodes.length)];
+  if (node === undefined) throw new Error("nobody is left");
+  return node;
+}
+
+function put(node: SimNode, key: string, pass: Pass): string {
+  return asked(node, pass, (coordinator, resolve) => {
+    const bucket = coordinator.bucket("0");
+    const range = whole(key);
+    const expiryMs = coordinator.timeOf(bucket, range) + LIFE_MS;
+    const ordering = coordinator.newOrdering();
+    coordinator.write(ordering, bucket, new Write().set(CommandType.put, range, range, 0, expiryMs), { resolve }, 0);
+  });
+}
+
+function get(node: SimNode, key: string, pass: Pass): string {
+  return asked(node, pass, (coordinator, resolve) => {
+    coordinator.read(coordinator.newOrdering(), coordinator.bucket("0"), whole(key), true, { resolve }, 0);
+    coordinator.executeReads();
+  });
+}
+
+type Coordinator = NonNullable<SimNode["coordinator"]>;
+
+/** The kind of the answer, or the error's code. */
+function asked(
+  node: SimNode,
+  pass: Pass,
+  ask: (coordinator: Coordinator, resolve: (tag: number, result: Result) => void) => void,
+): string {
+  let answer = "no answer";
+  for (let i = 0; i < ASKED_MAX && AGAIN.includes(answer); i++) {
+    const { coordinator } = node;
+    if (coordinator === null) return "down";
+    let isAnswered = false;
+    ask(coordinator, (_, result) => {
+      isAnswered = true;
+      answer = result.kind === "error" ? result.code : result.kind;
+    });
+    pass(ANSWER_MS, () => isAnswered);
+  }
+  return answer;
+}
+
+function whole(text: string): ByteRange {
+  const bytes = utf8(text);
+  return { bytes, start: 0, end: bytes.length };
+}

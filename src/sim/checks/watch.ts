@@ -1,0 +1,117 @@
+/**
+ * Checks a node after every event of its process, and after every start: its leadership, that certain values never fall, and that
+ * replicas which have applied the same entries have the same state.
+ *
+ *   - within one life of a node neither commit index nor applied index falls, unless it gives up its log, and applied never
+ *     exceeds commit
+ *   - a node's term never falls
+ *   - a node that restarted with an empty disk learns no term and leads no shard
+ */
+import type { ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { RaftRules } from "./raft-rules.ts";
+import type { SimProcess } from "../world/scheduler.ts";
+import type { SimNode } from "../sim-node.ts";
+import type { StateWatch } from "./state-watch.ts";
+
+interface Progress {
+  life: number;
+  /** How often the log has been given up. */
+  emptied: number;
+  /** Number of configurations in the log so far. */
+  changes: number;
+  term: number;
+  commit: number;
+  applied: number;
+  /** The term of its leadership if its log must still be compared with the committed entries; otherwise 0. */
+  checksLogOf: number;
+}
+
+/** Is informed of moments at which a fault has the worst effect. */
+export interface Hunter {
+  elected(leaderName: string): void;
+  /** A leader's commit index has risen. */
+  committed(leaderName: string): void;
+  /** A leader has proposed a change of members. */
+  changed(leaderName: string): void;
+}
+
+export class Watch {
+  readonly violations: string[] = [];
+  readonly #nodes: readonly SimNode[];
+  readonly #rules: RaftRules;
+  readonly #states: StateWatch;
+  /** Of each node, by shard. */
+  readonly #progress = new Map<SimNode, Progress[]>();
+  /** The last observed life of each node. */
+  readonly #lives = new Map<SimNode, SimProcess | null>();
+  hunt: Hunter | null = null;
+
+  constructor(nodes: readonly SimNode[], rules: RaftRules, states: StateWatch) {
+    this.#nodes = nodes;
+    this.#rules = rules;
+    this.#states = states;
+  }
+
+  /** `running`: the process of the last event. An event without a process changes a node only by starting it. */
+  look(running: SimProcess | null): void {
+    for (const node of this.#nodes) {
+      const { process } = node;
+      if (process === null || (process !== running && process === this.#lives.get(node))) continue;
+      this.#lives.set(node, process);
+      for (const status of node.coordinator?.shards() ?? []) this.#lookAt(node, status);
+    }
+  }
+
+  #lookAt(node: SimNode, status: ShardStatus): void {
+    const { shard, role, term, commitIndex, appliedIndex } = status;
+    const key = `${node.name}/${shard}`;
+    const last = this.#progressOf(node, shard);
+    const { emptiedCount } = node.logOf(shard);
+    const isSameLife = last.life === node.lifeCount && last.emptied === emptiedCount;
+    if (isSameLife && (commitIndex < last.commit || appliedIndex < last.applied)) {
+      this.violations.push(`${key} fell from ${JSON.stringify(last)} to ${JSON.stringify(status)}`);
+    }
+    if (isSameLife && term < last.term) this.violations.push(`${key} fell from term ${last.term} to ${term}`);
+    // A single voter applies an entry before it is reported as committed.
+    const deciding = node.logOf(shard).votersAt(appliedIndex);
+    if (appliedIndex > commitIndex && !(deciding.length === 1 && deciding[0] === node.name)) {
+      this.violations.push(`${key} applied more than is committed: ${JSON.stringify(status)}`);
+    }
+    if (node.isWiped && (role === "leader" || term > 0)) {
+      this.violations.push(`${key} came back with an empty disk and was let in: ${JSON.stringify(status)}`);
+    }
+    if (role === "leader") {
+      if (this.#rules.elected(shard, term, node.name)) {
+        last.checksLogOf = term;
+        this.hunt?.elected(node.name);
+      }
+      if (commitIndex > (isSameLife ? last.commit : 0)) this.hunt?.committed(node.name);
+      if (node.logOf(shard).changeCount > last.changes) this.hunt?.changed(node.name);
+    }
+    this.#checkLeader(node, status, last);
+    if (!isSameLife || appliedIndex > last.applied) this.#states.look(node, shard);
+    last.life = node.lifeCount;
+    last.emptied = emptiedCount;
+    last.changes = node.logOf(shard).changeCount;
+    last.term = term;
+    last.commit = commitIndex;
+    last.applied = appliedIndex;
+  }
+
+  #progressOf(node: SimNode, shard: number): Progress {
+    const ofNode = this.#progress.get(node) ?? [];
+    this.#progress.set(node, ofNode);
+    ofNode[shard] ??= { life: 0, emptied: 0, changes: 0, term: 0, commit: 0, applied: 0, checksLogOf: 0 };
+    return ofNode[shard];
+  }
+
+  /** Once the leader's first entry is in its log: before that the disk may be behind the node's memory. */
+  #checkLeader(node: SimNode, { shard, role, term }: ShardStatus, progress: Progress): void {
+    if (progress.checksLogOf === 0) return;
+    const log = node.logOf(shard);
+    const isStill = role === "leader" && term === progress.checksLogOf;
+    if (isStill && !log.hasTerm(term)) return;
+    if (isStill) this.#rules.checkLeader(shard, term, node.name, log);
+    progress.checksLogOf = 0;
+  }
+}

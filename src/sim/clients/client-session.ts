@@ -1,0 +1,195 @@
+/**
+ * The session of a simulated client (record/system/session-format.ts), and its unanswered commands. A command is identical in every
+ * attempt, so that a shard recognizes it. It is sent again, often through another node, until an answer tells its outcome or the
+ * end of its session. All answers to its attempts, including late ones, must tell the same outcome. A session is sometimes closed
+ * while commands are open.
+ */
+import type { Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import { Write } from "../../cluster/api/write.ts";
+import type { Result } from "../../record/result.ts";
+import { SESSION_WINDOW } from "../../core/session-window.ts";
+import {
+  commandOf,
+  isDefinite,
+  isError,
+  keyRangeOf,
+  onceOutcomeOf,
+  type Outcome,
+  type WriteInput,
+} from "./client-commands.ts";
+import type { Call } from "../checks/history.ts";
+import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
+import { describeResult } from "../checks/key-model.ts";
+import type { Range, Scheduler } from "../world/scheduler.ts";
+
+const SEND_AGAIN_MS: Range = { min: 0, max: 60 };
+/** Chance that commands are sent again through another node. */
+const OTHER_NODE_CHANCE = 0.5;
+/** Chance that a session is closed when its client sends something. */
+const CLOSE_CHANCE = 0.01;
+
+/** The part of a client's connection that a session uses. */
+export interface SessionConnection {
+  readonly coordinator: Coordinator;
+  readonly ordering: Ordering;
+}
+
+/** Receives the outcome of a request. */
+export interface Expectation {
+  /** The answer. */
+  answered(result: Result): void;
+  /** The client has stopped waiting. */
+  abandoned?(): void;
+  /** An answer after that. */
+  late?(result: Result): void;
+}
+
+/** The part of a client that a session uses. */
+export interface SessionHost<C extends SessionConnection> extends Waiter {
+  /** A connection to a running node; `anew`: to a newly chosen one. Null if the chosen node is down. */
+  connect(anew: boolean): C | null;
+  send(connection: C, expectation: Expectation, submit: (tag: number) => void): void;
+  /** Records what is known of a call. */
+  note(call: Call, outcome: Outcome, result: Result): void;
+  /** The call will be sent again. */
+  sentAgain(call: Call): void;
+  complain(what: string): void;
+}
+
+/** A command of the session. */
+interface Command {
+  readonly session: number;
+  readonly sequence: number;
+  readonly call: Call;
+  readonly input: WriteInput;
+  /** 0: none. */
+  readonly expiryMs: number;
+  attemptCount: number;
+  /** The outcome in the first answer that told one. */
+  output: string | null;
+}
+
+export class ClientSession<C extends SessionConnection> {
+  readonly #scheduler: Scheduler;
+  readonly #ttlMs: number;
+  readonly #host: SessionHost<C>;
+  /** Null if no session is open. */
+  #number: number | null = null;
+  #isOpening = false;
+  #lastSequence = 0;
+  /** Unanswered sequences of this session, oldest first. */
+  readonly #unanswered = new Set<number>();
+  /** Commands that have to be sent again. */
+  #retries: Command[] = [];
+  #isDue = false;
+
+  /** `ttlMs`: lifetime of its sessions after each use; 0: it opens none. */
+  constructor(scheduler: Scheduler, ttlMs: number, host: SessionHost<C>) {
+    this.#scheduler = scheduler;
+    this.#ttlMs = ttlMs;
+    this.#host = host;
+  }
+
+  /** Number of commands that have to be sent again. */
+  get retryCount(): number {
+    return this.#retries.length;
+  }
+
+  /** Opens a session if there is none; sometimes closes it. */
+  visit(connection: C): void {
+    if (this.#ttlMs === 0 || this.#isOpening) return;
+    if (this.#number === null) this.#open(connection);
+    else if (this.#scheduler.random.chance(CLOSE_CHANCE)) this.#close(connection, this.#number);
+  }
+
+  /** Sends a write as a command of the session. False if no session is open, or if it has too many unanswered commands. */
+  write(connection: C, call: Call, input: WriteInput, expiryMs: number): boolean {
+    const session = this.#number;
+    const sequence = this.#lastSequence + 1;
+    const [oldest = sequence] = this.#unanswered;
+    if (session === null || sequence >= oldest + SESSION_WINDOW) return false;
+    this.#lastSequence = sequence;
+    this.#unanswered.add(sequence);
+    this.#send(connection, { session, sequence, call, input, expiryMs, attemptCount: 0, output: null });
+    return true;
+  }
+
+  #open(connection: C): void {
+    this.#isOpening = true;
+    const answered = (result: Result): void => {
+      this.#isOpening = false;
+      if (result.kind !== "integer") return;
+      this.#number = Number(result.value);
+      this.#lastSequence = 0;
+      this.#unanswered.clear();
+    };
+    const abandoned = (): void => {
+      this.#isOpening = false;
+    };
+    this.#host.send(connection, { answered, abandoned }, (tag) =>
+      connection.coordinator.openSession("", this.#ttlMs, this.#host, tag),
+    );
+  }
+
+  #close(connection: C, number: number): void {
+    this.#number = null;
+    this.#host.send(connection, { answered: () => undefined }, (tag) =>
+      connection.coordinator.closeSession(number, this.#host, tag),
+    );
+  }
+
+  /** Sends one attempt. */
+  #send(connection: C, command: Command): void {
+    const { session, sequence, call, input, expiryMs } = command;
+    command.attemptCount += 1;
+    const isFirst = command.attemptCount === 1;
+    const answered = (result: Result): void => {
+      this.#hear(command, result);
+      const outcome = onceOutcomeOf(result, isFirst);
+      if (outcome === "unknown") return this.#sendAgain(command);
+      if (session === this.#number) this.#unanswered.delete(sequence);
+      if (session === this.#number && isError(result, "SESSION_GONE")) this.#number = null;
+      this.#host.note(call, outcome, result);
+    };
+    const abandoned = (): void => this.#sendAgain(command);
+    const late = (result: Result): void => this.#hear(command, result);
+    this.#host.send(connection, { answered, abandoned, late }, (tag) => {
+      const { coordinator, ordering } = connection;
+      const bucket = coordinator.bucket(call.bucket);
+      const options = { once: { session, sequence }, isVersioned: false };
+      if (isPairInput(input))
+        return coordinator.transact(ordering, bucket, pairTransaction(call.key, input), this.#host, tag, options);
+      const [type, modifiers, value] = commandOf(input);
+      const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs).with(options);
+      coordinator.write(ordering, bucket, write, this.#host, tag);
+    });
+  }
+
+  #hear(command: Command, result: Result): void {
+    if (!isDefinite(result)) return;
+    const output = describeResult(result);
+    command.output ??= output;
+    if (command.output === output) return;
+    const which = `command ${command.sequence} of session ${command.session} on ${command.call.key}`;
+    this.#host.complain(`${which} came to ${command.output}, and to ${output}`);
+  }
+
+  #sendAgain(command: Command): void {
+    this.#host.sentAgain(command.call);
+    this.#retries.push(command);
+    this.#sendAgainLater();
+  }
+
+  #sendAgainLater(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#scheduler.schedule(this.#scheduler.duration(SEND_AGAIN_MS), null, () => {
+      this.#isDue = false;
+      const connection = this.#host.connect(this.#scheduler.random.chance(OTHER_NODE_CHANCE));
+      if (connection === null) return this.#sendAgainLater();
+      const commands = this.#retries.sort((a, b) => a.call.calledAt - b.call.calledAt);
+      this.#retries = [];
+      for (const command of commands) this.#send(connection, command);
+    });
+  }
+}

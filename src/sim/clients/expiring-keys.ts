@@ -1,0 +1,188 @@
+/**
+ * The simulator's check that one instant decides about expiry. Holders create keys with a short life and extend it at
+ * about the last moment, in every way to write. They never create a key again, so a key that any reader has found
+ * absent must stay absent. An extension that has succeeded must also find the key alive in the history just before its
+ * own version, and a watch must report no expiry before it.
+ *
+ * This holds only while all clocks agree, because reads are not logged.
+ */
+import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import { Write } from "../../cluster/api/write.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp-order.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { OK, type Result } from "../../record/result.ts";
+import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import type { Request, Task, Tasks } from "./tasks.ts";
+
+/** No other client of the simulation uses it. */
+const BUCKET = { name: "10" };
+const HOLDER_COUNT = 3;
+const READER_COUNT = 4;
+const KEY_COUNT = 3;
+const LIFE_MS = { min: 25, max: 100 };
+const KEPT_MS = 86_400_000;
+const VERSIONED = { once: undefined, isVersioned: true };
+
+export class ExpiringKeys {
+  readonly #tasks: Tasks;
+  /** The keys that each holder has created last. */
+  readonly #held: (readonly Uint8Array[])[] = [];
+  /** For each key that was found absent, how. */
+  readonly #absent = new Map<string, string>();
+  #createdCount = 0;
+
+  constructor(tasks: Tasks) {
+    this.#tasks = tasks;
+  }
+
+  tasks(): readonly Task[] {
+    const holders = Array.from({ length: HOLDER_COUNT }, (_, holder) => this.#hold(holder));
+    return [...holders, ...Array.from({ length: READER_COUNT }, () => this.#read())];
+  }
+
+  *#hold(holder: number): Task {
+    const keeps = { historyMs: KEPT_MS, changesMs: KEPT_MS };
+    while ((yield (node, waiter) => node.alterBucket(BUCKET.name, keeps, waiter, 0)).kind === "error");
+    if (holder === 0) yield (node, waiter) => this.#watch(node, waiter);
+    const { random } = this.#tasks;
+    while (!this.#tasks.isClosing) {
+      const keys = Array.from({ length: KEY_COUNT }, () => utf8(`life/${this.#createdCount++}`));
+      const lifeMs = random.between(LIFE_MS.min, LIFE_MS.max);
+      if ((yield transact((node) => writes(CommandType.put, keys, node.wallMs() + lifeMs))).kind === "error") continue;
+      this.#held[holder] = keys;
+      while (!this.#tasks.isClosing && (yield* this.#extend(keys, lifeMs)));
+    }
+  }
+
+  /** False once a key has expired. */
+  *#extend(keys: readonly Uint8Array[], lifeMs: number): Task<boolean> {
+    const { random } = this.#tasks;
+    const ofAll = (node: Coordinator): Transaction => writes(CommandType.expire, keys, node.wallMs() + lifeMs);
+    if (random.chance(0.4)) {
+      for (const key of keys) if (!(yield* this.#ask([key], "EXPIRE", expire(key, lifeMs)))) return false;
+      return true;
+    }
+    if (random.chance(0.2)) return yield* this.#ask(keys, "an interactive transaction", interact(ofAll));
+    return yield* this.#ask(keys, "a transaction", transact(ofAll));
+  }
+
+  *#read(): Task {
+    const { random } = this.#tasks;
+    while (!this.#tasks.isClosing) {
+      const keys = this.#held[random.below(HOLDER_COUNT)];
+      if (keys === undefined) {
+        yield (_, waiter) => waiter.resolve(0, OK);
+        continue;
+      }
+      const key = keys[random.below(KEY_COUNT)]!;
+      const operations = keys.map((one) => ({ kind: "read", key: one, metadataOnly: true }) as const);
+      const bulk = { count: KEY_COUNT, operationAt: (place: number) => operations[place]! };
+      const readers: readonly (readonly [readonly Uint8Array[], string, Request])[] = [
+        [[key], "GET", get(key, "linearizable")],
+        [[key], "a follower", get(key, "follower")],
+        [[key], "a snapshot", getAtMoment(key)],
+        [keys, "MGET", transact(() => ({ conditions: [], operations }))],
+        [keys, "a long MGET", (node, waiter) => node.transactBulk(node.newOrdering(), bucketOf(node), bulk, waiter, 0)],
+      ];
+      yield* this.#ask(...readers[random.below(readers.length)]!);
+    }
+  }
+
+  /** Checks what a request tells about each of its keys. False if it has found one absent. */
+  *#ask(keys: readonly Uint8Array[], how: string, request: Request): Task<boolean> {
+    const before = keys.map((key) => this.#absent.get(text(key)));
+    const answer = yield request;
+    const result = answer.kind === "written" ? answer.result : answer;
+    const alive: Uint8Array[] = [];
+    let absentCount = 0;
+    for (const [i, found] of (result.kind === "results" ? result.results : [result]).entries()) {
+      if (found.kind === "error") continue;
+      const name = text(keys[i]!);
+      if (found.kind === "nil" || (found.kind === "integer" && found.value === 0n)) {
+        this.#absent.set(name, how);
+        absentCount += 1;
+      } else if (before[i] !== undefined)
+        this.#tasks.violations.push(`${how} finds ${name}, which had expired for ${before[i]}`);
+      else alive.push(keys[i]!);
+    }
+    if (answer.kind === "written" && alive.length > 0 && this.#tasks.random.chance(0.3)) {
+      const justBefore = stampOfNumber(stampNumber(stampOf(answer)) - 1n);
+      const past = yield (node, waiter) => node.moments.history(justBefore).get(BUCKET, alive[0]!, true, waiter, 0);
+      if (past.kind === "nil")
+        this.#tasks.violations.push(`${how} has extended ${text(alive[0]!)}, which had expired in the history`);
+    }
+    return absentCount === 0;
+  }
+
+  /** The watch lasts until its first failure. */
+  #watch(node: Coordinator, waiter: Waiter): void {
+    const expired = new Set<string>();
+    const query = { key: EMPTY_BYTES, isPrefix: true, since: null, withPrevious: false };
+    node.changes.watch(bucketOf(node), query, {
+      mayLeave: () => true,
+      page: (changes) => {
+        for (const { type, key } of changes) {
+          if (expired.has(text(key))) this.#tasks.violations.push(`a watch shows ${text(key)} after its expiry`);
+          if (type === "expire") expired.add(text(key));
+        }
+      },
+      failed: () => undefined,
+    });
+    waiter.resolve(0, OK);
+  }
+}
+
+function bucketOf(node: Coordinator): ReturnType<Coordinator["bucket"]> {
+  return node.bucket(BUCKET.name);
+}
+
+function writes(type: CommandType, keys: readonly Uint8Array[], expiryMs: number): Transaction {
+  const write = { kind: "write", type, modifiers: 0, value: EMPTY_BYTES, expiryMs } as const;
+  return { conditions: [], operations: keys.map((key): TransactionOperation => ({ ...write, key })) };
+}
+
+function transact(make: (node: Coordinator) => Transaction): Request {
+  return (node, waiter) => {
+    const transaction = make(node);
+    const options = transaction.operations[0]?.kind === "write" ? VERSIONED : undefined;
+    node.transact(node.newOrdering(), bucketOf(node), transaction, waiter, 0, options);
+  };
+}
+
+/** The result is that of the operations if the transaction has committed. */
+function interact(make: (node: Coordinator) => Transaction): Request {
+  return (node, waiter) => {
+    const transaction = node.interactive.begin({ timeoutMs: 1_000, owner: "", mayLock: () => true });
+    let found: Result = OK;
+    transaction.start(() => undefined);
+    transaction.execute(BUCKET.name, [make(node)], 1 << 20, (groups) => {
+      found = groups.kind === "results" ? groups.results[0]! : groups;
+    });
+    transaction.commit(undefined, (outcome) => waiter.resolve(0, outcome.kind === "error" ? outcome : found));
+  };
+}
+
+function expire(key: Uint8Array, lifeMs: number): Request {
+  return (node, waiter) => {
+    const write = new Write().set(CommandType.expire, rangeOf(key), rangeOf(EMPTY_BYTES), 0, node.wallMs() + lifeMs);
+    node.write(node.newOrdering(), bucketOf(node), write.with(VERSIONED), waiter, 0);
+  };
+}
+
+function get(key: Uint8Array, mode: "linearizable" | "follower"): Request {
+  return (node, waiter) => {
+    const ordering = node.newOrdering();
+    node.setReadMode(ordering, mode, 0);
+    node.read(ordering, bucketOf(node), rangeOf(key), true, waiter, 0);
+    node.executeReads();
+  };
+}
+
+function getAtMoment(key: Uint8Array): Request {
+  return ({ moments }, waiter) =>
+    moments.take({ leaseMs: 500 }, (moment) => {
+      if ("kind" in moment) waiter.resolve(0, moment);
+      else moments.at(moment.stamp).get(BUCKET, key, true, waiter, 0);
+    });
+}

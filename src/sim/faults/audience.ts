@@ -1,0 +1,78 @@
+/** In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log has. */
+import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import { Write } from "../../cluster/api/write.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { CommandType, MODIFIER_NX, rangeOf } from "../../record/command-format.ts";
+import type { Scheduler } from "../world/scheduler.ts";
+import type { Season } from "./season.ts";
+import type { SimNode } from "../sim-node.ts";
+import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
+import { SimWatcher } from "../changes/sim-watcher.ts";
+
+const PREFIXES = ["", "a", "b1"];
+const KEYS = ["a1", "a2", "a3", "b1", "b2", "c"];
+const TYPES = [CommandType.put, CommandType.put, CommandType.conditionalPut, CommandType.append, CommandType.delete];
+const STEP_MS_MAX = 30;
+/** Longer than any jump of a clock. */
+const KEPT_MS = 365 * 86_400_000;
+/** Long enough to be stored apart from its change. */
+const PADDING = ".".repeat(4200);
+/** The log tells the outcome. */
+const UNHEEDED = { resolve: () => undefined };
+
+export class Audience {
+  readonly violations: string[] = [];
+  isClosing = false;
+  readonly #scheduler: Scheduler;
+  readonly #nodes: readonly SimNode[];
+  readonly #watchers: readonly SimWatcher[];
+  /** Where clocks are set, a key may expire only after the run. */
+  readonly #expiryChance: number;
+  readonly #log: WatchedLog;
+  #writeCount = 0;
+
+  constructor(seed: number, season: Season, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
+    this.#log = log;
+    this.#scheduler = scheduler;
+    this.#nodes = nodes;
+    this.#expiryChance = season === "clocks" ? 0 : 0.3;
+    this.#watchers = seed % 5 === 2 ? PREFIXES.map((prefix) => new SimWatcher(scheduler, prefix, this.violations)) : [];
+    if (this.#watchers.length > 0) this.#step();
+  }
+
+  /** Whether every watch has got all events. Call it when the cluster is at rest. */
+  hasSeen(): boolean {
+    const logged = loggedChanges(this.#log.writes);
+    return this.#watchers.every((watcher) => watcher.hasAll(logged));
+  }
+
+  #step(): void {
+    const scheduler = this.#scheduler;
+    scheduler.schedule(1 + scheduler.random.below(STEP_MS_MAX), null, () => this.#step());
+    const { coordinator, process } = this.#anyOf(this.#nodes);
+    if (coordinator === null) return;
+    const hasFeed = this.#log.feedShards.size === coordinator.shardCount;
+    if (hasFeed) for (const watcher of this.#watchers) watcher.step(this.#anyOf(this.#nodes), this.isClosing);
+    if (this.isClosing) return;
+    scheduler.schedule(0, process, () => {
+      if (hasFeed) this.#write(coordinator);
+      else coordinator.alterBucket(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, UNHEEDED, 0);
+    });
+  }
+
+  #write(coordinator: Coordinator): void {
+    const { random } = this.#scheduler;
+    const type = this.#anyOf(TYPES);
+    const isPut = type === CommandType.put;
+    const value = `w${++this.#writeCount}${isPut && random.chance(0.1) ? PADDING : ""}`;
+    const expiryMs = isPut && random.chance(this.#expiryChance) ? coordinator.wallMs() + random.below(600) : 0;
+    const modifiers = type === CommandType.conditionalPut ? MODIFIER_NX : 0;
+    const write = new Write().set(type, rangeOf(utf8(this.#anyOf(KEYS))), rangeOf(utf8(value)), modifiers, expiryMs);
+    const bucket = coordinator.bucket(WATCHED_BUCKET.name);
+    coordinator.write(coordinator.newOrdering(), bucket, write, UNHEEDED, 0);
+  }
+
+  #anyOf<Item>(items: readonly Item[]): Item {
+    return items[this.#scheduler.random.below(items.length)]!;
+  }
+}

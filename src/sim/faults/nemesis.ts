@@ -1,0 +1,354 @@
+/**
+ * Causes the faults of a run: chosen by the seed, one after another, each repaired after a while. At the end everything is
+ * repaired, so that remaining problems are those of the database. Only nodes with permanent damage, by bit rot or a new disk, are
+ * removed.
+ *
+ * A run damages one node at most, because acknowledged data of that node may be lost and the others must be a majority.
+ */
+import { unreachable } from "../../core/assert.ts";
+import type { Random } from "../../core/random.ts";
+import { chanceOf, chooseMisfortune, drawn, type Misfortune } from "./misfortunes.ts";
+import { rot } from "./rot.ts";
+import type { Range, SimProcess } from "../world/scheduler.ts";
+import { isStruck, type Season, SEASONS } from "./season.ts";
+import type { SimNode } from "../sim-node.ts";
+import type { Stage } from "./stage.ts";
+import { Turnover } from "./turnover.ts";
+
+const EMPTYING_LOST_CHANCE = 0.1;
+/** About the time to give a bucket a new id and to fence the old one. */
+const EMPTYING_MS: Range = { min: 1, max: 15 };
+
+const DOWN_MS: Range = { min: 20, max: 600 };
+/** Longer than the fencing of an emptied bucket: the node does not know the name's new id but serves clients. */
+const SLOW_SYNC_MS: Range = { min: 50, max: 300 };
+const SLOW_LINK_MS: Range = { min: 20, max: 200 };
+const PARTITION_MS: Range = { min: 100, max: 1200 };
+/** About an election. */
+const MUTE_MS: Range = { min: 60, max: 160 };
+const PAUSE_MS: Range = { min: 50, max: 700 };
+/** In election timeouts: other nodes lead when the frozen one continues. */
+const FREEZE_ELECTIONS: Range = { min: 2, max: 5 };
+const FROZEN_APART_CHANCE = 0.5;
+/** About as many clock readings as a leader makes in some heartbeats. */
+const READINGS_AHEAD_MAX = 100;
+const CALLS_AHEAD_MAX = 60;
+const SYNCS_AHEAD_MAX = 10;
+const ROOM_BYTES_MAX = 100_000;
+const JUMP_MS_MAX = 3000;
+const LEAP_MS_MAX = 3_600_000;
+/** Chance that a node restarts directly after its files were damaged, so that it finds the damage at once. */
+const ROT_RESTART_CHANCE = 0.5;
+
+export class Nemesis {
+  readonly #stage: Stage;
+  /** For consequences of faults, and for the time between them. */
+  readonly #random: Random;
+  readonly #season: Season;
+  readonly #turnover: Turnover;
+  #spoiled: SimNode | null = null;
+  /** True when there are no more faults. */
+  isOver = false;
+
+  constructor(seed: number, stage: Stage, season: Season, recruit: (name: string) => SimNode) {
+    this.#stage = stage;
+    this.#random = chanceOf(seed, 0);
+    this.#season = season;
+    this.#turnover = new Turnover(stage, (name) => this.#watched(recruit(name)));
+    for (const node of stage.nodes) this.#watched(node);
+    if (isStruck(season)) this.#strikeLater();
+  }
+
+  /**
+   * Call this when a client has asked a node to empty a bucket. In the season for it that node may crash before it has fenced the
+   * old id everywhere, while another node that clients use is too slow to learn of the new one.
+   */
+  emptying(process: SimProcess, usedNodes: readonly SimNode[]): void {
+    if (this.#season !== "renewals" || this.isOver) return;
+    const node = this.#stage.nodes.find((one) => one.process === process);
+    const misfortune = this.#stage.misfortunes.next();
+    if (node === undefined || misfortune === null || !misfortune.random.chance(EMPTYING_LOST_CHANCE)) return;
+    const { random } = misfortune;
+    const others = usedNodes.filter((one) => one !== node && one.isUp);
+    const behind = others[random.below(Math.max(1, others.length))];
+    if (behind !== undefined) this.#slow(behind, random);
+    this.#stage.scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
+      if (this.isOver || node.process !== process) return;
+      node.kill();
+      this.#restartLater(node, random);
+    });
+  }
+
+  /** Repairs everything and starts all undamaged nodes. Paused nodes continue by themselves soon. */
+  end(): void {
+    this.isOver = true;
+    this.#stage.wire.healAll();
+    this.#spoiled?.retire();
+    for (const node of this.#stage.nodes) {
+      node.disk.cancelPlans();
+      node.disk.giveRoom();
+      node.disk.slowSyncs(null);
+      if (!node.isUp && !node.isRetired) node.start();
+    }
+  }
+
+  /** A node died within a disk call or by an exception: completes the crash and plans its next life. */
+  died(node: SimNode): void {
+    if (this.#random.chance(0.7)) node.crash({ sector: survival(this.#random) });
+    else node.kill();
+    this.#restartLater(node, this.#random);
+  }
+
+  powerCut(node: SimNode, downMs: number): void {
+    node.crash({ sector: survival(this.#random) });
+    this.#restartAfter(node, downMs);
+  }
+
+  isolate(side: readonly SimNode[]): void {
+    for (const inside of side) {
+      for (const outside of this.#stage.nodes) {
+        if (!side.includes(outside)) this.#separate(inside, outside);
+      }
+    }
+  }
+
+  /** Ensures that faults which happen to the node by itself are repaired. */
+  #watched(node: SimNode): SimNode {
+    node.onFailure = (why) => this.#failed(node, why);
+    node.onDeath = () => this.died(node);
+    return node;
+  }
+
+  #strikeLater(): void {
+    this.#stage.scheduler.schedule(drawn(this.#random, SEASONS[this.#season].betweenMs), null, () => {
+      if (this.isOver) return;
+      const misfortune = this.#stage.misfortunes.next();
+      if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);
+      this.#strikeLater();
+    });
+  }
+
+  #strike(number: number, random: Random): void {
+    const misfortune = chooseMisfortune(random, this.#season);
+    const up = this.#stage.nodes.filter((node) => node.isUp);
+    const victim = up[random.below(Math.max(1, up.length))];
+    if (victim === undefined) return;
+    this.#stage.trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);
+    this.#bring(misfortune, victim, random);
+  }
+
+  #bring(misfortune: Misfortune, victim: SimNode, random: Random): void {
+    switch (misfortune) {
+      case "powerCut":
+        return this.#cut([victim], random);
+      case "powerCutOfAll":
+        return this.#cut(
+          this.#stage.nodes.filter((node) => node.isUp),
+          random,
+        );
+      case "kill":
+        victim.kill();
+        return this.#restartLater(victim, random);
+      case "crashInsideDiskCall":
+        return victim.disk.plan(random.between(1, CALLS_AHEAD_MAX), { kind: "crash" });
+      case "tornWrite":
+        return victim.disk.planCall("write", random.between(1, CALLS_AHEAD_MAX), { kind: "tear", code: null });
+      case "diskError":
+        return victim.disk.plan(random.between(1, CALLS_AHEAD_MAX), { kind: "fail", code: "IO" });
+      case "failingSync":
+        return victim.disk.planCall("sync", random.between(1, SYNCS_AHEAD_MAX), { kind: "fail", code: "IO" });
+      case "diskFull":
+        return this.#fill(victim, random);
+      case "slowDisk":
+        return this.#slow(victim, random);
+      case "partition":
+        return this.#split(
+          this.#stage.nodes.filter(() => random.chance(0.5)),
+          random,
+        );
+      case "isolateLeader":
+        return this.#split([this.#leader() ?? victim], random);
+      case "oneWayPartition":
+        return this.#deafen(victim, random);
+      case "bridge":
+        return this.#bridge(victim, random);
+      case "muteLeader":
+        return this.#mute(this.#leader() ?? victim, random);
+      case "slowLink":
+        return this.#slowLinks(victim, random);
+      case "cutStreams":
+        return this.#stage.wire.cutStreams(victim.name);
+      case "pause":
+        return victim.pause(drawn(random, PAUSE_MS));
+      case "freezeLeader":
+        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.pause(ms));
+      case "suspendLeader":
+        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.suspend(ms), 1);
+      case "stallLeader": {
+        const readingsAhead = random.between(1, READINGS_AHEAD_MAX);
+        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.stall(readingsAhead, ms));
+      }
+      case "clockJump":
+        return victim.jumpClock(random.between(-JUMP_MS_MAX, JUMP_MS_MAX));
+      case "clockLeap":
+        return victim.jumpClock(random.between(-LEAP_MS_MAX, LEAP_MS_MAX));
+      case "wipe":
+        return this.#wipe(victim, random);
+      case "rot":
+        return this.#rot(victim, random);
+      case "join":
+        return this.#turnover.join(random);
+      case "leave":
+        return this.#turnover.leave(victim);
+      case "replace":
+        return this.#turnover.replace(victim, random);
+      default:
+        unreachable(misfortune);
+    }
+  }
+
+  // ---- disks
+
+  /** Another program fills nearly the whole disk, for a while. */
+  #fill(victim: SimNode, random: Random): void {
+    victim.disk.leaveRoom(random.below(ROOM_BYTES_MAX));
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.giveRoom());
+  }
+
+  /** The node's log and applied state fall behind, while it still receives and answers messages. */
+  #slow(victim: SimNode, random: Random): void {
+    victim.disk.slowSyncs(SLOW_SYNC_MS);
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.slowSyncs(null));
+  }
+
+  /**
+   * The node restarts under its name with an empty disk, and must be rejected. Only if it and the others know each other: a node
+   * that was never heard cannot be recognized as another one, and the others do not work without its answer.
+   */
+  #wipe(victim: SimNode, random: Random): void {
+    const others = this.#stage.nodes.filter((node) => node !== victim);
+    const isKnown = others.every((node) => node.hasBound(victim.name) && victim.hasBound(node.name));
+    if (this.#spoiled !== null || !isKnown || others.length < 2) return;
+    this.#spoiled = victim;
+    victim.wipe();
+    this.#restartLater(victim, random);
+  }
+
+  #rot(victim: SimNode, random: Random): void {
+    if (this.#stage.nodes.length < 3) return;
+    this.#spoiled ??= victim;
+    const node = this.#spoiled;
+    const done = rot(node.disk, random);
+    if (done === null) return;
+    node.damaged(done);
+    if (!node.isUp || !random.chance(ROT_RESTART_CHANCE)) return;
+    node.kill();
+    this.#restartLater(node, random);
+  }
+
+  // ---- lives
+
+  #cut(nodes: readonly SimNode[], random: Random): void {
+    for (const node of nodes) {
+      node.crash({ sector: survival(random) });
+      this.#restartLater(node, random);
+    }
+  }
+
+  #restartLater(node: SimNode, random: Random): void {
+    this.#restartAfter(node, drawn(random, DOWN_MS));
+  }
+
+  #restartAfter(node: SimNode, downMs: number): void {
+    this.#stage.scheduler.schedule(downMs, null, () => {
+      if (!node.isUp && !node.isRetired) node.start();
+    });
+  }
+
+  /** A failed shard stays silent for the rest of its life, so the operator restarts the process. */
+  #failed(node: SimNode, why: string): void {
+    this.#stage.trace.note(`${node.name} has failed: ${why}`);
+    const { process } = node;
+    this.#stage.scheduler.schedule(0, null, () => {
+      if (node.process === null || node.process !== process) return;
+      node.kill();
+      this.#restartLater(node, this.#random);
+    });
+  }
+
+  #leader(): SimNode | undefined {
+    return this.#stage.nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
+  }
+
+  /** Pauses a node until others lead. It may learn of them late, and so may a node that still follows it. */
+  #freeze(
+    leader: SimNode,
+    random: Random,
+    stop: (leader: SimNode, ms: number) => void,
+    apartChance = FROZEN_APART_CHANCE,
+  ): void {
+    stop(leader, this.#stage.electionMs * drawn(random, FREEZE_ELECTIONS));
+    if (!random.chance(apartChance)) return;
+    const others = this.#stage.nodes.filter((node) => node !== leader);
+    const companions = others.length >= 4 && random.chance(0.5) ? [others[random.below(others.length)]!] : [];
+    this.#split([leader, ...companions], random);
+  }
+
+  // ---- the network
+
+  #separate(one: SimNode, other: SimNode): void {
+    this.#stage.wire.block(one.name, other.name);
+    this.#stage.wire.block(other.name, one.name);
+  }
+
+  #split(side: readonly SimNode[], random: Random): void {
+    this.isolate(side);
+    this.#healLater(random);
+  }
+
+  /** Two halves that only one node connects. */
+  #bridge(bridge: SimNode, random: Random): void {
+    const others = this.#stage.nodes.filter((node) => node !== bridge);
+    const half = random.between(1, Math.max(1, others.length - 1));
+    for (const one of others.slice(0, half)) for (const other of others.slice(half)) this.#separate(one, other);
+    this.#healLater(random);
+  }
+
+  #deafen(victim: SimNode, random: Random): void {
+    const hears = random.chance(0.5);
+    for (const other of this.#stage.nodes) {
+      if (other === victim || random.chance(0.3)) continue;
+      if (hears) this.#stage.wire.block(victim.name, other.name);
+      else this.#stage.wire.block(other.name, victim.name);
+    }
+    this.#healLater(random);
+  }
+
+  /** Messages between a node and another one, or all others, take about as long as an election, in one or both directions. */
+  #slowLinks(victim: SimNode, random: Random): void {
+    const isAll = random.chance(0.3);
+    const isBoth = random.chance(0.5);
+    const others = this.#stage.nodes.filter((node) => node !== victim);
+    const one = others[random.below(Math.max(1, others.length))];
+    for (const other of isAll ? others : others.filter((node) => node === one)) {
+      this.#stage.wire.slowDown(victim.name, other.name, SLOW_LINK_MS);
+      if (isBoth) this.#stage.wire.slowDown(other.name, victim.name, SLOW_LINK_MS);
+    }
+    this.#healLater(random);
+  }
+
+  /** No node receives its messages, so another one is elected, of which it hears at once. */
+  #mute(leader: SimNode, random: Random): void {
+    for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
+    this.#stage.scheduler.schedule(drawn(random, MUTE_MS), null, () => this.#stage.wire.healAll());
+  }
+
+  #healLater(random: Random): void {
+    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.#stage.wire.healAll());
+  }
+}
+
+/** Which part of unsynced data survives a power cut: the probability per sector. */
+function survival(random: Random): number {
+  return [0, 0, 0.5, 0.9][random.below(4)] ?? 0;
+}

@@ -1,0 +1,37 @@
+/**
+ * Bit rot on one node of a cluster: flips bits of tables and of sealed segments of the log. Segments that may still be written,
+ * and the one before them, are skipped: damage to bytes without a later proof of durability cannot be distinguished from a torn
+ * write, and no protocol protects against a voter that loses acknowledged data.
+ */
+import type { Random } from "../../core/random.ts";
+import type { SimDisk } from "../world/sim-disk.ts";
+
+const TABLE = /\/\d+\.sst$/;
+const SEGMENT = /^(.*)\/\d{8,}\.evp$/;
+/** The newest segments of each shard, which are skipped. */
+const SPARED_SEGMENTS = 3;
+const BITS_MAX = 3;
+
+/** Describes the damage; null if there is no file to damage yet. */
+export function rot(disk: SimDisk, random: Random): string | null {
+  const targets = [...disk.files().filter((path) => TABLE.test(path)), ...sealedSegments(disk.files())];
+  const path = targets[random.below(Math.max(1, targets.length))];
+  const byteCount = path === undefined ? 0 : disk.byteCount(path);
+  // A table may just have been created.
+  if (path === undefined || byteCount === 0) return null;
+  const bits = Array.from({ length: random.between(1, BITS_MAX) }, () => {
+    const position = random.below(byteCount);
+    const bit = random.below(8);
+    disk.flipBit(path, position, bit);
+    return `${position}.${bit}`;
+  });
+  return `bits ${bits.join(", ")} of ${path} are turned over`;
+}
+
+function sealedSegments(files: readonly string[]): string[] {
+  const byShard = Map.groupBy(
+    files.filter((path) => SEGMENT.test(path)),
+    (path) => SEGMENT.exec(path)?.[1] ?? "",
+  );
+  return [...byShard.values()].flatMap((paths) => paths.sort().slice(0, -SPARED_SEGMENTS));
+}

@@ -1,0 +1,59 @@
+/**
+ * Partitions a group at the worst moment for membership changes: its leader is isolated when it has just proposed a change, and
+ * the next leader, which may not know of that, keeps only a few followers. So two leaders change the same group one after the
+ * other without knowing of each other, which Raft's rules for changes must handle.
+ */
+import type { Random } from "../../core/random.ts";
+import { drawn } from "./misfortunes.ts";
+import type { Nemesis } from "./nemesis.ts";
+import type { Range } from "../world/scheduler.ts";
+import type { Stage } from "./stage.ts";
+
+const PARTED_CHANCE = 0.4;
+/** Chance for each member to stay connected to a leader that has proposed a change, and to the next one. */
+const FOLLOWED_CHANCE = 0.15;
+const ELECTED_WITH_CHANCE = 0.35;
+const PATIENCE_MS: Range = { min: 60, max: 300 };
+
+export class Schism {
+  readonly #stage: Stage;
+  readonly #nemesis: Nemesis;
+  /** The generator of the present partition; null if there is none. */
+  #random: Random | null = null;
+  #partedCount = 0;
+
+  constructor(stage: Stage, nemesis: Nemesis) {
+    this.#stage = stage;
+    this.#nemesis = nemesis;
+  }
+
+  /** Call this when a leader has proposed a change of members. */
+  changed(leaderName: string): void {
+    if (this.#nemesis.isOver || this.#random !== null) return;
+    const misfortune = this.#stage.misfortunes.next();
+    if (misfortune === null || !misfortune.random.chance(PARTED_CHANCE)) return;
+    this.#random = misfortune.random;
+    this.#part(leaderName, misfortune.random, FOLLOWED_CHANCE);
+  }
+
+  /** Call this for every new leader. */
+  elected(leaderName: string): void {
+    if (this.#nemesis.isOver || this.#random === null) return;
+    this.#part(leaderName, this.#random, ELECTED_WITH_CHANCE);
+  }
+
+  committed(): void {}
+
+  #part(leaderName: string, random: Random, withChance: number): void {
+    const side = this.#stage.nodes.filter(({ name }) => name === leaderName || random.chance(withChance));
+    this.#stage.trace.note(`nemesis: ${side.map(({ name }) => name).join(" ")} parted from the others`);
+    this.#stage.wire.healAll();
+    this.#nemesis.isolate(side);
+    const parted = ++this.#partedCount;
+    this.#stage.scheduler.schedule(drawn(random, PATIENCE_MS), null, () => {
+      if (this.#partedCount !== parted) return;
+      this.#random = null;
+      this.#stage.wire.healAll();
+    });
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * The parameters of a run apart from its faults (nemesis.ts): cluster, network, disks and clients. They are drawn from the seed's
+ * random numbers after the season, the weather of that run.
+ */
+import type { Random } from "../../core/random.ts";
+import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
+import type { Range } from "../world/scheduler.ts";
+import type { ClientOptions } from "../clients/sim-client.ts";
+import type { WireOptions } from "../world/sim-network.ts";
+import type { SimClusterShape, Weather } from "../weathers.ts";
+import type { WorkloadOptions } from "../clients/workload.ts";
+
+export type Season = "ordinary" | Exclude<Weather, "mixed">;
+
+/** Shares of the runs in mixed weather; the others are ordinary. */
+const SHARES: readonly (readonly [Season, number])[] = [
+  ["hunt", 0.2],
+  ["ballots", 0.05],
+  ["renewals", 0.1],
+  ["clocks", 0.1],
+  ["leases", 0.05],
+  ["rot", 0.1],
+  ["members", 0.1],
+  ["full", 0.05],
+  ["expiries", 0.05],
+];
+
+const PADDING_BYTES = 6000;
+/** Chance that a client opens sessions. */
+const SESSION_CHANCE = 0.4;
+const LONG_TTL_MS = 60_000;
+/** Replicas of a shard if members of the cluster change. */
+const PLACED_REPLICAS = 3;
+
+const ORDINARY = {
+  nodeCounts: [3, 3, 3, 3, 3, 3, 5, 1],
+  /** How many of the nodes the clients use. */
+  usedNodeCount: Infinity,
+  thinkMsMax: 40,
+  giveUpMs: 1500,
+  /** Virtual time with faults, and between two faults that occur at random times. */
+  troubledMs: 4000,
+  betweenMs: { min: 50, max: 700 },
+  /** About a tenth of the defaults, so that little virtual time is enough. */
+  timings: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
+};
+
+export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
+  ordinary: ORDINARY,
+  renewals: {
+    ...ORDINARY,
+    nodeCounts: [5],
+    // Few nodes, so that operations of many connections mix.
+    usedNodeCount: 2,
+    thinkMsMax: 10,
+    giveUpMs: 500,
+    betweenMs: { min: 50, max: 300 },
+    timings: { heartbeatMs: 20, electionMs: 60, requestTimeoutMs: 400 },
+  },
+  clocks: { ...ORDINARY, nodeCounts: [3, 3, 5, 1], thinkMsMax: 30, giveUpMs: 600, betweenMs: { min: 50, max: 400 } },
+  leases: { ...ORDINARY, nodeCounts: [3, 5, 5], thinkMsMax: 8, giveUpMs: 600, betweenMs: { min: 50, max: 300 } },
+  rot: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 15, giveUpMs: 600, betweenMs: { min: 50, max: 500 } },
+  hunt: { ...ORDINARY, nodeCounts: [3], thinkMsMax: 10, giveUpMs: 100 },
+  ballots: {
+    ...ORDINARY,
+    nodeCounts: [5],
+    thinkMsMax: 200,
+    troubledMs: 15_000,
+    // A peer is dialed again after a fixed time, and a vote must be requested again during the same election.
+    timings: { heartbeatMs: 150, electionMs: 450, requestTimeoutMs: 3000 },
+  },
+  members: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 4, 5, 1],
+    giveUpMs: 1000,
+    troubledMs: 8000,
+    betweenMs: { min: 50, max: 500 },
+  },
+  transfers: { ...ORDINARY, thinkMsMax: 15, betweenMs: { min: 50, max: 400 } },
+  // Calm enough for keys to be extended many times.
+  expiries: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 5],
+    thinkMsMax: 200,
+    betweenMs: { min: 600, max: 2000 },
+    timings: { heartbeatMs: 50, electionMs: 250, requestTimeoutMs: 600 },
+  },
+  full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
+};
+
+/** `chance`: uniform in [0, 1). */
+export function seasonOf(weather: Weather, chance: number): Season {
+  if (weather !== "mixed") return weather;
+  let rest = chance;
+  for (const [season, share] of SHARES) {
+    rest -= share;
+    if (rest < 0) return season;
+  }
+  return "ordinary";
+}
+
+/** Whether faults occur at random times. Otherwise they follow from other events. */
+export function isStruck(season: Season): boolean {
+  return !isHunted(season) && season !== "full";
+}
+
+/** Whether leaders are isolated: one shard, and no other faults. */
+export function isHunted(season: Season): boolean {
+  return season === "hunt" || season === "ballots";
+}
+
+export function shapeOf(random: Random, season: Season): SimClusterShape {
+  const counts = SEASONS[season].nodeCounts;
+  const nodeCount = counts[counts.length === 1 ? 0 : random.below(counts.length)] ?? 3;
+  return {
+    memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
+    shardCount: isHunted(season) ? 1 : season === "transfers" || season === "expiries" ? 3 : random.between(1, 2),
+    replicationFactor: season === "members" ? PLACED_REPLICAS : nodeCount,
+    hasExactClocks: season === "expiries",
+    ...SEASONS[season].timings,
+  };
+}
+
+/** A vote may be requested in one election timeout and arrive in the next. */
+const BALLOTS_WIRE: WireOptions = {
+  delayMs: { min: 0.1, max: 2 },
+  slowChance: 0.3,
+  slowMs: { min: 50, max: 400 },
+  cutChance: 0,
+  frames: null,
+  windowBytes: 1 << 20,
+};
+
+/** Now and then a message takes longer than a key lives. */
+const EXPIRIES_WIRE: WireOptions = {
+  ...BALLOTS_WIRE,
+  delayMs: { min: 0.1, max: 1 },
+  slowChance: 0.004,
+  slowMs: { min: 10, max: 120 },
+};
+
+export function wireOf(random: Random, season: Season): WireOptions {
+  if (season === "expiries") return EXPIRIES_WIRE;
+  if (season === "ballots") return BALLOTS_WIRE;
+  const isHard = random.chance(0.3);
+  return {
+    delayMs: { min: 0.1, max: random.between(1, 6) },
+    slowChance: season === "hunt" ? 0.05 : season === "renewals" ? 0.015 : random.chance(0.3) ? 0.02 : 0,
+    slowMs: { min: 10, max: season === "hunt" ? 200 : 80 },
+    cutChance: random.chance(0.3) ? 0.002 : 0,
+    frames: isHard ? { loss: 0.03, reordering: 0.05, duplication: 0.05, standsAlone: isRaftOnly } : null,
+    windowBytes: 1 << 20,
+  };
+}
+
+const RAFT_FRAMES: ReadonlySet<FrameType> = new Set([FrameType.raft, FrameType.heartbeats, FrameType.heartbeatReplies]);
+
+/** Raft's messages may arrive twice and in any order. Forwarded operations may not, because they rely on the stream. */
+function isRaftOnly(chunk: Uint8Array): boolean {
+  let isRaft = true;
+  new FrameReader().push(chunk, (frame) => {
+    if (!RAFT_FRAMES.has(frame.type)) isRaft = false;
+  });
+  return isRaft;
+}
+
+/** The bank is open in a third of the runs of every weather. */
+export function tellerCountOf(seed: number, season: Season): number {
+  if (season === "transfers") return 8;
+  return seed % 3 === 0 ? 4 : 0;
+}
+
+export function syncDelayOf(random: Random, season: Season): Range {
+  return random.chance(0.2) && season !== "expiries" ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
+}
+
+export function workloadOf(random: Random, season: Season, shardCount: number): WorkloadOptions {
+  const isCrowded = season === "renewals";
+  const isMixed = !isCrowded && !isHunted(season);
+  return {
+    keyCount: random.between(6, 16),
+    paddingBytes: PADDING_BYTES,
+    paddingChance: isHunted(season) ? 0.7 : season === "rot" ? 0.8 : 0.2,
+    otherBuckets: isCrowded ? ["1"] : random.chance(0.4) ? ["1", "named"] : [],
+    otherBucketChance: isCrowded ? 1 : 0.5,
+    adminChance: isCrowded ? 0.06 : 0.1,
+    expiringChance: season === "clocks" ? 0.3 : isMixed ? 0.08 : 0,
+    setChance: isMixed ? 0.12 : 0,
+    manyChance: isMixed ? 0.06 : 0,
+    pairChance: isMixed ? 0.1 : 0,
+    shardCount,
+  };
+}
+
+export function clientOf(random: Random, season: Season): ClientOptions {
+  const isCrowded = season === "renewals";
+  const isPipelining = isCrowded || random.chance(0.4);
+  return {
+    depthMax: isPipelining ? random.between(2, 8) : 1,
+    thinkMs: { min: 0, max: SEASONS[season].thinkMsMax * (isPipelining ? 2 : 1) },
+    giveUpMs: SEASONS[season].giveUpMs,
+    leaderChance: isHunted(season) ? 0.8 : season === "leases" ? 0.5 : 0.2,
+    leaseChance: season === "leases" ? 0.4 : 0,
+    sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,
+  };
+}
+
+/** Sometimes so short that sessions end between two commands. */
+function sessionTtlOf(random: Random): number {
+  return random.chance(0.2) ? random.between(100, 1500) : LONG_TTL_MS;
+}

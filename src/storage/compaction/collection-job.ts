@@ -1,0 +1,152 @@
+/**
+ * Collection: moves live values out of files that are mostly garbage, so that these can be deleted. One table at a time:
+ *
+ *   1  iterate over it; verify the values to which its pointers into those files lead, and copy their commands, up to a limit
+ *      of bytes, into a new value segment
+ *   2  write the table again at its place, level and run, with pointers to the new places
+ *   3  one edit removes the old table and adds the new one and the value segment
+ *
+ * Readers see no change before step 3. Afterwards cursors and jobs that began earlier continue with the old table and files. A
+ * file is deleted after the last table that points to it has been collected or compacted.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import type { FileNumber } from "../../core/ids.ts";
+import { VersionKind } from "../../record/version.ts";
+import type { CollectionPick } from "./collection-pick.ts";
+import type { DropRule, Job } from "./job.ts";
+import type { Layout } from "../layout.ts";
+import type { TableRecord } from "../manifest-format.ts";
+import { olderRanges } from "./older-ranges.ts";
+import { RelocatingCursor } from "./relocating-cursor.ts";
+import { type JobHome, type JobPorts, RewriteJob } from "./rewrite-job.ts";
+import { RunCursor } from "../cursors/run-cursor.ts";
+import type { ValueFiles } from "../values/value-files.ts";
+import { valueFileOfNumber, ValuePointer } from "../values/value-pointer-format.ts";
+import { ValueSegmentWriter } from "../values/value-segment-writer.ts";
+
+/** Cost of visiting a version, in addition to its bytes. */
+const VERSION_OVERHEAD_BYTES = 32;
+
+export class CollectionJob implements Job {
+  readonly #home: JobHome;
+  readonly #files: ValueFiles;
+  readonly #layout: Layout;
+  readonly #pick: CollectionPick;
+  readonly #rule: DropRule;
+  readonly #ports: JobPorts;
+  readonly #bytesMax: number;
+  readonly #source: RunCursor;
+  readonly #pointer = new ValuePointer();
+  /** Offsets of the moved commands in the value segment, in the order of the iteration. */
+  readonly #offsets: number[] = [];
+  /** File number of the value segment. */
+  readonly #target: FileNumber;
+  #segment: ValueSegmentWriter | null = null;
+  #rewrite: RewriteJob | null = null;
+  #hasEnded = false;
+  /** Bytes that step 1 has moved. */
+  #movedBytes = 0;
+
+  /** `layout` is the one from which the pick was made; the job holds it until it ends. */
+  constructor(
+    home: JobHome,
+    files: ValueFiles,
+    layout: Layout,
+    pick: CollectionPick,
+    bytesMax: number,
+    rule: DropRule,
+    ports: JobPorts,
+  ) {
+    this.#home = home;
+    this.#files = files;
+    this.#layout = layout;
+    this.#pick = pick;
+    this.#rule = rule;
+    this.#ports = ports;
+    this.#bytesMax = bytesMax;
+    this.#source = new RunCursor([pick.table]);
+    this.#target = home.takeFileNumber();
+    layout.retain();
+  }
+
+  /** Bytes processed so far. */
+  get doneBytes(): number {
+    return this.#movedBytes + (this.#rewrite?.doneBytes ?? 0);
+  }
+
+  step(budgetBytes: number): boolean {
+    if (this.#rewrite !== null) return this.#rewrite.step(budgetBytes);
+    this.#move(budgetBytes);
+    return true;
+  }
+
+  abort(): void {
+    if (this.#hasEnded) return;
+    const mustStay = this.#ports.mayBePublished();
+    if (this.#rewrite === null) this.#end();
+    else this.#rewrite.abort();
+    if (mustStay) this.#segment?.close();
+    else this.#segment?.discard();
+  }
+
+  #move(budgetBytes: number): void {
+    const source = this.#source;
+    if (this.#segment === null) {
+      const { disk, directory, identity } = this.#home;
+      this.#segment = new ValueSegmentWriter(disk, directory, identity, this.#target);
+      source.seek(0, EMPTY_BYTES);
+    }
+    const segment = this.#segment;
+    let left = budgetBytes;
+    while (source.valid && segment.commandBytes < this.#bytesMax) {
+      if (left <= 0) return;
+      let cost = VERSION_OVERHEAD_BYTES;
+      if (source.kind === VersionKind.pointer) cost += this.#moveValue(source.value, segment);
+      left -= cost;
+      this.#movedBytes += cost;
+      source.next();
+    }
+    segment.finish();
+    this.#rewrite = this.#beginRewrite();
+  }
+
+  /** Returns the number of moved bytes. */
+  #moveValue(encoded: Uint8Array, segment: ValueSegmentWriter): number {
+    const pointer = this.#pointer.read(encoded, 0);
+    if (!this.#pick.files.has(pointer.file)) return 0;
+    this.#offsets.push(segment.add(this.#files.of(pointer.file).command(pointer)));
+    return pointer.commandBytes;
+  }
+
+  #beginRewrite(): RewriteJob {
+    const target = valueFileOfNumber(this.#target);
+    const { table, files } = this.#pick;
+    const { footer } = table;
+    return new RewriteJob(this.#home, {
+      source: new RelocatingCursor(new RunCursor([table]), files, target, this.#offsets),
+      inputs: [[table.record]],
+      rule: this.#rule,
+      older: olderRanges(this.#layout.runs, new Set([table]), footer.maxStamp, footer),
+      publish: (finished) => this.#publish(finished),
+      mayBePublished: () => this.#ports.mayBePublished(),
+      ended: () => this.#end(),
+    });
+  }
+
+  #publish(finished: readonly TableRecord[]): void {
+    const { table } = this.#pick;
+    const place = this.#layout.placeOf(table);
+    const added = finished.map((record) => ({ ...record, ...place }));
+    this.#ports.publish({ flushed: null, removed: [table.record.number], added });
+    // All moved values may have expired or been fenced since.
+    const target = valueFileOfNumber(this.#target);
+    const isUsed = added.some(({ references = [] }) => references.some(({ file }) => file === target));
+    if (!isUsed) this.#segment?.discard();
+  }
+
+  #end(): void {
+    this.#hasEnded = true;
+    this.#layout.release();
+    this.#ports.ended();
+  }
+}

@@ -1,0 +1,22 @@
+/** Input and result of the choice of the next compaction. */
+import type { FileNumber } from "../../core/ids.ts";
+import type { Claims } from "./compaction-claims.ts";
+import type { Layout, Place, Run } from "../layout.ts";
+import type { Table } from "../table/table.ts";
+import type { TreeOptions } from "../tree-options.ts";
+
+export type Pick =
+  | { readonly kind: "rewrite"; readonly inputs: readonly Run[]; readonly output: Place }
+  | { readonly kind: "move"; readonly tables: readonly Table[]; readonly output: Place }
+  | { readonly kind: "remove"; readonly tables: readonly Table[] };
+
+/** The input of a pick. */
+export interface PickState {
+  readonly layout: Layout;
+  readonly options: TreeOptions;
+  readonly claims: Claims;
+  /** Tables that contain versions of fenced buckets. */
+  readonly impure: ReadonlySet<Table>;
+  /** Tables that were already rewritten because of their tombstones. Those that remain are still needed. */
+  readonly rewritten: ReadonlySet<FileNumber>;
+}

@@ -1,0 +1,304 @@
+/**
+ * Search and iteration in one verified block. `findInBlock` is the hot path of a read: it compares in place, allocates nothing
+ * and leaves the result in the EntryReader. `BlockCursor` iterates and assembles the current key. Any thread; objects are not
+ * shared.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { compareStamps, MAX_STAMP, type Stamp } from "../../core/stamp.ts";
+import {
+  type BlockPlace,
+  BUCKET_BYTES,
+  EntryReader,
+  readU32,
+  restartArray,
+  restartCount,
+  restartOffset,
+  tableKeyBucket,
+} from "./block-format.ts";
+import { isCutMark } from "./retention.ts";
+
+const CACHE_LINE_BYTES = 64;
+/** Bytes touched in advance after a restart: most of sixteen average entries. */
+const WARM_BYTES_MAX = 1536;
+/** A single look-up touches all of a block up to this length: one of the default size with short entries. */
+const WHOLE_BYTES_MAX = 4608;
+/** Prevents the optimizer from removing the reads in advance. */
+const WARMTH = new Int32Array(1);
+
+/**
+ * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) in the block at `start`–`end`.
+ * Returns true with the version in `entry`, or false.
+ */
+export function findInBlock(
+  entry: EntryReader,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  targetBytes: number,
+  asOf: Stamp,
+): boolean {
+  // One wait for a whole block is shorter than three in a row: for its end, its restarts and its entries.
+  const isShort = end - start <= WHOLE_BYTES_MAX;
+  if (isShort) WARMTH[0] = bytes[end - 1]! ^ warmRange(bytes, start, end);
+  const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf);
+  if (!isShort) WARMTH[0] = warmRestart(bytes, start, end, restart);
+  return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
+}
+
+/** Loads the entries after a restart at once. A search learns the place of each only from the one before. */
+export function warmRestart(bytes: Uint8Array, start: number, end: number, restart: number): number {
+  const first = restartOffset(bytes, start, end, restart);
+  return warmRange(bytes, first, Math.min(end, first + WARM_BYTES_MAX));
+}
+
+function warmRange(bytes: Uint8Array, start: number, end: number): number {
+  let sum = 0;
+  for (let offset = start; offset < end; offset += CACHE_LINE_BYTES) sum ^= bytes[offset]!;
+  return sum;
+}
+
+/** The second part of `findInBlock`, from the last restart before the target. */
+export function findFromRestart(
+  entry: EntryReader,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  restart: number,
+  target: Uint8Array,
+  targetBytes: number,
+  asOf: Stamp,
+): boolean {
+  const restarts = restartArray(bytes, end);
+  const restartsEnd = restarts + 4 * restartCount(bytes, end);
+  let listed = restarts + 4 * restart;
+  let offset = start + readU32(bytes, listed);
+  let nextRestart = 0;
+  // `matched` bytes of the target equal those of the previous entry, which sorts before the target. An entry that shares more
+  // bytes with its predecessor also sorts before the target, and one that shares fewer sorts after it. So only an entry that
+  // shares exactly as many is compared. Versions above `asOf` count as sorting before.
+  let matched = 0;
+  for (let isRestart = true; offset < restarts; isRestart = offset === nextRestart) {
+    if (isRestart) {
+      // A restart does not store its shared bytes, so the comparison begins again.
+      matched = 0;
+      listed += 4;
+      nextRestart = listed < restartsEnd ? start + readU32(bytes, listed) : restarts;
+    }
+    offset = entry.read(bytes, offset);
+    const shared = entry.sharedKeyBytes;
+    if (shared > matched) continue;
+    if (shared < matched) return false;
+    let suffix = entry.suffixStart;
+    const suffixEnd = entry.suffixEnd;
+    while (suffix < suffixEnd && matched < targetBytes && bytes[suffix] === target[matched]) {
+      suffix++;
+      matched++;
+    }
+    if (suffix < suffixEnd) {
+      if (matched === targetBytes || bytes[suffix]! > target[matched]!) return false;
+    } else if (matched === targetBytes) {
+      if (compareStamps(entry.stampHigh, entry.stampLow, asOf.high, asOf.low) <= 0) return true;
+    }
+  }
+  return false;
+}
+
+/** The last restart whose key sorts before the target, or is the target in a version above `asOf`; or the first one. */
+export function lastRestartBefore(
+  entry: EntryReader,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  targetBytes: number,
+  asOf: Stamp = MAX_STAMP,
+): number {
+  const restarts = restartArray(bytes, end);
+  let low = 0;
+  let high = restartCount(bytes, end) - 1;
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    entry.read(bytes, start + readU32(bytes, restarts + 4 * middle));
+    const order =
+      compareToTarget(bytes, entry.suffixStart, entry.suffixEnd, target, targetBytes) ||
+      compareStamps(asOf.high, asOf.low, entry.stampHigh, entry.stampLow);
+    if (order < 0) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}
+
+/** Compares a byte range with the first `targetBytes` of `target`. */
+export function compareToTarget(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  targetBytes: number,
+): number {
+  const limit = Math.min(end - start, targetBytes);
+  for (let i = 0; i < limit; i++) {
+    const difference = bytes[start + i]! - target[i]!;
+    if (difference !== 0) return difference;
+  }
+  return end - start - targetBytes;
+}
+
+/** The place of a cut mark, as offsets from the start of its block. */
+export interface CutPlace {
+  readonly entry: number;
+  readonly restart: number;
+}
+
+/** Reads a whole block to find its cut marks. */
+export function cutPlaces({ bytes, start, end }: BlockPlace): CutPlace[] {
+  const places: CutPlace[] = [];
+  const entry = new EntryReader();
+  const count = restartCount(bytes, end);
+  for (let i = 0; i < count; i++) {
+    const first = restartOffset(bytes, start, end, i);
+    const stop = i + 1 < count ? restartOffset(bytes, start, end, i + 1) : restartArray(bytes, end);
+    for (let offset = first; offset < stop; offset = entry.valueEnd) {
+      entry.read(bytes, offset);
+      if (isCutMark(entry)) places.push({ entry: offset - start, restart: first - start });
+    }
+  }
+  return places;
+}
+
+const PROBE = new EntryReader();
+
+/** Iterates over one block. `valid` is false before the first call, and past either end. */
+export class BlockCursor {
+  readonly entry = new EntryReader();
+  valid = false;
+  bucket = 0;
+  /** Offset of the current entry. */
+  entryOffset = 0;
+  #bytes: Uint8Array = EMPTY_BYTES;
+  #start = 0;
+  #restarts = 0;
+  #restartCount = 0;
+  /** Offset of the current entry, or of the end of all entries. */
+  #entryStart = 0;
+  /** Offset after the current entry. */
+  #offset = 0;
+  #keyBuffer = new Uint8Array(256);
+  #keyBytes = 0;
+  #key: Uint8Array = EMPTY_BYTES;
+
+  /** Moves to the first entry of the block. */
+  first(place: BlockPlace): void {
+    this.#over(place);
+    this.next();
+  }
+
+  /** Moves to the first entry at or behind the target. */
+  seek(place: BlockPlace, target: Uint8Array, targetBytes: number): void {
+    this.#over(place);
+    const { bytes, start, end } = place;
+    const restart = lastRestartBefore(this.entry, bytes, start, end, target, targetBytes);
+    this.#offset = start + readU32(bytes, this.#restarts + 4 * restart);
+    do {
+      this.next();
+    } while (this.valid && compareToTarget(this.#keyBuffer, 0, this.#keyBytes, target, targetBytes) < 0);
+  }
+
+  /** As `VersionCursor.leap`, within the block that the cursor is in. */
+  leap({ bytes, start, end }: BlockPlace, stamp: Stamp, cuts: readonly CutPlace[]): void {
+    const restart = lastRestartBefore(PROBE, bytes, start, end, this.#keyBuffer, this.#keyBytes, stamp);
+    const cut = cuts.find(({ entry }) => start + entry >= this.entryOffset);
+    const offset = Math.min(restartOffset(bytes, start, end, restart), cut === undefined ? end : start + cut.restart);
+    if (offset <= this.entryOffset) return;
+    this.#offset = offset;
+    this.next();
+  }
+
+  /** Moves to the last entry of the block. */
+  last(place: BlockPlace): void {
+    this.#over(place);
+    this.#entryStart = this.#restarts;
+    this.previous();
+  }
+
+  /** Moves to the last entry before the target. */
+  seekBefore(place: BlockPlace, target: Uint8Array, targetBytes: number): void {
+    this.seek(place, target, targetBytes);
+    this.previous();
+  }
+
+  /** Entries can only be read forward: reads from the last restart before this entry up to the previous one. */
+  previous(): void {
+    const end = this.#entryStart;
+    if (end === this.#start) {
+      this.valid = false;
+      return;
+    }
+    const bytes = this.#bytes;
+    let low = 0;
+    let high = this.#restartCount - 1;
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      if (this.#start + readU32(bytes, this.#restarts + 4 * middle) < end) low = middle;
+      else high = middle - 1;
+    }
+    this.#offset = this.#start + readU32(bytes, this.#restarts + 4 * low);
+    do this.next();
+    while (this.#offset < end);
+  }
+
+  next(): void {
+    this.#entryStart = this.#offset;
+    if (this.#offset >= this.#restarts) {
+      this.valid = false;
+      return;
+    }
+    const entry = this.entry;
+    this.entryOffset = this.#offset;
+    this.#offset = entry.read(this.#bytes, this.#offset);
+    const keyBytes = entry.sharedKeyBytes + entry.suffixEnd - entry.suffixStart;
+    if (keyBytes > this.#keyBuffer.length) this.#growKey(keyBytes);
+    const buffer = this.#keyBuffer;
+    const bytes = this.#bytes;
+    for (let from = entry.suffixStart, to = entry.sharedKeyBytes; to < keyBytes; ) buffer[to++] = bytes[from++]!;
+    if (entry.sharedKeyBytes < BUCKET_BYTES) this.bucket = tableKeyBucket(buffer, 0);
+    this.#keyBytes = keyBytes;
+    this.valid = true;
+  }
+
+  /** Drops the reference to the block's bytes. */
+  leave(): void {
+    this.#bytes = EMPTY_BYTES;
+    this.valid = false;
+  }
+
+  /** The user key: a view that changes with the next move. */
+  get key(): Uint8Array {
+    // Keys of one length, the common case, share one view.
+    if (this.#key.length !== this.#keyBytes - BUCKET_BYTES) {
+      this.#key = this.#keyBuffer.subarray(BUCKET_BYTES, this.#keyBytes);
+    }
+    return this.#key;
+  }
+
+  get value(): Uint8Array {
+    return this.#bytes.subarray(this.entry.suffixEnd, this.entry.valueEnd);
+  }
+
+  #over(place: BlockPlace): void {
+    this.#bytes = place.bytes;
+    this.#start = place.start;
+    this.#restarts = restartArray(place.bytes, place.end);
+    this.#restartCount = restartCount(place.bytes, place.end);
+    this.#offset = place.start;
+    this.#keyBytes = 0;
+  }
+
+  #growKey(keyBytes: number): void {
+    const larger = new Uint8Array(keyBytes * 2);
+    larger.set(this.#keyBuffer);
+    this.#keyBuffer = larger;
+    this.#key = EMPTY_BYTES;
+  }
+}

@@ -1,0 +1,101 @@
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { open } from "../../../src/embedded.ts";
+import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
+import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
+
+setDefaultTimeout(60_000);
+
+/** Shared machines stall for longer than a usual election timeout. */
+const PATIENT = { ENVELOPEDB_ELECTION_MS: "1500", ENVELOPEDB_HEARTBEAT_MS: "150" };
+test("three processes make a cluster, a death is reported and survived, and all stop together", async () => {
+  using directory = temporaryDirectory();
+  const base = await freeBasePort();
+  const cluster = spawnMain(["cluster", "--data", directory.path, "--base-port", String(base)], PATIENT);
+  const out = follow(cluster.stdout);
+  const err = follow(cluster.stderr);
+  await out.until(/leaders: shard 0 n\d/);
+  const cli = (node: number, line: string) => runMain(["cli", "--target", `127.0.0.1:${base + node - 1}`, "-c", line]);
+  expect(await cli(1, 'SET user:1 {"name": "Alice"}')).toMatchObject({ code: 0, out: "OK\n" });
+  const [, pid = ""] = await out.until(/n3 .* (\d+)\n/);
+  process.kill(Number(pid), "SIGKILL");
+  await err.until(/n3 has died \(signal SIGKILL\)/);
+  for (;;) {
+    const read = await cli(2, "GET user:1");
+    if (read.out === '{"name": "Alice"}\n') break;
+    // While a new leader is elected, the answer is an invitation to try again, and nothing else.
+    expect(read.out).toMatch(/^(TRYAGAIN|UNKNOWN)/);
+  }
+  cluster.kill("SIGTERM");
+  expect(await cluster.exited).toBe(0);
+  expect(await Promise.all([0, 1, 2].map((i) => isListening(base + i)))).toEqual([false, false, false]);
+});
+
+test("nodes end when the process that started them is killed", async () => {
+  using directory = temporaryDirectory();
+  const base = await freeBasePort();
+  const cluster = spawnMain(["cluster", "--data", directory.path, "--base-port", String(base)], PATIENT);
+  await follow(cluster.stdout).until(/leaders: /);
+  cluster.kill("SIGKILL");
+  await cluster.exited;
+  const someListen = async (): Promise<boolean> => {
+    const found = await Promise.all([0, 1, 2].map((i) => isListening(base + i)));
+    return found.includes(true);
+  };
+  while (await someListen()) await Bun.sleep(50);
+});
+
+test("a node stops cleanly on SIGTERM, after one line that says where it serves", async () => {
+  using directory = temporaryDirectory();
+  const addresses = ["--client", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
+  const node = spawnMain(["node", ...addresses, "--data", directory.path], PATIENT);
+  const [ready] = await follow(node.stdout).until(/^.*\n/);
+  expect(ready).toMatch(/^n1 ready on 127\.0\.0\.1:\d+\n$/);
+  node.kill("SIGTERM");
+  expect(await node.exited).toBe(0);
+});
+
+test("with --tls all ports have it, by certificates that are made once, and its own commands are told so", async () => {
+  using directory = temporaryDirectory();
+  const base = await freeBasePort();
+  const authority = `${directory.path}/certs/ca.pem`;
+  const serials: string[] = [];
+  for (let round = 0; round < 2; round++) {
+    const flags = ["cluster", "--tls", "--data", directory.path, "--base-port", String(base)];
+    const cluster = spawnMain(flags, PATIENT);
+    const out = follow(cluster.stdout);
+    await out.until(/leaders: shard 0 n\d/);
+    const target = `127.0.0.1:${base}`;
+    const known = await runMain(["cli", "--target", target, "--tls-authority", authority, "-c", "INCR starts"]);
+    expect(known).toMatchObject({ code: 0, out: `${round + 1}\n` });
+    const plain = await runMain(["cli", "--target", target, "-c", "INCR starts"]);
+    expect(plain.code).toBe(1);
+    expect(plain.out + plain.err).toMatch(/^[^\n]*the port speaks TLS: connect with it[^\n]*\n$/);
+    const load = await runMain(["bench", "--target", target, "--ops", "10"]);
+    expect(load).toMatchObject({ code: 1, out: "", err: expect.stringContaining(": PROTOCOL: ") });
+    const stranger = await runMain(["cli", "--target", target, "--tls", "-c", "INCR starts"]);
+    expect(stranger).toMatchObject({ code: 1, out: "" });
+    const health = await fetch(`https://127.0.0.1:${base + 200}/health`, { tls: { ca: Bun.file(authority) } });
+    expect(health.status).toBe(200);
+    serials.push(await Bun.file(`${directory.path}/certs/n2.pem`).text());
+    cluster.kill("SIGTERM");
+    expect(await cluster.exited).toBe(0);
+  }
+  expect(serials[0]).toBe(serials[1] ?? "");
+});
+
+test("the commands for members give codes that say what is wrong, and the status as JSON", async () => {
+  await using db = await open({ path: ":memory:" });
+  const { client } = await db.serve({ client: "127.0.0.1:0" });
+  const run = (...args: string[]) => runMain(["cluster", ...args, "--target", client]);
+  const status = await run("status", "--json");
+  expect(status).toMatchObject({ code: 0, err: "" });
+  const member = { name: "n1", id: 1, state: "member", connected: true, unreachableSince: null, leads: 1 };
+  const shard = { shard: 0, leader: "n1", voters: ["n1"], learners: [] };
+  expect(JSON.parse(status.out)).toMatchObject({ members: [member], shards: [shard] });
+  expect(await run("remove", "nosuch")).toMatchObject({ code: 1, err: expect.stringContaining(": NO_MEMBER: ") });
+  expect((await run("transfer", "0", "nosuch")).err).toContain(": NO_MEMBER: ");
+  expect((await run("transfer", "9", "n1")).err).toContain(": INVALID_ARGUMENT: there is no shard 9");
+  const secured = await run("status", "--tls");
+  expect(secured).toMatchObject({ code: 1, out: "" });
+  expect(secured.err).toMatch(/^[^\n]*as at a port without TLS: try it without --tls[^\n]*\n$/);
+});

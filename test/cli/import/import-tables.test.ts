@@ -1,0 +1,271 @@
+/** Tables and files as people have them: each is stored right, or refused with advice that works. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { recordsOf } from "../../../src/cli/import/input-records.ts";
+import { keyTemplate } from "../../../src/cli/import/record-key.ts";
+import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";
+import { Random } from "../../../src/core/random.ts";
+import { temporaryDirectory } from "../run-main.ts";
+import { contents, type Served, serve } from "./served-database.ts";
+
+const directory = temporaryDirectory();
+let server: Served;
+let loadCount = 0;
+
+beforeAll(async () => {
+  server = await serve();
+});
+
+afterAll(async () => {
+  await server[Symbol.asyncDispose]();
+  directory[Symbol.dispose]();
+});
+
+function fileWith(name: string, content: string | Uint8Array): string {
+  writeFileSync(join(directory.path, name), content);
+  return join(directory.path, name);
+}
+
+/** Imports into a new bucket. `column` gives one field of each record. */
+async function load(content: string | Uint8Array, flags = "--key id", name = "in.csv") {
+  const bucket = `b${++loadCount}`;
+  await server.ask("BUCKET", "CREATE", bucket);
+  const words = flags.split(" ").filter(Boolean);
+  const { code, out, err } = await server.cli("import", fileWith(name, content), "--bucket", bucket, ...words);
+  const pairs = (await contents(server.database, bucket)).map((pair) => pair.split(/=(.*)/s));
+  const column = (field: string) => pairs.map(([, value]) => JSON.parse(value)[field]);
+  return { code, out, err, keys: pairs.map(([key]) => key), column };
+}
+
+const containing = expect.stringContaining;
+const oneColumn = (cells: string[]) => ["id;n", ...cells.map((cell, i) => `${10 + i};${cell}`)].join("\n");
+
+describe("quotation marks", () => {
+  const stray = 'id\ttitle\tyear\na\t"Odd\t1990\nb\tPlain\t1991\nc\tSingle 12"\t1992\nd\tLast\t1993\n';
+
+  test.each([
+    ["between tabs", stray, "lines 2 to 4"],
+    ["between commas", stray.replaceAll("\t", ","), "lines 2 to 4"],
+    ["between commas and spaces", stray.replaceAll("\t", ", "), "lines 2 to 4"],
+    ["in the last column", 'id\ttitle\na\t"Odd\nb\t12"\nd\tLast\n', "lines 2 to 3"],
+    ["in the header", 'id,"title\na,Odd\nb,12"\nd,Last\n', "lines 1 to 3"],
+    ["that is not doubled", 'id,name,size\na,"Pipe 2"",3\nb,"Tube",4\nd,"Cap",1\n', "lines 2 to 3"],
+    ["that joins only cells", 'id,name,size\na,"Pipe 2"","3"\nd,"Cap",1\n', "line 2: a stray"],
+    ["after a backslash", 'id,note\na,"a \\"b\\" c"\nd,x\n', "line 2: CSV writes"],
+  ])("a stray one %s is refused", async (_, table, place) => {
+    expect(await load(table)).toMatchObject({ code: 1, out: containing(place), keys: ["d"] });
+  });
+
+  test("both advised options work, and a doubtful case gets a warning", async () => {
+    expect((await load(stray, "--key id --quotes none")).column("title")).toEqual([
+      '"Odd',
+      "Plain",
+      'Single 12"',
+      "Last",
+    ]);
+    expect(await load(stray, "--key id --quotes csv")).toMatchObject({ code: 0, keys: ["a", "d"] });
+    for (const table of ['id,n\na,"x\nb,y"\n', 'id\n"a\nb"\n', 'id\tn\tm\na\t"x\nb\ty"\n']) {
+      expect(await load(table)).toMatchObject({ code: 0, err: containing("warning: line 2: quotation marks") });
+    }
+  });
+
+  test("cells of several lines, and marks that join nothing, stay as they are", async () => {
+    const cells = [
+      '"1 Main St, Apt 4\nSpringfield, IL"',
+      '"""Hi"" she said\nand left"',
+      '"Odd" Tales',
+      '5" pipe',
+      '"C:\\"',
+    ];
+    const { err, column } = await load(["id,text,n", ...cells.map((cell, i) => `${i},${cell},1`)].join("\n"));
+    expect(err).toBe("");
+    expect(column("text")).toEqual([
+      "1 Main St, Apt 4\nSpringfield, IL",
+      '"Hi" she said\nand left',
+      cells[2],
+      cells[3],
+      "C:\\",
+    ]);
+  });
+
+  test("wherever marks fall, no row vanishes without a message (seed 16)", async () => {
+    const random = new Random(16);
+    for (let round = 0; round < 500; round++) {
+      const separator = random.chance(0.5) ? "," : "\t";
+      const cell = () => ["x", "x", "x", "", '"x', 'x"', '"x"', '"x""', '""'][random.below(9)];
+      const rows = Array.from({ length: 5 }, (_, i) => [i, cell(), cell()].join(separator));
+      const table = [["id", "a", "b"].join(separator), ...rows].join("\n");
+      const source = (async function* () {
+        yield Buffer.from(table);
+      })();
+      const input = { file: "in.csv", format: null, encoding: null, separator: null, types: null, quotes: null };
+      const notes = [];
+      const records = (
+        await Array.fromAsync(recordsOf(source, input, keyTemplate("id"), (note) => notes.push(note)))
+      ).flat();
+      const isReported = notes.length > 0 || records.some(({ problem }) => problem !== null);
+      if (!isReported) expect([table, records.length]).toEqual([table, 5]);
+    }
+  });
+});
+
+describe("types", () => {
+  test("the advice for a comma names each option that fits, with its result", async () => {
+    const table = oneColumn(["6,718", "2,480,000.5", "12,34,567", "915"]);
+    const { out, err } = await load(table, "--key id --types auto");
+    expect(out).toMatch(/line 2: .*--thousands for 6718.*--decimal-comma for 6\.718/);
+    expect(err).toMatch(/line 3: .*--thousands for 2480000\.5; or give/);
+    expect((await load(table, "--key id --types auto --thousands")).column("n")).toEqual([
+      6718, 2480000.5, 1234567, 915,
+    ]);
+    expect((await load(oneColumn(["0,750"]), "--key id --types auto")).out).not.toContain("--thousands");
+    expect(await load(oneColumn(["1,5"]), "--key id --types auto --thousands")).toMatchObject({ code: 1, keys: [] });
+    expect((await load(table, "--key id --thousands --decimal-comma")).err).toContain("only one of them");
+  });
+
+  test("auto keeps numbers, leaves codes as text, and warns of the mixture", async () => {
+    const [numbers, codes] = [
+      ["1", "-2.5", "1e5", "25e6", "1.5E+10", "1e-07"],
+      ["12e456", "314e59", "1e999", "007"],
+    ];
+    const { err, column } = await load(oneColumn([...numbers, ...codes]), "--key id --types auto");
+    expect(column("n")).toEqual([...numbers.map(Number), ...codes]);
+    expect(err).toBe(
+      "warning: column n has a number in line 2 and text in line 8; --types auto,n:text makes all of it text\n",
+    );
+    const german = await load(oneColumn(["192.168.100.200", "1.200.000.000"]), "--key id --types auto --decimal-comma");
+    expect(german.column("n")).toEqual(["192.168.100.200", 1_200_000_000]);
+  });
+
+  test("an empty key cell is called empty", async () => {
+    expect((await load("id,n\n,kg\n", "--key id --types auto")).out).toContain("line 2: field id is empty");
+  });
+
+  test("booleans of SQL are read where the column is declared", async () => {
+    const table = oneColumn(["t", "F", "1", "0"]);
+    expect((await load(table, "--key id --types n:boolean")).column("n")).toEqual([true, false, true, false]);
+    expect((await load(table, "--key id --types auto")).column("n")).toEqual(["t", "F", 1, 0]);
+  });
+});
+
+describe("rows and columns that are no data", () => {
+  const report = "id,city,sold\na,Lyon,10\nb,Graz,5\nTotal,,15\nNote: provisional,,\n";
+
+  test("a total that adds up is skipped with its footnote; one that does not is only named", async () => {
+    expect(await load(report)).toMatchObject({ code: 0, keys: ["a", "b"], err: containing("line 4, line 5: skipped") });
+    const keys = ["Note: provisional", "Total", "a", "b"];
+    expect(await load(report, "--key id --all-rows")).toMatchObject({ keys, err: "" });
+    expect(await load(report.replace("15", "16"))).toMatchObject({ keys, err: containing("line 4, line 5: read as") });
+    expect((await load("key,value\na,1\nb,2\ntotal,3\n", "")).keys).toEqual(["a", "b", "total"]);
+  });
+
+  test("a repeated header is skipped, but not the same word in a list", async () => {
+    const joined = await load("Sales\nid,n\na,1\n\uFEFFSales\nid,n\nb,2\n", "--key id --types n:number");
+    expect(joined).toMatchObject({
+      code: 0,
+      keys: ["a", "b"],
+      err: containing("line 4, line 5: skipped as a repeated"),
+    });
+    expect((await load("id\na\nid\n")).keys).toEqual(["a", "id"]);
+  });
+
+  test.each([
+    ["pandas", ",id,name\n1,a,Ann\n2,b,Bob\n"],
+    ["write.csv of R", '"","id","name"\n"1","a","Ann"\n"2","b","Bob"\n'],
+    ["write.table of R", '"id","name"\n"1","a","Ann"\n"2","b","Bob"\n'],
+    ["write.table of R without quotes", "id\tname\n1\ta\tAnn\n2\tb\tBob\n"],
+  ])("the unnamed first column of %s is read, and can be the key", async (_, table) => {
+    const { keys, err, column } = await load(table);
+    expect([keys, column("name"), err]).toEqual([["a", "b"], ["Ann", "Bob"], containing("read as column1")]);
+    expect((await load(table, "--key column1")).keys).toEqual(["1", "2"]);
+  });
+
+  test("an unquoted comma in every row does not shift the columns", async () => {
+    expect(await load("id,n\n1,1,5\n2,2,5\n")).toMatchObject({ code: 1, keys: [] });
+  });
+});
+
+describe("other files", () => {
+  const hex = (text: string) => Buffer.from(text.replaceAll(" ", ""), "hex");
+
+  test.each([
+    ["redis-server --dir", Buffer.from("REDIS0010\xfa\x09redis-ver", "latin1")],
+    ["redis-server --dir", gzipSync(Buffer.from("REDIS0009\xfa\x09redis-ver", "latin1"))],
+    ["(.xls,", hex("d0cf11e0a1b11ae1 0000")],
+    ["(.xlsx,", Buffer.concat([hex("504b0304"), Buffer.alloc(26), Buffer.from("[Content_Types].xml")])],
+    ["snapshot restore", hex("0000000000000000 0400000000000000 edda0ced 02000000")],
+    ["sqlite3 -json", Buffer.from("SQLite format 3\0")],
+  ])("a file that cannot be read gets the advice %s", async (advice, content) => {
+    for (const flags of ["", "--key id"]) expect((await load(content, flags, "file")).err).toContain(advice);
+  });
+
+  test.each([
+    ["x.tsv", [], "JSON lines"],
+    ["x.csv", ["--format", "jsonl"], "JSON lines"],
+    ["x.json", ["--format", "csv"], "CSV"],
+    ["x.mdb", [], "JSON lines"],
+  ])("an export to %s %j names its format and is read back", async (name, flags, format) => {
+    await server.ask("SET", "a", "1\t2");
+    const file = join(directory.path, name);
+    expect((await server.cli("export", file, ...flags)).err).toContain(`as ${format}\n`);
+    expect(await server.cli("import", file, "--bucket", name)).toMatchObject({ code: 0 });
+    expect(await contents(server.database, name)).toEqual(["a=1\t2"]);
+  });
+
+  test("ids of MongoDB are keys, and other objects and wrapped arrays get advice", async () => {
+    const mongo = await load('{"_id":1}\n{"_id":{"$oid":"0a"}}\n{"_id":{"day":1}}', "--key _id", "in.jsonl");
+    expect(mongo).toMatchObject({ keys: ["0a", "1"], out: containing("such as _id.day") });
+    expect((await load('{"total":1,"data":[{"id":"a"}]}', "--key id", "in.json")).out).toContain("jq -c '.data[]'");
+  });
+});
+
+describe("the summary", () => {
+  test("counts the records that later ones replaced, of a table and of an export", async () => {
+    const { out } = await load("id,n\na,1\nb,1\na,2\na,3\n", "--key id --verify");
+    expect(out.split("\n")[1]).toBe(
+      '2 records were replaced by later ones with the same key, first by line 4 (key "a")',
+    );
+    expect((await load("id,n\na,1\nb,1\n")).out).not.toContain("replaced");
+    expect(await load("key,value\na,1\na,2\n", "--verify")).toMatchObject({ code: 0, out: containing("1 record was") });
+  });
+
+  test("counts exactly while its memory grows", () => {
+    const replaced = new ReplacedRecords();
+    for (let i = 0; i < 30_000; i++) replaced.add(Buffer.from(`${i % 20_000}`), () => `record ${i}`);
+    expect(replaced.summary()).toEqual([expect.stringMatching(/^10000 records .* record 20000$/)]);
+  });
+
+  test("warns if there was nothing to import", async () => {
+    expect(await load("id,n\n")).toMatchObject({ code: 0, err: containing("has no records") });
+    expect(await load("key,value\na,1\n", "--prefix b")).toMatchObject({
+      code: 0,
+      err: containing("has no keys that"),
+    });
+  });
+});
+
+describe("--verify compares the expiry", () => {
+  const FAR = 4_102_444_800_000;
+
+  test.each([
+    [FAR, FAR + 1_000, 0],
+    [FAR, FAR - 1_001, 1],
+    [FAR, null, 1],
+    [null, FAR, 1],
+  ])("%p in the source and %p stored gives the exit code %d", async (expiresAtMs, stored, code) => {
+    await server.ask("SET", "e", "1", ...(stored === null ? [] : ["PXAT", `${stored}`]));
+    const file = fileWith("e.jsonl", JSON.stringify({ key: "e", value: "1", expiresAtMs }));
+    expect(await server.cli("import", file, "--verify-only")).toMatchObject({ code });
+  });
+
+  test("a record has none, and a time to live may have run for a while", async () => {
+    await server.ask("SET", "r", '{"id":"r"}', "PXAT", `${FAR}`);
+    const { out } = await server.cli("import", fileWith("r.jsonl", '{"id":"r"}'), "--key", "id", "--verify-only");
+    expect(out).toContain("its expiry is 2100-01-01T00:00:00.000Z instead of never");
+    await server.ask("SET", "t", "1", "EX", "500");
+    const file = fileWith("t.resp", "*5\r\n$3\r\nSET\r\n$1\r\nt\r\n$1\r\n1\r\n$2\r\nEX\r\n$3\r\n600\r\n");
+    expect(await server.cli("import", file, "--verify-only")).toMatchObject({ code: 0 });
+  });
+});

@@ -1,0 +1,28 @@
+/** A client finds the shard of a key on the ring that the cluster was born with. */
+import { expect, test } from "bun:test";
+import { Routes } from "../../../src/client/transport/routes.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { TokenTable } from "../../../src/core/token-table.ts";
+
+const SEED = 1;
+const KEYS = Array.from({ length: 200 }, (_, i) => utf8(`key${i}`));
+
+async function shardsOn(shardCount: number, pointsPerShard: number): Promise<(number | null)[]> {
+  const routes = new Routes(() => Promise.resolve(SEED));
+  routes.learn({ version: 1, shardCount, pointsPerShard, members: [], leaders: [] });
+  routes.shardOf("b", utf8("asks for the seed"));
+  await Promise.resolve();
+  return KEYS.map((key) => routes.shardOf("b", key));
+}
+
+test("keys lie where the cluster's number of points puts them", async () => {
+  for (const points of [64, 100]) {
+    const table = new TokenTable(8, points);
+    expect(await shardsOn(8, points)).toEqual(KEYS.map((key) => table.shardOf(SEED, key, 0, key.length)));
+  }
+  expect(await shardsOn(8, 64)).not.toEqual(await shardsOn(8, 100));
+});
+
+test("a ring of no points, or of too many to be drawn, leaves the shard open", async () => {
+  for (const points of [0, 4_000_000_000]) expect(new Set(await shardsOn(8, points))).toEqual(new Set([null]));
+});

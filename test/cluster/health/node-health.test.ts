@@ -1,0 +1,24 @@
+/** Conclusions of a node from the reports of others. */
+import { expect, test } from "bun:test";
+import { ClusterTime } from "../../../src/cluster/peers/cluster-time.ts";
+import { NodeHealth } from "../../../src/cluster/health/node-health.ts";
+import { encodeReports } from "../../../src/cluster/health/node-report-format.ts";
+import { nodeId } from "../../../src/core/ids.ts";
+import { Random } from "../../../src/core/random.ts";
+import { QUIET, StillClock } from "../leading-group.ts";
+
+test("a leaving member has departed only by the report of a present leader that knows it is leaving", () => {
+  const list = [1, 2, 3].map((id) => ({ id, state: id === 3 ? "leaving" : "member" }));
+  const members = { version: 5, list: () => list, get: (id) => list[id - 1], onChange: () => undefined };
+  const lanes = [{ group: { shard: 0, accepting: false } }];
+  const time = new ClusterTime(new StillClock(), QUIET);
+  const health = new NodeHealth(nodeId(1), members, {}, lanes, time, QUIET, new Random(1), 1);
+  const report = { node: 2, session: 1, version: 0, pending: 0, debtBytes: 0, quarantined: 0, isWritable: true };
+  const departedAfter = (membersVersion, leads) => {
+    report.version += 1;
+    health.heard(nodeId(2), encodeReports([{ ...report, membersVersion, leads }]));
+    return health.departed.map(({ id }) => id);
+  };
+  const led = [{ shard: 0, term: 1, voters: [1, 2], learners: [] }];
+  expect([departedAfter(4, led), departedAfter(5, []), departedAfter(5, led)]).toEqual([[], [], [3]]);
+});

@@ -1,0 +1,87 @@
+/** Random transactions over the lock tables of three shards: locks exclude each other, nothing deadlocks and nothing starves. */
+import { expect, test } from "bun:test";
+import { type LockOwner, LockTable } from "../../../src/cluster/interactive/wait-die-table.ts";
+import { Random } from "../../../src/core/random.ts";
+import { newSeed } from "../../seed.ts";
+
+interface Runner {
+  readonly owner: LockOwner;
+  readonly plan: readonly { readonly table: LockTable; readonly wanted: Map<string, boolean> }[];
+  granted: number;
+  state: "running" | "waiting" | "dead" | "done";
+}
+
+function hasCycle(tables: readonly LockTable[]): boolean {
+  let edges = tables.flatMap((table) =>
+    [...table.rows()].flatMap(({ owner, waitsFor }) => (waitsFor ?? []).map((to) => ({ from: owner.id, to }))),
+  );
+  for (;;) {
+    const waiting = new Set(edges.map(({ from }) => from));
+    const rest = edges.filter(({ to }) => waiting.has(to));
+    if (rest.length === edges.length) return rest.length > 0;
+    edges = rest;
+  }
+}
+
+/** Judged by the answers, not by the tables. */
+function hasClash(runners: readonly Runner[]): boolean {
+  const held = runners.flatMap(({ owner, plan, granted }) =>
+    plan.slice(0, granted).flatMap(({ wanted }) => [...wanted].map(([name, alone]) => ({ owner, name, alone }))),
+  );
+  return held.some((a) => a.alone && held.some((b) => a.name === b.name && a.owner !== b.owner));
+}
+
+function run(seed: number): number {
+  const random = new Random(seed);
+  const tables = [new LockTable(), new LockTable(), new LockTable()];
+  const runners = Array.from({ length: 8 }, (_, i): Runner => {
+    const plan = Array.from({ length: random.between(1, 4) }, () => {
+      const shard = random.below(tables.length);
+      const wanted = new Map([0, 1].map(() => [`${shard}/${random.below(3)}`, random.chance(0.5)]));
+      return { table: tables[shard]!, wanted };
+    });
+    return { owner: { id: `t${i}`, beganMs: random.below(5) }, plan, granted: 0, state: "running" };
+  });
+  let deaths = 0;
+  for (let step = 0; runners.some(({ state }) => state !== "done"); step++) {
+    const ready = runners.filter(({ state }) => state === "running" || state === "dead");
+    if (ready.length === 0 || step > 5_000) throw new Error(`no progress, seed ${seed}`);
+    const runner = ready[random.below(ready.length)]!;
+    const next = runner.plan[runner.granted];
+    if (next === undefined || runner.state === "dead") {
+      runner.state = next === undefined ? "done" : "running";
+      runner.granted = 0;
+      for (const table of tables) table.release(runner.owner.id);
+    } else {
+      runner.state = "waiting";
+      const answer = (outcome: string): void => {
+        runner.state = outcome === "granted" ? "running" : "dead";
+        if (outcome === "granted") runner.granted += 1;
+        else deaths += 1;
+      };
+      next.table.acquire({ owner: runner.owner, isHolding: runner.granted > 0, wanted: next.wanted, answer });
+    }
+    if (hasCycle(tables)) throw new Error(`a cycle, seed ${seed}`);
+    if (hasClash(runners)) throw new Error(`an exclusive lock has two holders, seed ${seed}`);
+  }
+  expect(tables.map((table) => table.size + [...table.rows()].length)).toEqual([0, 0, 0]);
+  return deaths;
+}
+
+test("the wait-for graph never has a cycle, and every transaction ends", () => {
+  const first = newSeed();
+  let deaths = 0;
+  for (let seed = first; seed < first + 200; seed++) deaths += run(seed);
+  expect(deaths).toBeGreaterThan(100);
+});
+
+test("later readers do not overtake a waiting writer", () => {
+  const table = new LockTable();
+  const granted: string[] = [];
+  for (const [beganMs, id] of ["reader", "writer", "late reader"].entries()) {
+    const wanted = new Map([["k", id === "writer"]]);
+    table.acquire({ owner: { id, beganMs }, isHolding: false, wanted, answer: () => granted.push(id) });
+  }
+  table.release("reader");
+  expect(granted).toEqual(["reader", "writer"]);
+});

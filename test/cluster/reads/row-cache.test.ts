@@ -1,0 +1,86 @@
+/** The row cache answers with what the shard would answer, or not at all. */
+import { expect, test } from "bun:test";
+import { ArenaPool } from "../../../src/bridge/memtable/arena-pool.ts";
+import { MemtableSet } from "../../../src/bridge/memtable/memtable-set.ts";
+import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
+import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { RowCache } from "../../../src/cluster/reads/row-cache.ts";
+import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
+import { Random } from "../../../src/core/random.ts";
+import { rangeOf } from "../../../src/record/command-format.ts";
+import { ValueInPlace } from "../../../src/record/result.ts";
+
+function shard(bytesMax = 64 * 1024) {
+  const memory = createShardMemory(64 * 1024, 3);
+  const state = new SharedState(memory.state);
+  const pool = new ArenaPool(state, memory.arenas);
+  const memtables = new MemtableSet(state, memory.arenas);
+  const cache = new RowCache({ state, memtables }, bytesMax);
+  state.noteTables();
+  const readOf = (key, bucket = 1) => ({ bucket, key: rangeOf(utf8(key)), metadataOnly: false });
+  // Few hashes, so that different keys share them.
+  const hashOf = (key) => murmur3(utf8(key), 0, key.length, 1) & 0x8000_003f;
+  /** Returns the function by which the shard answers. */
+  const miss = (key) => {
+    const waiter = cache.missed(readOf(key), hashOf(key), { resolve() {} });
+    return (value, expiryMs = 0) => waiter.resolve(0, new ValueInPlace(utf8(value), 0, value.length, expiryMs));
+  };
+  const find = (key, bucket = 1) => {
+    const row = cache.find(readOf(key, bucket), hashOf(key));
+    return row && [text(row.value), row.expiryMs];
+  };
+  return { state, pool, memtables, miss, find };
+}
+
+test("a key is kept at its second miss, with its expiry, for its own bucket", () => {
+  const { miss, find } = shard();
+  miss("a")("one", 4_102_444_800_000);
+  expect(find("a")).toBeNull();
+  miss("a")("one", 4_102_444_800_000);
+  expect([find("a"), find("a", 2)]).toEqual([["one", 4_102_444_800_000], null]);
+});
+
+test.each([
+  ["a retired arena", ({ pool, memtables }) => pool.rotate() && memtables.retire(1)],
+  ["a snapshot", ({ memtables }) => memtables.recall()],
+  ["damage that has been repaired", ({ state }) => [1, 0].map((count) => state.setQuarantined(count))],
+])("%s ends the rows, and the answers that are under way", (_, happen) => {
+  const own = shard();
+  const { miss, find } = own;
+  for (const key of ["a", "a", "b"]) miss(key)("old");
+  const answerLate = miss("b");
+  happen(own);
+  expect(find("a")).toBeNull();
+  miss("b");
+  answerLate("old");
+  expect([find("a"), find("b")]).toEqual([null, null]);
+  miss("b")("new");
+  expect(find("b")).toEqual(["new", 0]);
+});
+
+test("nothing is kept beside damage, or without memory", () => {
+  const damaged = shard();
+  damaged.state.setQuarantined(1);
+  for (const { miss, find } of [damaged, shard(0)]) {
+    for (let i = 0; i < 3; i++) miss("a")("one");
+    expect(find("a")).toBeNull();
+  }
+});
+
+test.each([1024, 1500.5, 8192])("%p bytes that overflow again and again never give another key's value", (bytesMax) => {
+  const { miss, find } = shard(bytesMax);
+  const random = new Random(1);
+  let hitCount = 0;
+  for (let i = 0; i < 20_000; i++) {
+    const number = random.below(random.below(4) === 0 ? 400 : 4);
+    const [key, value] = [`${number || ""}`, `${number}`.repeat(number % 120)];
+    const found = find(key);
+    if (found === null) miss(key)(value, number);
+    else {
+      expect(found).toEqual([value, number]);
+      hitCount += 1;
+    }
+  }
+  expect(hitCount).toBeGreaterThan(5000);
+});

@@ -1,0 +1,127 @@
+/** What a leader expects a shard to copy for a command, and when that is too much for now. */
+import { expect, test } from "bun:test";
+import { ApplyLoad } from "../../../src/cluster/writes/apply-load.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { BitCombination, encodeCombinedBits } from "../../../src/record/strings/bit-combination-format.ts";
+import { CommandType, MODIFIER_GET } from "../../../src/record/command-format.ts";
+import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
+import { encodeTransaction } from "../../../src/record/transaction-format.ts";
+
+const MIB = 1024 * 1024;
+
+/** Values in memtables are as long as their keys say, in MiB. Keys without a length are in no memtable. */
+function newLoad(isInMemory = () => true) {
+  return new ApplyLoad({
+    find: (_bucket, key, start, end) => {
+      const valueEnd = Number(text(key.subarray(start, end)).split("/")[1]) * MIB;
+      return Number.isNaN(valueEnd) || !isInMemory() ? null : ({ valueStart: 0, valueEnd } as never);
+    },
+  });
+}
+
+function whole(bytes: Uint8Array) {
+  return { bytes, start: 0, end: bytes.length };
+}
+
+/** MiB that the command adds to the entry. */
+function add(load: ApplyLoad, index: number, type: CommandType, key: string, value = EMPTY_BYTES, modifiers = 0) {
+  const byteCount = load.weigh(index, {
+    type,
+    modifiers,
+    bucket: 1,
+    key: whole(utf8(key)),
+    value: whole(value),
+    expiryMs: 0,
+  });
+  load.added(index);
+  return byteCount / MIB;
+}
+
+function bit(offset: number): Uint8Array {
+  return encodeBit(offset, 1);
+}
+
+function transaction(...operations: [CommandType, string, Uint8Array][]): Uint8Array {
+  return encodeTransaction({
+    conditions: [],
+    operations: operations.map(([type, key, value]) => ({
+      kind: "write",
+      ...{ type, modifiers: 0, key: utf8(key), value, expiryMs: 0 },
+    })),
+  });
+}
+
+test("each kind of command that copies long values counts them", () => {
+  const both = encodeCombinedBits({ combination: BitCombination.or, keys: [utf8("a/3"), utf8("b/5")] });
+  const cases: [type: CommandType, key: string, value: Uint8Array, mib: number, modifiers?: number][] = [
+    [CommandType.append, "a/5", EMPTY_BYTES, 5],
+    [CommandType.setRange, "a/5", encodeRange(0, whole(utf8("x"))), 5],
+    [CommandType.setBit, "a/5", bit(7), 5],
+    [CommandType.expire, "a/5", EMPTY_BYTES, 5],
+    [CommandType.persist, "a/5", EMPTY_BYTES, 5],
+    [CommandType.getDelete, "a/5", EMPTY_BYTES, 5],
+    [CommandType.getExpire, "a/5", EMPTY_BYTES, 10],
+    [CommandType.conditionalPut, "a/5", utf8("x"), 5, MODIFIER_GET],
+    [CommandType.conditionalPut, "a/5", utf8("x"), 0],
+    [CommandType.put, "a/5", new Uint8Array(2 * MIB), 2],
+    [CommandType.transaction, "a/5", transaction([CommandType.copy, "a/5", utf8("b")]), 5],
+    [CommandType.transaction, "a/5", transaction([CommandType.rename, "a/5", utf8("b")]), 5],
+    [CommandType.transaction, "c", transaction([CommandType.combineBits, "c", both]), 13],
+    [
+      CommandType.transaction,
+      "k",
+      transaction([CommandType.setBit, "a/5", bit(1)], [CommandType.append, "b/3", both]),
+      8,
+    ],
+  ];
+  for (const [type, key, value, mib, modifiers] of cases) {
+    expect(Math.round(add(newLoad(), 1, type, key, value, modifiers)), `type ${type}`).toBe(mib);
+  }
+});
+
+test("a change far behind the end of a value counts what it makes of it", () => {
+  expect(add(newLoad(), 1, CommandType.setBit, "new", bit(8 * 9 * MIB - 1))).toBe(9);
+  expect(Math.round(add(newLoad(), 1, CommandType.setRange, "a/1", encodeRange(9 * MIB, whole(utf8("x")))))).toBe(9);
+});
+
+test("many changes of one long value in an entry are one copy of it, in the next entry one more", () => {
+  const load = newLoad();
+  expect(add(load, 1, CommandType.setBit, "a/10", bit(1))).toBe(10);
+  for (let i = 0; i < 1000; i++) expect(add(load, 1, CommandType.setBit, "a/10", bit(i))).toBe(0);
+  expect(add(load, 2, CommandType.setBit, "a/10", bit(1))).toBe(10);
+});
+
+test("what is ahead adds up until it is applied and the next turn begins; one command always fits", () => {
+  const load = newLoad();
+  expect(load.hasRoomFor(100 * MIB)).toBe(true);
+  add(load, 5, CommandType.append, "a/5");
+  add(load, 6, CommandType.append, "b/7");
+  expect([load.hasRoomFor(4 * MIB), load.hasRoomFor(5 * MIB)]).toEqual([true, false]);
+  load.beginTurn(4);
+  expect(load.hasRoomFor(5 * MIB)).toBe(false);
+  load.beginTurn(5);
+  expect([load.hasRoomFor(9 * MIB), load.hasRoomFor(10 * MIB)]).toEqual([true, false]);
+  load.forget();
+  expect(load.hasRoomFor(100 * MIB)).toBe(true);
+});
+
+test("the length of a value that has gone to tables is remembered", () => {
+  let isInMemory = true;
+  const load = newLoad(() => isInMemory);
+  add(load, 1, CommandType.append, "a/10");
+  add(load, 1, CommandType.put, "b", new Uint8Array(3 * MIB));
+  isInMemory = false;
+  expect(add(load, 2, CommandType.append, "a/10")).toBe(10);
+  expect(add(load, 2, CommandType.append, "b")).toBe(3);
+});
+
+test("short values, new ones and invalid commands count nothing", () => {
+  const load = newLoad();
+  expect(add(load, 1, CommandType.append, "a/0.01")).toBe(0);
+  expect(add(load, 1, CommandType.append, "nowhere")).toBe(0);
+  expect(add(load, 1, CommandType.put, "a/15", utf8("x"))).toBe(0);
+  expect(add(load, 1, CommandType.delete, "a/15")).toBe(0);
+  expect(add(load, 1, CommandType.increment, "a/15")).toBe(0);
+  expect(add(load, 1, CommandType.transaction, "a/15", utf8("x"))).toBe(0);
+  expect(add(load, 1, CommandType.transaction, "k", transaction([CommandType.combineBits, "k", utf8("x")]))).toBe(0);
+});

@@ -1,0 +1,280 @@
+/** When changed certificate files are used, when they are refused, and the log messages about them. */
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Certificate, createAuthority } from "../../../src/cli/security/certificate-authority.ts";
+import type { Clock } from "../../../src/env/clock.ts";
+import { FileCredentials } from "../../../src/env/network/tls-files.ts";
+
+const DAY_MS = 86_400_000;
+const NOW_MS = Date.now();
+const authority = await createAuthority("house", 1000, NOW_MS);
+
+function issue(commonName: string, days: number): Promise<Certificate> {
+  return authority.issue({ commonName, hosts: [commonName], purposes: ["server"], days, fromMs: NOW_MS });
+}
+
+const foreign = await createAuthority("house", 1000, NOW_MS);
+
+/** A certificate for peers. */
+function issuePeer(by = authority, fromMs = NOW_MS, days = 100): Promise<Certificate> {
+  return by.issue({ commonName: "n1", hosts: ["n1.test"], purposes: ["server", "client"], days, fromMs });
+}
+
+const peer = await issuePeer();
+const first = await issue("first.test", 100);
+const second = await issue("second.test", 100);
+
+let directory = "";
+let lines: string[] = [];
+let nowMs = NOW_MS;
+let timers: (() => void)[] = [];
+
+const log = {
+  debug: () => undefined,
+  info: (message: string) => void lines.push(`info ${message}`),
+  warn: (message: string, fields?: Record<string, unknown>) =>
+    void lines.push(`warn ${message} ${JSON.stringify(fields)}`),
+  error: (message: string, fields?: Record<string, unknown>) =>
+    void lines.push(`error ${message} ${JSON.stringify(fields)}`),
+};
+
+const clock: Clock = {
+  wallMs: () => nowMs,
+  monotonicMs: () => nowMs,
+  after: (_, run) => {
+    timers.push(run);
+    return { cancel: () => undefined };
+  },
+  soon: (run) => run(),
+};
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "edb-tls-files-"));
+  lines = [];
+  timers = [];
+  nowMs = NOW_MS;
+  put(first);
+  write("ca.pem", authority.certificate);
+});
+
+afterEach(() => rmSync(directory, { recursive: true }));
+
+function write(name: string, text: string): void {
+  writeFileSync(join(directory, name), text, { mode: 0o600 });
+}
+
+function put({ certificate, key }: Certificate): void {
+  write("own.pem", certificate);
+  write("own-key.pem", key);
+}
+
+function open(
+  objection: (hosts: readonly string[]) => string | null = () => null,
+  isForPeers = false,
+): FileCredentials {
+  const paths = {
+    certificate: join(directory, "own.pem"),
+    key: join(directory, "own-key.pem"),
+    authority: join(directory, "ca.pem"),
+  };
+  return new FileCredentials(paths, clock, log, { objection: ({ hosts }) => objection(hosts), isForPeers });
+}
+
+/** The time of a look at the files has come. */
+function look(): void {
+  for (const run of timers.splice(0)) run();
+}
+
+test("what cannot serve is refused at the start, with the setting and the reason", () => {
+  expect(() => open((hosts) => `is for ${hosts}`)).toThrow("own.pem is for first.test");
+  write("own-key.pem", second.key);
+  expect(open).toThrow("is not the key of tlsCertificate");
+  write("own-key.pem", "nothing");
+  expect(open).toThrow("holds no private key in PEM");
+  put(first);
+  write("ca.pem", "nothing");
+  expect(open).toThrow("holds no certificate in PEM");
+  write("own.pem", first.certificate.replace(/M/g, "N"));
+  expect(open).toThrow("own.pem holds a certificate that does not parse");
+  rmSync(join(directory, "own.pem"));
+  expect(open).toThrow("tlsCertificate");
+  expect(lines).toEqual([]);
+});
+
+test("a changed pair is taken once it is whole; until then the former one stays, and that is said once", () => {
+  const credentials = open();
+  let changes = 0;
+  credentials.onChange(() => (changes += 1));
+  look();
+  expect([changes, lines]).toEqual([0, []]);
+  write("own.pem", second.certificate);
+  look();
+  look();
+  expect(credentials.current.certificate).toBe(first.certificate);
+  expect(lines.filter((line) => line.startsWith("error the new certificate is refused"))).toHaveLength(1);
+  write("own-key.pem", second.key);
+  look();
+  expect(credentials.current).toEqual({ ...second, authority: authority.certificate });
+  look();
+  expect(changes).toBe(1);
+  rmSync(join(directory, "own.pem"));
+  look();
+  look();
+  expect([changes, lines.filter((line) => line.includes("ENOENT")).length]).toEqual([1, 1]);
+});
+
+test("a key that others can read is warned of", () => {
+  chmodSync(join(directory, "own-key.pem"), 0o640);
+  open();
+  expect(lines).toHaveLength(1);
+  expect(lines[0]).toContain("can be read by others");
+});
+
+test("the end of a certificate is announced for its last thirty days, once a day, and its passing too", () => {
+  open();
+  look();
+  nowMs += 69 * DAY_MS;
+  look();
+  expect(lines).toEqual([]);
+  nowMs += 2 * DAY_MS;
+  look();
+  nowMs += 1000;
+  look();
+  expect(lines).toHaveLength(1);
+  expect(lines[0]).toContain("is about to expire");
+  nowMs += 30 * DAY_MS;
+  look();
+  expect(lines).toHaveLength(2);
+  expect(lines[1]).toContain("error a certificate has expired");
+  expect(lines[1]).toContain("CN=first.test");
+});
+
+/** The log messages about refused files since the last call. */
+function refusals(): string[] {
+  return lines.splice(0).filter((line) => line.startsWith("error the new certificate is refused"));
+}
+
+test.each([false, true])(
+  "a certificate that its own authority did not sign is not taken (for peers: %p)",
+  async (isForPeers) => {
+    put(peer);
+    const credentials = open(undefined, isForPeers);
+    const stranger = await issuePeer(foreign);
+    put(stranger);
+    look();
+    look();
+    look();
+    expect(refusals()).toEqual([expect.stringContaining("own.pem is not signed by a valid authority in tlsAuthority")]);
+    expect(credentials.current.certificate).toBe(peer.certificate);
+    expect(credentials.status).toMatchObject({ refusal: expect.stringContaining("is not signed by") });
+    const right = await issuePeer();
+    put(right);
+    look();
+    expect(credentials.current.certificate).toBe(right.certificate);
+    expect(credentials.status).toEqual({
+      path: join(directory, "own.pem"),
+      until: `${new Date(NOW_MS + 100 * DAY_MS).toISOString().slice(0, -5)}.000Z`,
+      refusal: null,
+    });
+    expect(refusals()).toEqual([]);
+  },
+);
+
+test("a certificate that has ended, or cannot be shown when calling others, or is cut off, is not taken", async () => {
+  put(peer);
+  const credentials = open(undefined, true);
+  const ended = await issuePeer(authority, NOW_MS - 10 * DAY_MS, 5);
+  for (const [given, why] of [
+    [ended, "has expired"],
+    [first, "extended key usages"],
+    [{ ...peer, certificate: peer.certificate + authority.certificate.slice(0, 300) }, "cannot be used for TLS"],
+  ] as const) {
+    put(given);
+    credentials.look();
+    expect(refusals()).toEqual([expect.stringContaining(why)]);
+    expect(credentials.current.certificate).toBe(peer.certificate);
+  }
+  put(peer);
+  write("ca.pem", authority.certificate + foreign.certificate.slice(0, 300));
+  credentials.look();
+  expect(refusals()).toEqual([expect.stringContaining("ca.pem ends within a certificate")]);
+  expect(credentials.current.authority).toBe(authority.certificate);
+});
+
+test("a certificate that is not valid yet is taken when it is", async () => {
+  const credentials = open();
+  const early = await issuePeer(authority, NOW_MS + DAY_MS);
+  put(early);
+  credentials.look();
+  expect(refusals()).toEqual([expect.stringContaining("is not valid before")]);
+  nowMs += DAY_MS;
+  look();
+  expect(credentials.current.certificate).toBe(early.certificate);
+});
+
+test("files that are half written at a look are no error", () => {
+  const credentials = open();
+  write("own.pem", second.certificate);
+  look();
+  write("own-key.pem", second.key);
+  look();
+  expect(credentials.current.certificate).toBe(second.certificate);
+  expect(refusals()).toEqual([]);
+});
+
+test("a new authority comes before the certificates that it signs, and the old one goes after them", async () => {
+  put(peer);
+  const credentials = open(undefined, true);
+  const next = await issuePeer(foreign);
+  const both = authority.certificate + foreign.certificate;
+  put(next);
+  write("ca.pem", foreign.certificate);
+  credentials.look();
+  expect(refusals()).toEqual([expect.stringContaining("lacks the authority of the nodes")]);
+  expect(credentials.current).toEqual({ ...peer, authority: authority.certificate });
+
+  write("ca.pem", both);
+  credentials.look();
+  expect(refusals()).toEqual([expect.stringContaining("is of an authority that is new in tlsAuthority")]);
+  expect(credentials.current).toEqual({ ...peer, authority: both });
+  nowMs += 299_000;
+  look();
+  expect(credentials.current.certificate).toBe(peer.certificate);
+  nowMs += 1_000;
+  look();
+  expect(credentials.current).toEqual({ ...next, authority: both });
+
+  write("ca.pem", foreign.certificate);
+  credentials.look();
+  expect(credentials.current).toEqual({ ...next, authority: foreign.certificate });
+  expect(refusals()).toEqual([]);
+});
+
+test("when the certificate in use has ended, a new one of a new authority is taken at once", async () => {
+  put(peer);
+  const credentials = open(undefined, true);
+  nowMs += 101 * DAY_MS;
+  const next = await issuePeer(foreign, nowMs);
+  put(next);
+  write("ca.pem", foreign.certificate);
+  credentials.look();
+  expect(credentials.current).toEqual({ ...next, authority: foreign.certificate });
+});
+
+test("a node that starts with a certificate that others will refuse says so, and takes a better one", async () => {
+  put(await issuePeer(foreign));
+  const credentials = open(undefined, true);
+  expect(lines.splice(0)).toEqual([expect.stringContaining("other nodes will refuse this node's certificate")]);
+  put(peer);
+  look();
+  expect(credentials.current.certificate).toBe(peer.certificate);
+});
+
+test("names that a new certificate lacks are said", () => {
+  open();
+  put(second);
+  look();
+  expect(lines.at(-1)).toContain('lacks names that the former one had {"names":["first.test"]}');
+});

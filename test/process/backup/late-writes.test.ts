@@ -1,0 +1,52 @@
+/** A tool's request that was held up in the network arrives after the tool has finished and others have written. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect, text } from "../../../src/client.ts";
+import { cli, contents, plain, serve } from "../../cli/import/served-database.ts";
+import { resultOf, until } from "./backup-kit.ts";
+import { TestCluster } from "../test-cluster.ts";
+
+const SHAPE = { nodes: 3, shards: 2, workers: 0, linked: true, flags: ["--request-timeout-ms", "2000"] };
+const KEYS = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
+
+/** Writes the old values to a file or a backup, and returns the command that loads them. */
+const TOOLS = {
+  async import(directory: string): Promise<string[]> {
+    const file = join(directory, "old.jsonl");
+    writeFileSync(file, KEYS.map((id) => JSON.stringify({ id })).join("\n"));
+    return ["import", file, "--key", "id"];
+  },
+  async restore(directory: string): Promise<string[]> {
+    await using source = await serve();
+    await source.ask("MSET", ...KEYS.flatMap((key) => [key, "old"]));
+    await resultOf(source.cli, "backup", join(directory, "backups"));
+    return ["restore", join(directory, "backups"), "--bucket", "0"];
+  },
+};
+
+test.each(["import", "restore"] as const)("writes that %s has abandoned do not undo newer ones", async (tool) => {
+  await using cleanUp = new AsyncDisposableStack();
+  const cluster = cleanUp.adopt(await TestCluster.start(SHAPE), (one) => one.stop());
+  await cluster.handOver(0);
+  const [first, , third] = cluster.targets.split(",") as [string, string, string];
+  const command = await TOOLS[tool](cluster.directory);
+  const direct = cleanUp.adopt(await cluster.client([0]), (one) => one.close());
+  for (const link of cluster.links.from(2)) link.delayMs = 20;
+
+  const loading = cli(...command, "--target", `${third},${first}`);
+  await until(async () => plain(await direct.command("EXISTS", "k300")) === "1");
+  for (const link of cluster.links.from(2)) link.hold();
+  const loaded = await loading;
+  expect(loaded).toMatchObject({ code: 0, err: expect.stringContaining("trying again") });
+  expect(plain(await direct.command("DBSIZE"))).toBe(String(KEYS.length));
+
+  expect(plain(await direct.command("MSET", ...KEYS.flatMap((key) => [key, "new"])))).toBe("OK");
+  cluster.links.heal();
+  const late = cleanUp.adopt(await cluster.client([2]), (one) => one.close());
+  await until(async () => plain(await late.command("SET", "k0", "new")) === "OK");
+  await Bun.sleep(500);
+  const database = cleanUp.use(await connect({ nodes: [first] }));
+  expect((await contents(database, "0")).filter((pair) => !pair.endsWith("=new")).length).toBe(0);
+  expect(await database.bucket("0", { codec: text }).get("k300")).toBe("new");
+});

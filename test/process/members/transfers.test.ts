@@ -1,0 +1,77 @@
+/**
+ * Interactive transactions on three real nodes with four shards, while a leader is killed. The long run:
+ *
+ *   EDB_TRANSFERS=10000 bun --config=bunfig.long.toml test process/transfers
+ */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { connect, type Transaction } from "../../../src/client.ts";
+import { Random } from "../../../src/core/random.ts";
+import { textClient, until } from "../../cluster/interactive/text-client.ts";
+import { newSeed } from "../../seed.ts";
+import { TestCluster } from "../test-cluster.ts";
+
+const TRANSFERS = Number(process.env["EDB_TRANSFERS"] ?? 2_000);
+const CLIENTS = 64;
+const ACCOUNTS = Array.from({ length: 1_000 }, (_, i) => `account:${i}`);
+const BALANCE = 100;
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  // The last tier of the JIT costs nodes that live for seconds more than it saves.
+  process.env["BUN_JSC_useFTLJIT"] = "0";
+  cluster = await TestCluster.start({ nodes: 3, shards: 4, workers: 0 });
+  delete process.env["BUN_JSC_useFTLJIT"];
+}, 60_000);
+afterAll(() => cluster.stop());
+
+async function total(tx: Transaction): Promise<number> {
+  let sum = 0;
+  for await (const { value } of tx.bucket<number>("0").scan({ prefix: "account:" })) sum += value;
+  return sum;
+}
+
+test(`a failover during ${TRANSFERS} transfers: each is done once, every sum is right, no lock is left`, async () => {
+  const random = new Random(newSeed());
+  const nodes = cluster.targets.split(",");
+  await using db = await connect({ nodes, timeoutMs: 60_000 });
+  const expected = new Map(ACCOUNTS.map((key) => [key, BALANCE]));
+  await db.bucket("0").putMany(expected);
+  let [begun, ended] = [0, 0];
+  const transfers = async (): Promise<void> => {
+    for (; begun++ < TRANSFERS; ended++) {
+      const first = random.below(ACCOUNTS.length);
+      const [from, to] = [ACCOUNTS[first]!, ACCOUNTS[(first + random.between(1, 50)) % ACCOUNTS.length]!];
+      const [amount, isLocking] = [random.between(1, 9), random.chance(0.2)];
+      await db.transaction(async (tx) => {
+        const accounts = tx.bucket<number>("0");
+        if (isLocking) await tx.lock([from, to]);
+        const [a, b] = await accounts.getMany([from, to]);
+        await Promise.all([accounts.put(from, a! - amount), accounts.put(to, b! + amount)]);
+      });
+      expected.set(from, expected.get(from)! - amount).set(to, expected.get(to)! + amount);
+    }
+  };
+  const sums: number[] = [];
+  const audits = async (): Promise<void> => {
+    for (; ended < TRANSFERS; await Bun.sleep(50)) await db.transaction(async (tx) => sums.push(await total(tx)));
+  };
+  const failover = async (): Promise<number> => {
+    await until(() => ended > TRANSFERS / 4);
+    const leader = await cluster.leader();
+    // Only their leases can end these locks in the shards of the other leaders.
+    using abandoned = textClient(nodes[leader]!);
+    await abandoned("BEGIN TIMEOUT 600000");
+    expect(await abandoned("LOCK EXCLUSIVE a b c d e f g h i j k l")).toBe("OK");
+    await cluster.kill(leader);
+    expect(ended).toBeLessThan(TRANSFERS);
+    return leader;
+  };
+  const [killed] = await Promise.all([failover(), audits(), ...Array.from({ length: CLIENTS }, transfers)]);
+
+  expect(sums.length).toBeGreaterThan(3);
+  expect(new Set(sums)).toEqual(new Set([ACCOUNTS.length * BALANCE]));
+  expect(await db.bucket("0").getMany(ACCOUNTS)).toEqual([...expected.values()]);
+  using survivor = textClient(nodes[(killed + 1) % nodes.length]!);
+  await until(async () => (await survivor.locks()).length === 0);
+}, 180_000);

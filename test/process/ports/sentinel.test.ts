@@ -1,0 +1,95 @@
+/** Redis clients that look for their server through Sentinels find a node that lives, whichever dies. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { Redis } from "ioredis";
+import { createSentinel } from "redis";
+import { TestCluster } from "../test-cluster.ts";
+
+const TEST_MS_MAX = 90_000;
+const WRITES = 40;
+
+let cluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0 });
+}, TEST_MS_MAX);
+
+afterAll(() => cluster.stop(), TEST_MS_MAX);
+
+/** The node that the client has chosen dies; the others answer. */
+async function writesOn(set, get, chosenPort) {
+  for (let i = 0; i < WRITES; i++) await untilOk(() => set(`k${i}`, `${i}`));
+  const node = cluster.clientPorts.indexOf(await chosenPort());
+  expect(node).toBeGreaterThanOrEqual(0);
+  await cluster.kill(node);
+  for (let i = WRITES; i < 2 * WRITES; i++) await untilOk(() => set(`k${i}`, `${i}`));
+  for (let i = 0; i < 2 * WRITES; i++) expect(await get(`k${i}`)).toBe(`${i}`);
+  await cluster.restart(node);
+  await cluster.leader();
+}
+
+async function untilOk(write) {
+  const deadline = performance.now() + TEST_MS_MAX / 2;
+  for (;;) {
+    const answer = await write().catch((error) => error);
+    if (answer === "OK") return;
+    if (performance.now() > deadline) throw answer;
+    await Bun.sleep(20);
+  }
+}
+
+test(
+  "ioredis",
+  async () => {
+    // It learns the other nodes from the configured one.
+    const sentinels = [{ host: "127.0.0.1", port: cluster.clientPorts[0] }];
+    const client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: null });
+    client.on("error", () => undefined);
+    const chosenPort = async () => client.stream.remotePort;
+    await writesOn(
+      (key, value) => client.set(key, value),
+      (key) => client.get(key),
+      chosenPort,
+    );
+    client.disconnect();
+  },
+  TEST_MS_MAX,
+);
+
+test(
+  "node-redis",
+  async () => {
+    const sentinelRootNodes = cluster.clientPorts.map((port) => ({ host: "127.0.0.1", port }));
+    const client = createSentinel({ name: "mymaster", sentinelRootNodes, scanInterval: 200 });
+    client.on("error", () => undefined);
+    await client.connect();
+    const chosenPort = async () => client.getMasterNode().port;
+    await writesOn(
+      (key, value) => client.set(key, value),
+      (key) => client.get(key),
+      chosenPort,
+    );
+    client.destroy();
+  },
+  TEST_MS_MAX,
+);
+
+test.each([1, 2])(
+  "%d nodes that listen on all interfaces name addresses that clients can reach",
+  async (nodes) => {
+    const flagsOf = (node) => ["--insecure-open", "true", "--client", `0.0.0.0:${wide.clientPorts[node]}`];
+    const wide = await TestCluster.prepare({ nodes, shards: 1, workers: 0, flagsOf });
+    try {
+      await Promise.all(wide.nodes.map((node) => wide.restart(node)));
+      await wide.leader();
+      const [own, ...others] = wide.clientPorts.map((port) => ["127.0.0.1", String(port)]);
+      const client = new Redis(wide.clientPorts[0], "127.0.0.1");
+      const master = await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster");
+      const sentinels = await client.call("SENTINEL", "SENTINELS", "mymaster");
+      client.disconnect();
+      expect([master, sentinels.map((fields) => [fields[3], fields[5]])]).toEqual([own, others]);
+    } finally {
+      await wide.stop();
+    }
+  },
+  TEST_MS_MAX,
+);

@@ -1,0 +1,35 @@
+/** Live settings over a disk in memory, and a catalog that commits at once. */
+import type { EnvelopeError } from "../../../src/core/errors.ts";
+import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
+import { type SettingValues, settingsFrom } from "../../../src/node/config.ts";
+import { LiveSettings } from "../../../src/node/live-settings.ts";
+import type { SettingChanges } from "../../../src/record/system/cluster-settings-format.ts";
+
+export const DATA = "/data";
+
+class FakeCatalog {
+  readonly values = new Map<string, string>();
+  onChange: (() => void) | null = null;
+  failure: EnvelopeError | null = null;
+  isAgreed = true;
+
+  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
+    if (this.failure !== null) return done(this.failure);
+    for (const [name, text] of changes) {
+      if (text === null) this.values.delete(name);
+      else this.values.set(name, text);
+    }
+    this.onChange?.();
+    done(null);
+  }
+}
+
+/** Pass the disk of an earlier call for a restart. */
+export function liveSettings(start: SettingValues, disk = new MemoryDisk()) {
+  disk.makeDirectory(DATA);
+  const catalog = new FakeCatalog();
+  const features = { isAgreed: () => catalog.isAgreed, peerHas: () => true };
+  const log = { debug() {}, info() {}, warn() {}, error() {} };
+  const home = { disk, log, catalog, features, connectionsMax: 10_000 };
+  return { settings: new LiveSettings(settingsFrom({ ...start, data: DATA }, "a test", 1), home), disk, catalog };
+}

@@ -1,0 +1,64 @@
+/** The mistakes in a two-phase commit that the simulated bank must find (see `planted-bugs.ts`). */
+
+function bug(file: string, text: string, replacement: string) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 100, weather: "transfers" } as const;
+}
+
+export const PLANTED_COMMIT_BUGS = {
+  "answer before the decision is durable": bug(
+    "cluster/commit/attempt",
+    "work.modifiers = modifiers;",
+    `work.modifiers = modifiers;
+    this.#finishes = [{ shard: this.#home, work }];
+    this.#locked = [];
+    this.isClean = false;
+    return done(result);`,
+  ),
+  "a script commits without checking what it has read": bug(
+    "server/scripts/key-view",
+    "[...watched, ...this.#conditions]",
+    "[...watched]",
+  ),
+  "a script misses a key that was added to its listing": {
+    ...bug("server/scripts/key-view", "ranges: this.#ranges", "ranges: []"),
+    seedCount: 500,
+  },
+  "a lock is lost with its leader": bug("cluster/locks/commit-locks", 'if (held.state !== "applied") this', "this"),
+  "a lock is lost at a flush": bug(
+    "shard/store/version-store",
+    "if (this.tree.tableCount === 0) return false;",
+    'if (this.tree.tableCount === 0 || String.fromCharCode(...key.subarray(keyStart, keyStart + 7)) === "commit/") return false;',
+  ),
+  "a plain write between lock and finish": bug(
+    "cluster/locks/claims",
+    "if (key === null ||",
+    "if (key === null || (isExclusive && work.type !== CommandType.transaction) ||",
+  ),
+  "write skew: a key that is only read is not locked": bug(
+    "cluster/locks/claims",
+    "claimOn(lock.keys, lock)",
+    "claimOn(lock.keys.filter((key) => key.isExclusive || key.wanted === 2), lock)",
+  ),
+  "write skew: a range is not locked": bug("cluster/locks/claims", "reader.lock?.ranges ?? []", "[]"),
+  "a finish is applied twice": bug(
+    "shard/apply/apply-commit",
+    "sequenceOf(record) === sequenceOf(command.value()) ?",
+    "sequenceOf(record) === sequenceOf(command.value()) || command.type === 40 ?",
+  ),
+  "a snapshot sees half a transaction": bug("cluster/locks/lock-gate", "this.writersOf(bucketOf(work))", "[]"),
+  "an abort after a commit": bug(
+    "cluster/commit/recovery",
+    '(verdict === "aborted" || verdict === "unrecorded")',
+    'verdict !== "unanswered"',
+  ),
+  "a decision is forgotten too early": bug(
+    "cluster/commit/recovery",
+    "yield* deliver(finishesOf(decision, decision.stamp, features))",
+    "true",
+  ),
+  "a follower reads a locked key": bug(
+    "cluster/group/group-state",
+    "this.locks.any && this.locks.blocksRead(bucket, key, 0)",
+    "false",
+  ),
+};
