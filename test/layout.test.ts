@@ -26,7 +26,7 @@ const ENV_INTERFACES = [
 
 /**
  * folder or root file → what it may import besides itself. `env-interfaces` means the files above, `env` all of it.
- * docs/architecture.md has the same table.
+ * docs/internals/architecture.md has the same table.
  */
 const ARROWS: Record<string, readonly string[]> = {
   core: [],
@@ -169,9 +169,11 @@ test("imports follow the arrows of the layout and no others", () => {
 });
 
 test("the page about the architecture has the same arrows", () => {
-  const documented = rowsIn(sectionOf("docs/architecture.md", "Folders")).map(([folder = "", , targets = ""]) => {
-    return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
-  });
+  const documented = rowsIn(sectionOf("docs/internals/architecture.md", "Folders")).map(
+    ([folder = "", , targets = ""]) => {
+      return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
+    },
+  );
   expect(Object.fromEntries(documented)).toEqual(ARROWS);
 });
 

@@ -12,7 +12,7 @@ import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
 
-const DOCS = join(import.meta.dir, "../../docs");
+const DOCS = join(import.meta.dir, "../../docs/reference");
 const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("100b", 100, 100_000),
   suite("1k", 1_000, 100_000),
@@ -57,7 +57,7 @@ const flags = new Command("bench compare")
   .addOption(new Option("--short", "a quick look: --seconds 0.3 --scale 0.1").implies({ seconds: 0.3, scale: 0.1 }))
   .option("--node-flags <flags>", 'settings of the nodes: "--workers 1"', (text) => text.trim().split(/\s+/))
   .addOption(
-    new Option("--write", "replace the measured rows in docs/benchmarks.md and draw its chart").conflicts([
+    new Option("--write", "replace the measured rows in docs/reference/benchmarks.md and draw its chart").conflicts([
       "short",
       "scale",
       "nodeFlags",

@@ -1,6 +1,6 @@
 /**
- * Results as text. The table in docs/benchmarks.md is the only store of published figures: a run replaces its own rows there, and
- * the chart is drawn from the whole table.
+ * Results as text. The table in docs/reference/benchmarks.md is the only store of published figures: a run replaces its
+ * own rows there, and the chart is drawn from the whole table.
  */
 import { figure } from "../support/table.ts";
 import { median } from "../support/turns.ts";

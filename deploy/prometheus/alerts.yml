@@ -57,7 +57,7 @@ groups:
           severity: critical
         annotations:
           summary: "Shard {{ $labels.shard }} on {{ $labels.instance }} has damage that is not repaired"
-          description: See docs/failures.md, and check the disk.
+          description: See docs/guide/troubleshooting.md, and check the disk.
       - alert: EnvelopeDBDiskAlmostFull
         expr: envelopedb_disk_free_bytes / envelopedb_disk_size_bytes < 0.15
         for: 5m
@@ -89,7 +89,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} keeps answering {{ $labels.code }}"
-          description: docs/errors.md explains the code.
+          description: docs/reference/errors.md explains the code.
       - alert: EnvelopeDBConnectionsNearLimit
         expr: sum without (protocol) (envelopedb_connections) / envelopedb_connections_max > 0.9
         for: 5m

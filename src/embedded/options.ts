@@ -14,7 +14,10 @@ export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "wait
   readonly replace?: boolean;
 }
 
-/** Except `path`, these are settings of a server's storage (docs/settings.md) or of a client, with their defaults here. */
+/**
+ * Except `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client, with their
+ * defaults here.
+ */
 export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendingMax" | "pendingBytesMax"> {
   /** The data directory; it is created if it is missing. ":memory:" uses no files, and the data is lost at `close`. */
   readonly path: string;

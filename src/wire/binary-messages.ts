@@ -1,7 +1,8 @@
 /**
- * The messages of the binary protocol: a closed union of requests and one of replies. `binary-format.ts` has their frames,
- * `binary-request-format.ts` and `binary-reply-format.ts` their bodies, and docs/protocol.md describes them for authors of
- * clients. No part of Bun is used here, because clients on other runtimes share these files.
+ * The messages of the binary protocol: a closed union of requests and one of replies. `binary-format.ts` has their
+ * frames, `binary-request-format.ts` and `binary-reply-format.ts` their bodies, and docs/reference/protocol.md
+ * describes them for authors of clients. No part of Bun is used here, because clients on other runtimes share these
+ * files.
  *
  * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to one marked as the last,
  * or an error; a watch gets changes until an error. Replies arrive in any order.

@@ -12,7 +12,7 @@ import { takeTurns } from "../../bench/support/turns.ts";
 import { open } from "../../src/embedded.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 
-const docs = (name: string) => Bun.file(new URL(`../../docs/${name}`, import.meta.url)).text();
+const docs = (name: string) => Bun.file(new URL(`../../docs/reference/${name}`, import.meta.url)).text();
 
 describe("the report", () => {
   const result = (name: string, unit: Row["unit"]): Result => ({

@@ -11,18 +11,8 @@ import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts
 import { TestCluster } from "../process/test-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const DOCUMENTS = [
-  "../README.md",
-  "import.md",
-  "backup.md",
-  "transactions.md",
-  "commands.md",
-  "security.md",
-  "client.md",
-  "history.md",
-  "changes.md",
-  "embedded.md",
-];
+const GUIDES = ["import", "backup", "transactions", "security", "client", "history", "changes", "embedded"];
+const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
 /** Sends the commands of examples to the test's node instead of the default port. */
 const SHELL_PRELUDE = `envelopedb() {
   case $1 in cli|import|export|backup|restore) set -- "$@" --target "$ENVELOPEDB";; esac

@@ -43,8 +43,8 @@ import { encodeValueSegmentHeader } from "../../src/storage/values/value-segment
 import { beginFrame, FrameType } from "../../src/wire/peer-frame-format.ts";
 import { codeIn, ROOT, rowsIn, sectionOf, textOf } from "./pages.ts";
 
-const DISK = "docs/disk-formats.md";
-const PEER = "docs/peer-protocol.md";
+const DISK = "docs/internals/disk-formats.md";
+const PEER = "docs/internals/peer-protocol.md";
 const IDENTITY = { shard: shardId(1), clusterId: new Uint8Array(16).fill(7) };
 const NONE = new Uint8Array(0);
 

@@ -33,7 +33,7 @@ test("pages that the code names are there", () => {
   );
   const named = files
     .filter((path) => /\.(ts|sh)$/.test(path) && !path.includes("node_modules"))
-    .flatMap((path) => [...textOf(path).matchAll(/\bdocs\/[a-z-]+\.md\b/g)].map(([page]) => ({ path, page })));
+    .flatMap((path) => [...textOf(path).matchAll(/\bdocs\/[a-z/-]+\.md\b/g)].map(([page]) => ({ path, page })));
   expect(named.length).toBeGreaterThan(5);
   expect(named.filter(({ page }) => !existsSync(join(ROOT, page)))).toEqual([]);
 });
@@ -50,7 +50,7 @@ test("source files that the pages name are there", () => {
 test("files that the page about the architecture names are there", () => {
   const missing: string[] = [];
   let folder = "";
-  for (const name of codeIn(textOf("docs/architecture.md")).filter((code) => /^[\w/-]+\.ts$/.test(code))) {
+  for (const name of codeIn(textOf("docs/internals/architecture.md")).filter((code) => /^[\w/-]+\.ts$/.test(code))) {
     // A name alone lies beside the file named before it.
     const path = name.includes("/") ? name : join(folder, name);
     folder = dirname(path);

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export const ROOT = join(import.meta.dir, "../..");
-export const PAGES: readonly string[] = readdirSync(join(ROOT, "docs"))
+export const PAGES: readonly string[] = (readdirSync(join(ROOT, "docs"), { recursive: true }) as string[])
   .filter((name) => name.endsWith(".md"))
   .map((name) => `docs/${name}`);
 

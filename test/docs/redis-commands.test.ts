@@ -9,7 +9,7 @@ import { detailsOf } from "../../src/server/command/command-details.ts";
 import { rowsUnder } from "./pages.ts";
 import groups from "./redis-7.0-commands.json" with { type: "json" };
 
-const PAGE = "docs/redis.md";
+const PAGE = "docs/reference/redis.md";
 const redis = Object.entries(groups).flatMap(([group, names]) => names.split(" ").map((name) => ({ group, name })));
 const groupOf = new Map(redis.map(({ group, name }) => [name, group]));
 const entries = new Map(commandTable().entries.map((entry) => [entry.name, entry]));

@@ -42,7 +42,7 @@ async function ask(...lines: string[]): Promise<string> {
   return Buffer.concat(pieces).toString();
 }
 
-const settings = rowsUnder("docs/settings.md", "setting");
+const settings = rowsUnder("docs/reference/settings.md", "setting");
 
 test("every setting is there once, with its default", () => {
   const documented = settings.map(([name = "", shown = ""]) => {
@@ -86,7 +86,7 @@ test("settings marked live change while a node runs, and no others", async () =>
 });
 
 test("the example of a settings file is one", () => {
-  const [example = ""] = blocksIn("docs/running.md", "toml");
+  const [example = ""] = blocksIn("docs/guide/running.md", "toml");
   const file = { path: "node.toml", text: example };
   expect(resolveSettings({ flags: {}, environment: {}, file, cores: 2 })).toMatchObject({
     id: "n2",
@@ -109,21 +109,21 @@ async function offered(words: readonly string[], start: "" | "-"): Promise<strin
   return out.split("\n").filter((word) => word !== "");
 }
 
-/** Where the options of a subcommand are explained, if not in commands.md. */
+/** Where the options of a subcommand are explained, if not in command-line.md. */
 const OPTION_PAGES: Readonly<Record<string, string>> = {
-  certs: "docs/security.md",
-  "audit verify": "docs/security.md",
-  import: "docs/import.md",
-  export: "docs/import.md",
-  backup: "docs/backup.md",
-  restore: "docs/backup.md",
-  top: "docs/terminal.md",
-  explore: "docs/terminal.md",
-  sim: "docs/simulation.md",
+  certs: "docs/guide/security.md",
+  "audit verify": "docs/guide/security.md",
+  import: "docs/guide/import.md",
+  export: "docs/guide/import.md",
+  backup: "docs/guide/backup.md",
+  restore: "docs/guide/backup.md",
+  top: "docs/guide/console.md",
+  explore: "docs/guide/console.md",
+  sim: "docs/internals/simulation.md",
 };
 
 test("every subcommand and option of the command line is explained", async () => {
-  const commands = textOf("docs/commands.md");
+  const commands = textOf("docs/reference/command-line.md");
   const paths = (await offered([], "")).filter((name) => name !== "help").map((name) => [name]);
   expect(paths.length).toBeGreaterThan(10);
   for (const path of paths) {
@@ -132,7 +132,7 @@ test("every subcommand and option of the command line is explained", async () =>
       name,
       isThere: true,
     });
-    const page = commands + textOf(OPTION_PAGES[name] ?? "docs/commands.md");
+    const page = commands + textOf(OPTION_PAGES[name] ?? "docs/reference/command-line.md");
     const options = await offered(path, "-");
     const isNode = name === "node";
     const missing = options.filter((option) => !(isNode ? isSettingFlag(option) : false) && !page.includes(option));
@@ -174,7 +174,7 @@ test("every command of clients is in redis.md or commands.md, with its subcomman
   // What a browser says first; Redis closes such connections as well.
   const ofHttp = ["post", "host:"];
   const own = new Set(["bucket", "member", "user", "role", "token", "read"]);
-  const lines = `${textOf("docs/redis.md")}\n${textOf("docs/commands.md")}`.split("\n");
+  const lines = `${textOf("docs/reference/redis.md")}\n${textOf("docs/reference/commands.md")}`.split("\n");
   const has = (line: string, word: string): boolean => new RegExp(`\\b${word.toUpperCase()}\\b`).test(line);
   const missing = commandTable().entries.flatMap(({ name, subcommands }) => {
     const about = lines.filter((line) => has(line, name));
@@ -196,16 +196,17 @@ test("every error code has its word, its class and whether to repeat", () => {
     errorOf(code, "").constructor.name,
     retryOf(code),
   ]);
-  const documented = rowsUnder("docs/errors.md", "code").flatMap(([names = "", word = "", classes = "", retry = ""]) =>
-    ["safe", "decide", "unknown", "never"].includes(retry)
-      ? codeIn(names).map((code, i) => [code as ErrorCode, codeIn(word)[0], codeIn(classes)[i], retry])
-      : [],
+  const documented = rowsUnder("docs/reference/errors.md", "code").flatMap(
+    ([names = "", word = "", classes = "", retry = ""]) =>
+      ["safe", "decide", "unknown", "never"].includes(retry)
+        ? codeIn(names).map((code, i) => [code as ErrorCode, codeIn(word)[0], codeIn(classes)[i], retry])
+        : [],
   );
   expect(documented.sort()).toEqual(expected.sort());
 });
 
 test("every error code has its HTTP and gRPC status, and none of unknown outcome invites a repetition", () => {
-  const documented = rowsUnder("docs/http.md", "HTTP").flatMap(([status, grpc, codes = ""]) =>
+  const documented = rowsUnder("docs/reference/http.md", "HTTP").flatMap(([status, grpc, codes = ""]) =>
     codeIn(codes).map((code) => [code, [Number(status), grpc]]),
   );
   expect(Object.fromEntries(documented)).toEqual(STATUSES);
@@ -231,7 +232,7 @@ function logMessages(): string[] {
 
 test("every log message is explained, under its level, and no others", () => {
   const logged = [...new Set(logMessages())];
-  const rows = rowsUnder("docs/logs.md", "level");
+  const rows = rowsUnder("docs/reference/monitoring.md", "level");
   const documented = rows.flatMap(([levels = "", messages = ""]) =>
     codeIn(messages).map((text) => ({ levels: levels.split(", "), text })),
   );
@@ -249,7 +250,9 @@ test("every figure of INFO is explained, and no others", async () => {
   const ofShards = (/^shard0:(applied_index=.*)\r$/m.exec(said)?.[1] ?? "").split(",");
   const names = [...fields.map(([, name = ""]) => name), ...ofShards].map((field) => field.replace(/=.*/, ""));
   const numbered = names.filter((name) => !/^(db|shard|member)\d+$|^errorstat_/.test(name));
-  const documented = new Set(rowsUnder("docs/monitoring.md", "figure", "field").flatMap(([cell = ""]) => codeIn(cell)));
+  const documented = new Set(
+    rowsUnder("docs/reference/monitoring.md", "figure", "field").flatMap(([cell = ""]) => codeIn(cell)),
+  );
   expect(numbered.length).toBeGreaterThan(80);
   expect(numbered.filter((name) => !documented.has(name))).toEqual([]);
   const figures = [...documented].filter((name) => name.includes("_"));
@@ -260,16 +263,18 @@ test("every field of /status is explained, and /health has those of the example"
   const status = (await (await fetch(`http://${http}/status`)).json()) as Record<string, unknown>;
   const first = (name: string): object => (status[name] as object[])[0] ?? {};
   const nested = ["shards", "members", "features"].flatMap((name) => Object.keys(first(name)));
-  const documented = new Set(rowsUnder("docs/monitoring.md", "field").flatMap((cells) => codeIn(cells.join(" "))));
+  const documented = new Set(
+    rowsUnder("docs/reference/monitoring.md", "field").flatMap((cells) => codeIn(cells.join(" "))),
+  );
   expect([...Object.keys(status), ...nested].filter((name) => !documented.has(name))).toEqual([]);
   const health = (await (await fetch(`http://${http}/health`)).json()) as object;
-  const example = JSON.parse(blocksIn("docs/monitoring.md", "json")[0] ?? "") as object;
+  const example = JSON.parse(blocksIn("docs/guide/monitoring.md", "json")[0] ?? "") as object;
   expect(Object.keys(health)).toEqual(Object.keys(example));
 });
 
 test("settings are named as they are, on every page", () => {
   const units = /^[a-z][A-Za-z]*(Bytes|BytesMax|Ms|PerSecond)$/;
-  const unknown = PAGES.filter((page) => /(settings|running|failures|guarantees|faq|sizing)\.md$/.test(page)).flatMap(
+  const unknown = PAGES.filter((page) => /(settings|running|troubleshooting|guarantees|faq)\.md$/.test(page)).flatMap(
     (page) => codeIn(textOf(page)).filter((name) => units.test(name) && !isSetting(name)),
   );
   expect(unknown).toEqual([]);

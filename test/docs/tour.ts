@@ -14,7 +14,7 @@ import { CHROMIUM, launchBrowser } from "../console/browser.ts";
 import { blocksIn, textOf } from "./pages.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";
 
-const TOUR = "docs/tour.md";
+const TOUR = "docs/guide/tour.md";
 const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers", "lib", "packaging", "examples"];
 const running: Bun.Subprocess[] = [];
 

@@ -102,6 +102,15 @@ test("on Bun the default entry, which Vitest chooses, has the same exports", () 
 
 test("nothing is in it that is not for its users", () => {
   const home = join(project, "node_modules/envelopedb");
-  expect(readdirSync(home).sort()).toEqual(["LICENSE", "README.md", "dist", "lib", "package.json", "src", "workers"]);
+  expect(readdirSync(home).sort()).toEqual([
+    "LICENSE",
+    "README.md",
+    "dist",
+    "docs",
+    "lib",
+    "package.json",
+    "src",
+    "workers",
+  ]);
   expect(readdirSync(join(home, "dist"))).toEqual(["threads"]);
 });

@@ -7,7 +7,7 @@
  * effect (sim/checks/key-model.ts). All clients run in this thread, so the order in which calls and returns are noted is the
  * order in which they happened.
  *
- * Errors are interpreted as in the manual (docs/errors.md): UNKNOWN, IOERR and a connection that ends
+ * Errors are interpreted as in the manual (docs/reference/errors.md): UNKNOWN, IOERR and a connection that ends
  * leave a write's fate open; every other word is a promise that nothing happened.
  */
 import { Random } from "../../src/core/random.ts";

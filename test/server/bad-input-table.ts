@@ -10,7 +10,7 @@ export interface BadInput {
   readonly bytes: Uint8Array;
   /** Everything that comes back: until the connection is closed, or for as long as it stays. */
   readonly said: string;
-  /** Redis does something else on purpose or by version (docs/redis.md). */
+  /** Redis does something else on purpose or by version (docs/reference/redis.md). */
   readonly isOurs: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** The interface of watches, for every protocol (docs/changes.md). Main thread only. */
+/** The interface of watches, for every protocol (docs/guide/changes.md). Main thread only. */
 import type { ErrorCode } from "../../core/errors.ts";
 import type { WatchReplyChange } from "../../wire/binary-messages.ts";
 

@@ -1,4 +1,7 @@
-/** The metrics of a node: the name and meaning of each, and its place in the figures. docs/monitoring.md lists them. */
+/**
+ * The metrics of a node: the name and meaning of each, and its place in the figures. docs/reference/monitoring.md lists
+ * them.
+ */
 import type { NodeFigures, ShardFigures, ThreadFigures } from "../../core/reports/node-figures.ts";
 import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
 

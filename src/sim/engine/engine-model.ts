@@ -11,7 +11,7 @@ import { runMemberCommand } from "./member-model.ts";
 import { changePart } from "./part-model.ts";
 import { type ModelValue, runTransaction, type TransactionState } from "./transaction-model.ts";
 
-/** The bits of a command's modifiers (docs/disk-formats.md, Command). */
+/** The bits of a command's modifiers (docs/internals/disk-formats.md, Command). */
 const NX = 1;
 const XX = 2;
 const GET = 4;

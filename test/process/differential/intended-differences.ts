@@ -1,6 +1,7 @@
 /**
- * Where EnvelopeDB does not answer as Redis does, on purpose; docs/redis.md says the same. An entry either keeps a step from
- * being sent (its effect would differ, and with it everything after it), or says which of two different answers are meant.
+ * Where EnvelopeDB does not answer as Redis does, on purpose; docs/reference/redis.md says the same. An entry either
+ * keeps a step from being sent (its effect would differ, and with it everything after it), or says which of two
+ * different answers are meant.
  */
 import { nameOf, type Step, textAt, wordAt } from "./step.ts";
 

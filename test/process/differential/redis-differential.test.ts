@@ -31,7 +31,7 @@ test.skipIf(REDIS_SERVER === null)(
   TEST_MS_MAX,
 );
 
-test("docs/redis.md lists every intended difference", () => {
-  const page = readFileSync(join(import.meta.dir, "../../../docs/redis.md"), "utf8");
+test("docs/reference/redis.md lists every intended difference", () => {
+  const page = readFileSync(join(import.meta.dir, "../../../docs/reference/redis.md"), "utf8");
   for (const { what } of INTENDED_DIFFERENCES) expect(page).toContain(what);
 });

@@ -1,6 +1,6 @@
 /**
  * Redis clients stay in the bucket that was chosen for them, on all connections of a pool and after these were lost: by the number
- * in their URL, or because it is the bucket of their user. docs/redis.md shows the same.
+ * in their URL, or because it is the bucket of their user. docs/reference/redis.md shows the same.
  */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { Redis } from "ioredis";

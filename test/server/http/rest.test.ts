@@ -185,10 +185,10 @@ test("changes arrive as events and continue after an id, and the history has the
 });
 
 test.skipIf(Bun.which("curl") === null)("the examples of the manual work", async () => {
-  const script = blocksIn("docs/http.md", "console")[0]!.replace("127.0.0.1:9201", served.address);
+  const script = blocksIn("docs/guide/http.md", "console")[0]!.replace("127.0.0.1:9201", served.address);
   const said = await Bun.spawn(["sh", "-ec", script], { stderr: "ignore" }).stdout.text();
   for (const [, shown] of script.matchAll(/# (.*)/g)) expect(said).toContain(shown);
-  const { json } = await ask("POST /v1/transactions", JSON.parse(blocksIn("docs/http.md", "json")[0]!));
+  const { json } = await ask("POST /v1/transactions", JSON.parse(blocksIn("docs/guide/http.md", "json")[0]!));
   expect(json.results[1].value).toBe("-1");
 });
 

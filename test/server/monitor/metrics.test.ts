@@ -72,7 +72,7 @@ test("storage and transactions show what they have done", async () => {
 test("the manual lists every metric, and no others", async () => {
   const names = metricsOf(await node.report("figures")).flatMap(({ name }) => /^envelopedb_(.*)/.exec(name)?.[1] ?? []);
   expect(
-    rowsUnder("docs/monitoring.md", "metrics")
+    rowsUnder("docs/reference/monitoring.md", "metrics")
       .flatMap(([cell]) => codeIn(cell))
       .sort(),
   ).toEqual(names.sort());

@@ -1,5 +1,5 @@
 /**
- * Prints how soon each planted mistake is found, as a table for docs/simulation.md:
+ * Prints how soon each planted mistake is found, as a table for docs/internals/simulation.md:
  *
  *   bun test/sim/planted/planted-table.ts [--parallel K] [WORD…]     K at a time; only bugs whose names contain every WORD
  *
