@@ -5,7 +5,7 @@
  */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ShardBoot, ShardReply, ShardStats } from "../../src/bridge/shard-protocol.ts";
-import { OS_DECIDES, SYNC } from "../../src/record/durability.ts";
+import { OS_DECIDES, SYNC } from "../../src/core/durability.ts";
 import { ProposalBatch } from "../../src/cluster/writes/proposal-batch.ts";
 import { assert, at } from "../../src/core/assert.ts";
 import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";

@@ -6,7 +6,7 @@
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
-import { SYNC } from "../record/durability.ts";
+import { SYNC } from "../core/durability.ts";
 import { encodeTransaction, type Transaction, transactionKeys } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
 import {

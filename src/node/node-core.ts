@@ -25,7 +25,7 @@ import { type ThreadCode, threadCode } from "./thread-code.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { type RunningShards, shardsInWorkers, shardsOnThisThread } from "./node-shards.ts";
-import { parseDurability, SYNC } from "../record/durability.ts";
+import { parseDurability, SYNC } from "../core/durability.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */

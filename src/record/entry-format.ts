@@ -21,7 +21,7 @@ import { corruption, type EnvelopeError } from "../core/errors.ts";
 import { type LogIndex, logIndex, type Term, term } from "../core/ids.ts";
 import { verifyCommands } from "./command-format.ts";
 import { decodeConfiguration } from "./configuration-format.ts";
-import { SYNC } from "./durability.ts";
+import { SYNC } from "../core/durability.ts";
 
 export const ENTRY_HEADER_BYTES = 32;
 const COUNT_OFFSET = 24;

@@ -4,7 +4,7 @@
  */
 import type { ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";
-import { type DurabilityLevel, durabilityLevel, SYNC } from "./durability.ts";
+import { type DurabilityLevel, durabilityLevel, SYNC } from "../core/durability.ts";
 import type { FoundVersion } from "./version.ts";
 
 export type Result =

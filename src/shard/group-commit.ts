@@ -11,7 +11,7 @@ import { RepeatedLine } from "../core/text/repeated-line.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Log } from "../log/log.ts";
-import { OS_DECIDES, SYNC } from "../record/durability.ts";
+import { OS_DECIDES, SYNC } from "../core/durability.ts";
 import { entryDurability, entryIndex } from "../record/entry-format.ts";
 import { PersistedIndex } from "./persisted-index.ts";
 
@@ -38,7 +38,7 @@ export class GroupCommit {
   readonly #events: GroupCommitEvents;
   readonly #persisted: PersistedIndex;
   #stagedBytes = 0;
-  /** The strongest promise among the staged entries (record/durability.ts). */
+  /** The strongest promise among the staged entries (core/durability.ts). */
   #stagedDurability = OS_DECIDES;
   /** Deadline for syncing what was written without a sync. */
   #secureByMs = Number.POSITIVE_INFINITY;

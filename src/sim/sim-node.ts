@@ -15,7 +15,7 @@ import { NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
 import type { Environment } from "../env/environment.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
-import { SYNC } from "../record/durability.ts";
+import { SYNC } from "../core/durability.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { Shard } from "../shard/shard.ts";
 import { NodeLog } from "./checks/node-log.ts";

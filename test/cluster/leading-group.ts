@@ -19,7 +19,7 @@ import { Random } from "../../src/core/random.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { RaftMessage } from "../../src/raft/messages.ts";
 import { CommandType } from "../../src/record/command-format.ts";
-import { SYNC } from "../../src/record/durability.ts";
+import { SYNC } from "../../src/core/durability.ts";
 import { entryIndex, entryTerm } from "../../src/record/entry-format.ts";
 
 export const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

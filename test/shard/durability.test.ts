@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { shardId } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { durabilityText, OS_DECIDES, parseDurability, SYNC } from "../../src/record/durability.ts";
+import { durabilityText, OS_DECIDES, parseDurability, SYNC } from "../../src/core/durability.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { command, KIB, put, ShardHarness } from "./shard-harness.ts";

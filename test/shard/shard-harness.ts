@@ -17,7 +17,7 @@ import type { Disk } from "../../src/env/disk.ts";
 import type { Logger } from "../../src/env/environment.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { CommandType, encodeCommand, encodedBytes, rangeOf, sealCommand } from "../../src/record/command-format.ts";
-import { SYNC } from "../../src/record/durability.ts";
+import { SYNC } from "../../src/core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
 import type { Compactors } from "../../src/shard/maintenance/compactors.ts";

@@ -1,5 +1,5 @@
 /** Prepares a bucket for a restore, and gives it its settings afterwards: quotas and rates must not hinder the load. */
-import { durabilityText } from "../../record/durability.ts";
+import { durabilityText } from "../../core/durability.ts";
 import { type ClusterLink, textsOf } from "../resp/cluster-link.ts";
 import { isNumbered, type SavedBucket } from "./saved-catalog.ts";
 

@@ -21,7 +21,7 @@ export interface ClusterSettings {
   readonly electionMs: number;
   /** After this long an unanswered write is "unknown" and an unanswered read is given up. */
   readonly requestTimeoutMs: number;
-  /** Durability of writes at their answer (record/durability.ts), for buckets without their own. */
+  /** Durability of writes at their answer (core/durability.ts), for buckets without their own. */
   readonly durability: number;
   /** A single voter syncs even the pins that a restart may end. The simulator sets it: its rules take every entry as durable. */
   readonly syncsAllPins?: boolean;

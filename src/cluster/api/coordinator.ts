@@ -42,7 +42,7 @@ export interface BucketRef {
   readonly id: number;
   /** Decides in which shard a key is (core/token-table.ts); it stays when the bucket is emptied. */
   readonly seed: number;
-  /** The durability of its writes (record/durability.ts), if the shard has a single voter. */
+  /** The durability of its writes (core/durability.ts), if the shard has a single voter. */
   readonly durability: number;
   readonly quota: BucketQuota;
   /** With the revision of the catalog's entry; undefined if they were never set. */

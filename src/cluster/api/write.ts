@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { copyBytes } from "../../core/bytes/copy-bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, type Command, CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import { SYNC } from "../../record/durability.ts";
+import { SYNC } from "../../core/durability.ts";
 
 export const NO_BYTES: ByteRange = rangeOf(EMPTY_BYTES);
 
@@ -31,7 +31,7 @@ export class Write implements Command, WriteOptions {
   expiryMs = 0;
   once: Once | undefined = undefined;
   isVersioned = false;
-  /** The router sets these two: the id of the bucket, and its promise (record/durability.ts). */
+  /** The router sets these two: the id of the bucket, and its promise (core/durability.ts). */
   bucket: number = SYSTEM_BUCKET;
   durability = SYNC;
 

@@ -1,7 +1,7 @@
 /** The commands about pins, and one result for those of several shards. Main thread only. */
 import { encodeWhole } from "../../core/bytes/whole-message.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
-import { OS_DECIDES } from "../../record/durability.ts";
+import { OS_DECIDES } from "../../core/durability.ts";
 import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/system/pin-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";

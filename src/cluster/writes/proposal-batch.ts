@@ -9,7 +9,7 @@ import type { LogIndex, Term } from "../../core/ids.ts";
 import { unclearedBytes } from "../../core/bytes/slab-bytes.ts";
 import type { HybridClock } from "../../core/stamp.ts";
 import { type Command, encodeCommand, encodedBytes, sealCommand } from "../../record/command-format.ts";
-import { OS_DECIDES } from "../../record/durability.ts";
+import { OS_DECIDES } from "../../core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-format.ts";
 
 /** Small enough for the allocator to hand out the memory of a former slab, which the kernel need not clear again. */
@@ -25,7 +25,7 @@ export class ProposalBatch {
   commandCount = 0;
   /** Bytes of the entry so far, including the header. */
   byteCount = ENTRY_HEADER_BYTES;
-  /** The promise to the writers: the strongest of all (record/durability.ts). */
+  /** The promise to the writers: the strongest of all (core/durability.ts). */
   durability = OS_DECIDES;
 
   constructor(clock: HybridClock, origin: number) {

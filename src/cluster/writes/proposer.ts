@@ -7,7 +7,7 @@ import type { Latencies } from "../../core/reports/node-figures.ts";
 import { HybridClock, stampMilliseconds } from "../../core/stamp.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { SYNC } from "../../record/durability.ts";
+import { SYNC } from "../../core/durability.ts";
 import { errorResult, okAt, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/coordinator.ts";
 import type { Gathering } from "./gathering.ts";

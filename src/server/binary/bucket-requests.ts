@@ -1,7 +1,7 @@
 /** Requests about buckets as a whole. Each gets one reply. Main thread only. */
 import type { BucketRef, Coordinator } from "../../cluster/api/coordinator.ts";
 import { invalidKeep, KEEP_MS_MAX, keepFields } from "../../core/bucket-keeps.ts";
-import { durabilityText, parseDurability } from "../../record/durability.ts";
+import { durabilityText, parseDurability } from "../../core/durability.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import type { BinaryReply, BinaryRequest, BucketDescription } from "../../wire/binary-messages.ts";
 import { isBucketName } from "../admin/bucket-name.ts";

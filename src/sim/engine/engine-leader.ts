@@ -6,7 +6,7 @@
  *   follower   entries are committed when the leader says so, even before they are durable here; others may
  *              be superseded by a leader of a higher term
  */
-import { OS_DECIDES, SYNC } from "../../record/durability.ts";
+import { OS_DECIDES, SYNC } from "../../core/durability.ts";
 import { type LogIndex, logIndex, NO_NODE, nodeId, SYSTEM_BUCKET, term } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import { HybridClock } from "../../core/stamp.ts";

@@ -6,7 +6,7 @@
  * An index has one content per term, so (index, term) of the last entry identifies such a state.
  */
 import { stampMilliseconds } from "../../core/stamp.ts";
-import { SYNC } from "../../record/durability.ts";
+import { SYNC } from "../../core/durability.ts";
 import { entryDurability } from "../../record/entry-format.ts";
 import type { EngineEntry } from "./engine-command.ts";
 

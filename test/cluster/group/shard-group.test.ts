@@ -8,7 +8,7 @@ import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { HybridClock } from "../../../src/core/stamp.ts";
 import { encode } from "@msgpack/msgpack";
 import { CommandType } from "../../../src/record/command-format.ts";
-import { OS_DECIDES, SYNC } from "../../../src/record/durability.ts";
+import { OS_DECIDES, SYNC } from "../../../src/core/durability.ts";
 import { entryDurability, entryIndex, EntryKind, entryKind } from "../../../src/record/entry-format.ts";
 import { NIL, OK, type Result } from "../../../src/record/result.ts";
 import { LeadingGroup, routerOver, keyRead, put } from "../leading-group.ts";

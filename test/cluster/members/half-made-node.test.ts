@@ -13,7 +13,7 @@ import type { OpenShard } from "../../../src/cluster/link/shard-port.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import type { Network } from "../../../src/env/network.ts";
-import { SYNC } from "../../../src/record/durability.ts";
+import { SYNC } from "../../../src/core/durability.ts";
 import { QUIET, StillClock } from "../leading-group.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "envelopedb-half-made-"));

@@ -9,7 +9,7 @@ import { WritePace } from "../../../src/cluster/writes/write-pace.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
-import { OS_DECIDES, SYNC } from "../../../src/record/durability.ts";
+import { OS_DECIDES, SYNC } from "../../../src/core/durability.ts";
 import { entryDurability } from "../../../src/record/entry-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { put, StillClock } from "../leading-group.ts";

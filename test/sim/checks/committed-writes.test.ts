@@ -5,7 +5,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, term } from "../../../src/core/ids.ts";
 import { HybridClock } from "../../../src/core/stamp.ts";
 import { CommandType, MODIFIER_NX } from "../../../src/record/command-format.ts";
-import { SYNC } from "../../../src/record/durability.ts";
+import { SYNC } from "../../../src/core/durability.ts";
 import { emptyEntry } from "../../../src/record/entry-format.ts";
 import { CommittedWrites } from "../../../src/sim/checks/committed-writes.ts";
 import { type Call, History } from "../../../src/sim/checks/history.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { ShardBoot } from "../../../src/bridge/shard-protocol.ts";
 import { logIndex, NO_NODE, nodeId, term } from "../../../src/core/ids.ts";
-import { SYNC } from "../../../src/record/durability.ts";
+import { SYNC } from "../../../src/core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, emptyEntry, sealEntry } from "../../../src/record/entry-format.ts";
 import { NodeLog } from "../../../src/sim/checks/node-log.ts";
 import { RaftRules } from "../../../src/sim/checks/raft-rules.ts";

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { type LogIndex, logIndex, term } from "../../../src/core/ids.ts";
 import { HybridClock } from "../../../src/core/stamp.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
-import { SYNC } from "../../../src/record/durability.ts";
+import { SYNC } from "../../../src/core/durability.ts";
 import { type CommandDraft, type EngineEntry, makeEntry } from "../../../src/sim/engine/engine-command.ts";
 import { EngineLog } from "../../../src/sim/engine/engine-log.ts";
 import { EngineModel, placeBehind, placeIn } from "../../../src/sim/engine/engine-model.ts";

@@ -2,7 +2,7 @@
 import type { BucketQuota } from "../../../cluster/api/coordinator.ts";
 import { type BucketKeeps, invalidKeep, parseKeep } from "../../../core/bucket-keeps.ts";
 import { parseByteSize } from "../../../core/text/byte-size.ts";
-import { parseDurability } from "../../../record/durability.ts";
+import { parseDurability } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 
 const RATE_MAX = 10_000_000;

@@ -1,7 +1,7 @@
 /** Commands on buckets: choose, list, create, drop, empty; and maintenance of the node. */
 import { stricterLimits } from "../../../cluster/catalog/bucket-quota.ts";
 import { Right } from "../../../record/system/access-format.ts";
-import { durabilityText } from "../../../record/durability.ts";
+import { durabilityText } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bucketName } from "../../admin/bucket-name.ts";
 import { alterOptions, type BucketOptions, createOptions, durationProblem, quotaOptions } from "./bucket-options.ts";

@@ -1,5 +1,5 @@
 /** Redis's commands about the server: replication, saving, shutdown. */
-import { SYNC } from "../../../record/durability.ts";
+import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, sessionCommand } from "../../command/command-table.ts";

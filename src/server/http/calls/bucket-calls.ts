@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { assert } from "../../../core/assert.ts";
 import type { BinaryReply } from "../../../wire/binary-messages.ts";
-import { parseDurability } from "../../../record/durability.ts";
+import { parseDurability } from "../../../core/durability.ts";
 import { invalidKeep, parseKeep } from "../../../core/bucket-keeps.ts";
 import { bucketRights } from "../../access/operation-rights.ts";
 import type { Caller } from "./caller.ts";
