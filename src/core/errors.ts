@@ -1,6 +1,6 @@
 /**
- * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol and never
- * changes its meaning. `retry` tells the caller what it may do:
+ * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol
+ * and never changes its meaning. `retry` tells the caller what it may do:
  *
  *   safe     nothing was executed; the same request may be sent again
  *   decide   nothing was executed, because the data is not as the request expects: read it, then decide what to send
@@ -10,49 +10,58 @@
 
 export type Retry = "safe" | "decide" | "unknown" | "never";
 
-const RETRY_OF = {
-  CORRUPTION: "never",
-  IO: "never",
-  DISKFULL: "safe",
-  UNAVAILABLE: "safe",
-  OVERLOADED: "safe",
-  UNKNOWN_OUTCOME: "unknown",
-  SHUTTING_DOWN: "safe",
-  FENCED: "safe",
-  INVALID_ARGUMENT: "never",
-  TOO_LARGE: "never",
-  NO_BUCKET: "never",
-  BUCKET_EXISTS: "never",
-  NOT_AN_INTEGER: "never",
-  OVERFLOW: "never",
-  NOT_JSON: "never",
-  PROTOCOL: "never",
-  CONFIG: "never",
-  DIRECTORY_IN_USE: "never",
-  FOREIGN_DIRECTORY: "never",
-  NEWER_FORMAT: "never",
-  MISSING_FILE: "never",
-  HISTORY_GONE: "never",
-  SESSION_GONE: "unknown",
-  MEMBER_EXISTS: "never",
-  NO_MEMBER: "never",
-  NO_QUORUM: "safe",
-  UNAUTHENTICATED: "never",
-  BAD_CREDENTIALS: "never",
-  FORBIDDEN: "never",
-  RATE_LIMITED: "safe",
-  QUOTA_EXCEEDED: "safe",
-  CROSS_SHARD: "never",
-  CONFLICT: "decide",
-  DEADLOCK: "decide",
-  ABORTED: "decide",
-  NOT_A_FLOAT: "never",
-  NO_KEY: "never",
-  DEADLINE_EXCEEDED: "unknown",
-  CANCELLED: "unknown",
-} as const satisfies Record<string, Retry>;
+interface ErrorFacts {
+  readonly retry: Retry;
+  /** The first word of a RESP error. It is Redis's own word where Redis has one that clients handle. */
+  readonly word: string;
+  /** The default statuses. Clients and proxies retry after 503 and Unavailable, so these need `retry: "safe"`. */
+  readonly http: number;
+  readonly grpc: string;
+}
 
-export type ErrorCode = keyof typeof RETRY_OF;
+export const ERRORS = {
+  INVALID_ARGUMENT: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  PROTOCOL: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  CONFIG: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  CROSS_SHARD: { retry: "never", word: "CROSSSLOT", http: 400, grpc: "InvalidArgument" },
+  UNAUTHENTICATED: { retry: "never", word: "NOAUTH", http: 401, grpc: "Unauthenticated" },
+  BAD_CREDENTIALS: { retry: "never", word: "WRONGPASS", http: 401, grpc: "Unauthenticated" },
+  FORBIDDEN: { retry: "never", word: "NOPERM", http: 403, grpc: "PermissionDenied" },
+  NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+  MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+  CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+  DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
+  ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
+  HISTORY_GONE: { retry: "never", word: "ERR", http: 410, grpc: "OutOfRange" },
+  TOO_LARGE: { retry: "never", word: "ERR", http: 413, grpc: "ResourceExhausted" },
+  NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+  NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+  NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
+  OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
+  RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
+  CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },
+  CORRUPTION: { retry: "never", word: "IOERR", http: 500, grpc: "DataLoss" },
+  MISSING_FILE: { retry: "never", word: "ERR", http: 500, grpc: "DataLoss" },
+  IO: { retry: "never", word: "IOERR", http: 500, grpc: "Internal" },
+  DIRECTORY_IN_USE: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  FOREIGN_DIRECTORY: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  NEWER_FORMAT: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  UNAVAILABLE: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  OVERLOADED: { retry: "safe", word: "BUSY", http: 503, grpc: "Unavailable" },
+  SHUTTING_DOWN: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  FENCED: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  NO_QUORUM: { retry: "safe", word: "NOQUORUM", http: 503, grpc: "Unavailable" },
+  UNKNOWN_OUTCOME: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+  SESSION_GONE: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+  DEADLINE_EXCEEDED: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "DeadlineExceeded" },
+  DISKFULL: { retry: "safe", word: "DISKFULL", http: 507, grpc: "ResourceExhausted" },
+  QUOTA_EXCEEDED: { retry: "safe", word: "QUOTA", http: 507, grpc: "ResourceExhausted" },
+} as const satisfies Record<string, ErrorFacts>;
+
+export type ErrorCode = keyof typeof ERRORS;
 
 /** Place and kind of a damage. */
 export interface DamagePlace {
@@ -64,7 +73,7 @@ export interface DamagePlace {
 export class EnvelopeError extends Error {
   override readonly name: string = "EnvelopeError";
   readonly code: ErrorCode;
-  /** Known for a CORRUPTION only, and not for each. */
+  /** Only some CORRUPTION errors have a place. */
   readonly place: DamagePlace | null;
 
   constructor(code: ErrorCode, message: string, place: DamagePlace | null = null) {
@@ -74,7 +83,7 @@ export class EnvelopeError extends Error {
   }
 
   get retry(): Retry {
-    return RETRY_OF[this.code];
+    return ERRORS[this.code].retry;
   }
 }
 
@@ -85,12 +94,12 @@ export function isDiskFull(failure: unknown): failure is EnvelopeError {
 
 /** What the caller may do after an error of this code if it knows nothing else. */
 export function retryOf(code: ErrorCode): Retry {
-  return RETRY_OF[code];
+  return ERRORS[code].retry;
 }
 
 /** Whether a string from another process is one of our codes. */
 export function isErrorCode(code: string): code is ErrorCode {
-  return Object.hasOwn(RETRY_OF, code);
+  return Object.hasOwn(ERRORS, code);
 }
 
 /** Damage on disk, with its file and byte offset. */

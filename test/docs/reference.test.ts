@@ -7,12 +7,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { errorOf } from "../../src/client/errors.ts";
 import { runProgram } from "../../src/cli/program.ts";
-import { type ErrorCode, isErrorCode, retryOf } from "../../src/core/errors.ts";
+import { ERRORS, type ErrorCode } from "../../src/core/errors.ts";
 import { open } from "../../src/embedded.ts";
 import { isSetting, parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
-import { errorReply } from "../../src/server/command/error-reply.ts";
-import { STATUSES } from "../../src/server/http/http-error.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
 
 let database: Awaited<ReturnType<typeof open>>;
@@ -186,15 +184,11 @@ test("every command of clients is in redis.md or commands.md, with its subcomman
 });
 
 test("every error code has its word, its class and whether to repeat", () => {
-  const source = textOf("src/core/errors.ts");
-  const codes = [...source.matchAll(/^ {2}([A-Z_]+): "/gm)].flatMap(([, code = ""]) =>
-    isErrorCode(code) ? [code] : [],
-  );
-  const expected = codes.map((code) => [
+  const expected = Object.entries(ERRORS).map(([code, { word, retry }]) => [
     code,
-    errorReply(code, "").trim(),
-    errorOf(code, "").constructor.name,
-    retryOf(code),
+    word,
+    errorOf(code as ErrorCode, "").constructor.name,
+    retry,
   ]);
   const documented = rowsUnder("docs/reference/errors.md", "code").flatMap(
     ([names = "", word = "", classes = "", retry = ""]) =>
@@ -209,9 +203,10 @@ test("every error code has its HTTP and gRPC status, and none of unknown outcome
   const documented = rowsUnder("docs/reference/http.md", "HTTP").flatMap(([status, grpc, codes = ""]) =>
     codeIn(codes).map((code) => [code, [Number(status), grpc]]),
   );
-  expect(Object.fromEntries(documented)).toEqual(STATUSES);
-  const repeated = Object.entries(STATUSES).filter(([, [status, grpc]]) => status === 503 || grpc === "Unavailable");
-  expect(repeated.filter(([code]) => retryOf(code as ErrorCode) !== "safe")).toEqual([]);
+  const rows = Object.entries(ERRORS);
+  expect(documented.sort()).toEqual(rows.map(([code, { http, grpc }]) => [code, [http, grpc]]).sort());
+  const repeated = rows.filter(([, { http, grpc }]) => http === 503 || grpc === "Unavailable");
+  expect(repeated.filter(([, { retry }]) => retry !== "safe")).toEqual([]);
 });
 
 /** Level and text of every line that a node may log. */

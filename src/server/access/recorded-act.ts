@@ -50,3 +50,10 @@ export class RecordedAct {
     });
   }
 }
+
+/** Stands for an act that needs no record of its own. */
+export const UNRECORDED = new RecordedAct(
+  null,
+  { event: "act", user: "", address: "", command: "", bucket: "", outcome: "" },
+  0,
+);

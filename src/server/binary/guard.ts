@@ -8,7 +8,7 @@ import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
-import { RecordedAct } from "../access/recorded-act.ts";
+import { type RecordedAct, UNRECORDED } from "../access/recorded-act.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
 import { nameOf, needs } from "./rights.ts";
@@ -29,12 +29,6 @@ export interface Guard {
   /** The owner of the sessions that the client opens and uses. */
   readonly sessionOwner: string;
 }
-
-const UNRECORDED = new RecordedAct(
-  null,
-  { event: "act", user: "", address: "", command: "", bucket: "", outcome: "" },
-  0,
-);
 
 /** For a client in this process: its owner can access the files anyway. */
 export const OWN_PROCESS: Guard = {

@@ -10,7 +10,7 @@ import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
-import { listRuns, parseRun } from "../../admin/backup-runs.ts";
+import { listRuns, parseRun } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import type { CommandEntry, CommandHandler } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";

@@ -8,16 +8,15 @@
  *   MEMBER TRANSFER <shard> <name>    the member, a voter of the shard, becomes its leader
  *   MEMBER REPLICAS <count>           sets the number of replicas of each shard
  */
-import { isAddress } from "../../../core/address.ts";
-import { isMemberName, isReplicationFactor } from "../../../record/system/member-format.ts";
+import type { MemberStatus, ShardStatus } from "../../../cluster/api/coordinator.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { text } from "../../../core/bytes/bytes.ts";
-import { whenDone } from "../../admin/bucket-steps.ts";
+import { addMember, listMembers, listShards, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import type { CommandEntry } from "../../command/command-table.ts";
 import { containerCommand, subcommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
-import { reply, replyWhenDone } from "../../command/replies.ts";
+import type { ReplyValue } from "../../command/replies.ts";
+import { actorOf, replyOutcome } from "./resp-actor.ts";
 
 export const MEMBER_COMMANDS: readonly CommandEntry[] = [
   containerCommand("member", "Manages the members of the cluster", [
@@ -31,7 +30,14 @@ export const MEMBER_COMMANDS: readonly CommandEntry[] = [
 ];
 
 function list(client: ConnectedClient): void {
-  const members = client.coordinator.members().map((member) => ({
+  listMembers(
+    actorOf(client),
+    replyOutcome(client, (members) => members.map(memberReply)),
+  );
+}
+
+function memberReply(member: MemberStatus): ReplyValue {
+  return {
     id: member.id,
     name: member.name,
     peer: member.peerAddress,
@@ -41,40 +47,39 @@ function list(client: ConnectedClient): void {
     unreachable_since: member.unreachableSince,
     suspicion: String(member.suspicion),
     leading: member.report?.leads.length ?? 0,
-  }));
-  reply(client, members);
+  };
 }
 
 function shards(client: ConnectedClient): void {
-  const all = client.coordinator.shards();
-  const shown = all.map(({ shard, leader, term, voters, learners }) => ({ shard, leader, term, voters, learners }));
-  reply(client, shown);
+  listShards(
+    actorOf(client),
+    replyOutcome(client, (all) => all.map(shardReply)),
+  );
+}
+
+function shardReply({ shard, leader, term, voters, learners }: ShardStatus): ReplyValue {
+  return { shard, leader, term, voters, learners };
 }
 
 function add(client: ConnectedClient, request: RequestArguments): void {
-  const name = text(request.view(2));
-  const address = text(request.view(3));
-  if (!isMemberName(name)) client.replyError("ERR invalid name of a member");
-  else if (!isAddress(address)) client.replyError("ERR the address of a member is host:port");
-  else client.coordinator.addMember(name, address, whenDone(replyWhenDone(client)), 0);
+  addMember(actorOf(client), request.text(2), request.text(3), replyOutcome(client));
 }
 
 function remove(client: ConnectedClient, request: RequestArguments): void {
   const isForced = request.count === 4 && request.word(3) === "force";
   if (request.count > 4) return client.replyError(wrongArity("member|remove"));
   if (request.count === 4 && !isForced) return client.replyError(SYNTAX);
-  client.coordinator.removeMember(text(request.view(2)), isForced, whenDone(replyWhenDone(client)), 0);
+  removeMember(actorOf(client), request.text(2), isForced, replyOutcome(client));
 }
 
 function transfer(client: ConnectedClient, request: RequestArguments): void {
   const shard = request.integer(2);
   if (shard === null || shard < 0n || shard > 0xffffn) return client.replyError(NOT_AN_INTEGER);
-  client.coordinator.transferShard(Number(shard), text(request.view(3)), whenDone(replyWhenDone(client)), 0);
+  transferShard(actorOf(client), Number(shard), request.text(3), replyOutcome(client));
 }
 
 function replicas(client: ConnectedClient, request: RequestArguments): void {
   const count = request.integer(2);
-  if (count === null) return client.replyError(NOT_AN_INTEGER);
-  if (!isReplicationFactor(Number(count))) return client.replyError("ERR a shard has from 1 to 9 replicas");
-  client.coordinator.setReplicas(Number(count), whenDone(replyWhenDone(client)), 0);
+  if (count === null) client.replyError(NOT_AN_INTEGER);
+  else setReplicas(actorOf(client), Number(count), replyOutcome(client));
 }

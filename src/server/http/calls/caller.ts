@@ -10,7 +10,10 @@ import type { BinaryReply, BinaryRequest } from "../../../wire/binary-messages.t
 import type { Identity } from "../../access/access.ts";
 import { ConnectionLogin } from "../../access/connection-login.ts";
 import type { RecordedAct } from "../../access/recorded-act.ts";
+import type { Done } from "../../admin/actor.ts";
+import type { LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
+import { AdminCall } from "./admin-call.ts";
 import { CommandCall, type CommandValue } from "./command-call.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
@@ -20,7 +23,7 @@ import { SessionCall } from "./session-call.ts";
 
 /** A request or command under way. */
 interface OpenCall {
-  loginChanged(identity: Identity | null): void;
+  loginChanged?(identity: Identity | null): void;
   /** Ends the call unless its only answer is already on the way. */
   finish(reason: EnvelopeError): void;
   /** Ends the call at once. */
@@ -78,6 +81,12 @@ export class Caller {
     return this.#begin(() => new SessionCall(this.port, this.login, this.exchange, request));
   }
 
+  /** Runs a function of server/admin/. Resolves with its value, or rejects with its error. */
+  async admin<Value = null>(run: (actor: LoginActor, done: Done<Value>) => void): Promise<Value> {
+    const call = this.#begin(() => new AdminCall(this.port, this.login, this.exchange.connection.remoteAddress, run));
+    return call.value.finally(() => this.#calls.delete(call));
+  }
+
   /** The reply to a command, with maps as objects. Rejects with its error. */
   command(...words: readonly (string | Uint8Array)[]): Promise<CommandValue> {
     const { remoteAddress } = this.exchange.connection;
@@ -111,7 +120,7 @@ export class Caller {
     if (!isSessionValid) this.#identity = null;
     const before = this.login.principal;
     this.login.assume(this.#identity);
-    if (this.login.principal !== before) for (const call of this.#calls) call.loginChanged(this.#identity);
+    if (this.login.principal !== before) for (const call of this.#calls) call.loginChanged?.(this.#identity);
   }
 
   finish(reason: EnvelopeError): void {

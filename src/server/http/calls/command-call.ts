@@ -2,18 +2,18 @@
  * One command of Redis's protocol, run for an HTTP client. This object takes the place of the socket of a connection that is
  * logged in, sends the command and closes. Main thread only.
  */
-import type { EnvelopeError, ErrorCode } from "../../../core/errors.ts";
+import { type EnvelopeError, ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import type { Connection } from "../../../env/network.ts";
 import { RespWriter } from "../../../wire/resp-writer.ts";
 import type { Identity } from "../../access/access.ts";
 import { RespConnection } from "../../resp/resp-connection.ts";
 import type { RespPort } from "../../resp/resp-port.ts";
-import { HttpError, STATUSES, thrown } from "../http-error.ts";
+import { HttpError, thrown } from "../http-error.ts";
 
 export type CommandValue = string | number | null | readonly CommandValue[] | { readonly [name: string]: CommandValue };
 
 /** The way back from error-reply.ts. Errors with the word ERR differ only in their text. */
-const ERRORS: readonly (readonly [start: RegExp, code: ErrorCode, status?: number])[] = [
+const BY_TEXT: readonly (readonly [start: RegExp, code: ErrorCode, status?: number])[] = [
   [/^TRYAGAIN /, "UNAVAILABLE"],
   [/^UNKNOWN /, "UNKNOWN_OUTCOME"],
   [/^DISKFULL /, "DISKFULL"],
@@ -118,6 +118,6 @@ function valueAt(input: { readonly bytes: Buffer; at: number }): CommandValue {
 }
 
 function commandError(line: string): HttpError {
-  const [, code = "INVALID_ARGUMENT", status = STATUSES[code][0]] = ERRORS.find(([start]) => start.test(line)) ?? [];
+  const [, code = "INVALID_ARGUMENT", status = ERRORS[code].http] = BY_TEXT.find(([start]) => start.test(line)) ?? [];
   return new HttpError(status, code, line.slice(line.indexOf(" ") + 1));
 }

@@ -1,6 +1,6 @@
 /** The runs of backups and restores, which the console shows. */
 import { z } from "zod";
-import { BACKUP_RUN } from "../../admin/backup-runs.ts";
+import { BACKUP_RUN, listBackups } from "../../admin/backups.ts";
 import { type Route, route } from "../route.ts";
 
 export const BACKUP_ROUTES: readonly Route[] = [
@@ -11,6 +11,6 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "The latest runs of backup, archive and restore, newest first",
     access: "cluster",
     reply: z.object({ runs: z.array(BACKUP_RUN) }),
-    handle: async ({ caller }) => JSON.parse(String(await caller.command("BACKUP", "RUNS"))),
+    handle: async ({ caller }) => ({ runs: await caller.admin(listBackups) }),
   }),
 ];

@@ -1,7 +1,8 @@
-/** Validates the reports of backups, and lists them. Main thread only. */
+/** What the subcommands `backup` and `restore` report, and the users that they restore. Main thread only. */
 import { z } from "zod";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
 import { RUN_ID } from "../../record/system/backup-runs-format.ts";
+import { type Actor, type Done, failureOf, operatorQuery, perform } from "./actor.ts";
 
 /** A running process reports every few seconds. */
 const LOST_AFTER_MS = 60_000;
@@ -34,7 +35,16 @@ export function parseRun(json: string): BackupRun | null {
   }
 }
 
-/** Newest first. */
+/** The latest runs, newest first. */
+export function listBackups(actor: Actor, done: Done<BackupRun[]>): void {
+  const { coordinator } = actor;
+  perform(actor, operatorQuery("backup|runs"), done, (done) =>
+    coordinator.backups.runs((found) =>
+      done(Array.isArray(found) ? listRuns(found, coordinator.wallMs()) : failureOf(found)!),
+    ),
+  );
+}
+
 export function listRuns(reports: readonly string[], nowMs: number): BackupRun[] {
   const runs = reports.flatMap((json) => parseRun(json) ?? []).sort((a, b) => b.startedMs - a.startedMs);
   return runs.map((run) =>
