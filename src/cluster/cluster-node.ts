@@ -160,7 +160,7 @@ export class ClusterNode implements NodeParts {
 
   later(run: () => void): void {
     this.environment.garbage?.note(STEP_WORK_BYTES);
-    this.coordinator.onRelief(() => {
+    this.coordinator.clients.onRelief(() => {
       this.environment.garbage?.collectIfDue();
       run();
     });

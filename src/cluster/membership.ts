@@ -89,7 +89,7 @@ export class Membership {
     if (version < this.#members.version) this.#tell(from);
   }
 
-  /** As `Coordinator.addMember`. */
+  /** As `Coordinator.members.add`. */
   add(name: string, peerAddress: string, done: Done): void {
     if (this.staysAlone) return done(STAYS_ALONE);
     // A known member has moved. A connected one reports its address itself, and a wrong address would cut it off.
@@ -103,7 +103,7 @@ export class Membership {
     this.admin.admit(name, admission, (result) => done(result.kind === "integer" ? OK : result));
   }
 
-  /** As `Coordinator.removeMember`. */
+  /** As `Coordinator.members.remove`. */
   remove(name: string, forced: boolean, done: Done): void {
     const member = this.#named(name);
     if (member === null) return done(noMember(name));
@@ -113,7 +113,7 @@ export class Membership {
     done(errorResult("NO_QUORUM", `${name} stays: ${objection}; ${advice}`));
   }
 
-  /** As `Coordinator.transferShard`. */
+  /** As `Coordinator.members.transferShard`. */
   transfer(shard: number, name: string, done: Done): void {
     const member = this.#named(name);
     if (member === null) return done(noMember(name));

@@ -20,26 +20,25 @@ import {
 } from "./commit/job.ts";
 import { inKeyOrder } from "./api/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
-import type { BucketRef, ReadMode, ShardPage, ShardScan, Waiter } from "./api/coordinator.ts";
+import type { BucketRef, ShardPage, ShardScan, Waiter } from "./api/request.ts";
 import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./routing/dispatcher.ts";
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { Lane } from "./routing/lane.ts";
-import { ConnectionOrdering } from "./api/operation.ts";
+import type { Keys } from "./coordinator.ts";
+import type { ConnectionOrdering } from "./api/operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
-import { PROOF_OF } from "./reads/pending-reads.ts";
 import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
 import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./routing/transaction-command.ts";
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 
 type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
-export class Router {
+export class Router implements Keys {
   readonly dispatcher: Dispatcher;
   readonly commits: Commits;
   readonly keyUse: KeyUse;
-  #lastOrdering = 0;
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false };
@@ -254,25 +253,6 @@ export class Router {
   sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void {
     const read = { type: "sample", bucket: bucket.id, random: this.#node.random.u32() } as const;
     this.#ask(read, shard, { bucket, ordering: null, waiter, tag });
-  }
-
-  newOrdering(): ConnectionOrdering {
-    this.#lastOrdering = (this.#lastOrdering % 0xffff_ffff) + 1;
-    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering);
-  }
-
-  setReadMode(ordering: ConnectionOrdering, mode: ReadMode, staleMs: number): void {
-    ordering.readMode = mode;
-    ordering.proof = PROOF_OF[mode];
-    ordering.staleMs = staleMs;
-  }
-
-  endOrdering(ordering: ConnectionOrdering): void {
-    ordering.hasEnded = true;
-  }
-
-  bucket(name: string): BucketRef {
-    return this.#node.catalog.ref(name);
   }
 
   timeOf(bucket: BucketRef, key: ByteRange): number {

@@ -105,7 +105,7 @@ export class DirectReader {
       }
       const found = read();
       if (found !== NOT_NOW) return found;
-      if (node.coordinator.shards().some(({ disk }) => disk === "full")) {
+      if (node.coordinator.status.shards().some(({ disk }) => disk === "full")) {
         throw new DiskFullError("earlier writes cannot be applied until the disk has room");
       }
     } while (environment.clock.monotonicMs() < endMs);

@@ -50,7 +50,7 @@ export class DirectCalls extends KeyCalls {
   constructor(writer: DirectWriter, bucket: string, readMode: ReadMode | undefined) {
     super(writer.host.caller, bucket, readMode);
     this.#writer = writer;
-    this.ref = writer.host.core.node.coordinator.bucket(bucket);
+    this.ref = writer.host.core.node.coordinator.buckets.ref(bucket);
   }
 
   override send<Type extends OperationReply["type"]>(

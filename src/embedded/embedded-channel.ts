@@ -66,7 +66,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#writes = writes;
     this.#events = events;
     this.limits = services.limits;
-    this.node = services.coordinator.nodeName;
+    this.node = services.coordinator.status.nodeName;
     this.session = new BinarySession(services, this, OWN_PROCESS);
     this.#greet();
   }
@@ -77,7 +77,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
 
   /** Whether a request would begin at once. */
   get isReady(): boolean {
-    return !this.#isClosed && this.#held.size === 0 && !this.#services.coordinator.congested;
+    return !this.#isClosed && this.#held.size === 0 && !this.#services.coordinator.clients.congested;
   }
 
   // ── from the client ──
@@ -157,7 +157,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#gate.run(this.#lookUpReads, undefined);
   };
 
-  readonly #lookUpReads = (): void => this.#services.coordinator.executeReads();
+  readonly #lookUpReads = (): void => this.#services.coordinator.clients.executeReads();
 
   // ── private parts ──
 
@@ -198,14 +198,14 @@ export class EmbeddedChannel implements Channel, SessionSink {
   }
 
   #hold(id: number, open: OpenRequest): void {
-    if (this.#held.size === 0) this.#services.coordinator.onRelief(() => this.#beginHeld());
+    if (this.#held.size === 0) this.#services.coordinator.clients.onRelief(() => this.#beginHeld());
     this.#held.set(id, open);
   }
 
   #beginHeld(): void {
     for (const [id, open] of this.#held) {
-      if (this.#services.coordinator.congested) {
-        this.#services.coordinator.onRelief(() => this.#beginHeld());
+      if (this.#services.coordinator.clients.congested) {
+        this.#services.coordinator.clients.onRelief(() => this.#beginHeld());
         return;
       }
       this.#held.delete(id);

@@ -8,7 +8,7 @@
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { recoverCommits } from "../cluster/commit/recovery.ts";
-import type { BucketRef } from "../cluster/api/coordinator.ts";
+import type { BucketRef } from "../cluster/api/request.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
 import { TokenTable } from "../core/token-table.ts";
 import { DirectMoment } from "../shard/reads/direct-moment.ts";
@@ -35,7 +35,7 @@ export class LocalReads {
   constructor(node: ClusterNode, shards: readonly ReadableShard[]) {
     this.#node = node;
     this.#shards = shards;
-    this.#tokens = new TokenTable(shards.length, node.coordinator.pointsPerShard);
+    this.#tokens = new TokenTable(shards.length, node.coordinator.status.pointsPerShard);
   }
 
   /** Whether the node is in the middle of a turn or step. */

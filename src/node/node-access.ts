@@ -169,8 +169,8 @@ export class NodeAccess {
     const { access, coordinator } = this.#node;
     if (!access.isConfirmed || (access.catalog.version === 0 && (this.#firstUser !== null || !this.#mayBeOpen)))
       return false;
-    const catalogShard = coordinator.shards()[0];
-    return catalogShard?.voters.includes(coordinator.nodeName) === true;
+    const catalogShard = coordinator.status.shards()[0];
+    return catalogShard?.voters.includes(coordinator.status.nodeName) === true;
   }
 
   #lookLater(): void {

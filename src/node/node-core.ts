@@ -167,7 +167,7 @@ export class NodeCore {
       throw cause;
     }
     this.reads = claim.isEmbedded && shards.local !== undefined ? new LocalReads(this.node, shards.local) : null;
-    this.node.onTurnEnd(() => this.node.coordinator.executeReads());
+    this.node.onTurnEnd(() => this.node.coordinator.clients.executeReads());
     this.node.onFailure((shard, code, message) => this.fail(code, `shard ${shard}: ${message}`));
     this.node.onForgotten(() => this.fail("NO_MEMBER", "this node has been removed from the cluster"));
     shards.start();

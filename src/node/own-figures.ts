@@ -24,7 +24,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed, external } = process.memoryUsage();
   const openFilesMax = descriptorsMax();
-  const peers = coordinator.members().filter(({ name }) => name !== coordinator.nodeName);
+  const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
   return {
     version: port.settings.version,
     bunVersion: Bun.version,
@@ -56,14 +56,14 @@ export function ownFigures(core: NodeCore, port: ClientPort, { addresses, certif
     errors: Object.fromEntries(port.traffic.errors),
     slowCount: slow.slowCount,
     spans: { exported: 0, dropped: 0, ...spans?.counts },
-    figures: coordinator.figures(),
+    figures: coordinator.status.figures(),
     threads,
     shards,
   };
 }
 
 function shardFigures({ node, shards }: NodeCore, threadCount: number): readonly ShardFigures[] {
-  return node.coordinator.shards().map((status) => {
+  return node.coordinator.status.shards().map((status) => {
     const { group } = at(node.lanes, status.shard);
     const { elections, leaderChanges } = group.electionCounts;
     return {

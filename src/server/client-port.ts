@@ -3,7 +3,7 @@
  * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes those that
  * leave a request incomplete. Main thread only.
  */
-import type { Coordinator } from "../cluster/api/coordinator.ts";
+import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
@@ -127,7 +127,7 @@ export class ClientPort implements BinaryPort, RespPort {
     this.outputPauseBytes = outputPauseBytes(settings);
     this.binary = binaryServices(coordinator, clock, settings);
     this.shares = new TurnShares(clock, settings.rateDelayMs, {
-      isTurnAhead: () => coordinator.isTurnAhead,
+      isTurnAhead: () => coordinator.clients.isTurnAhead,
       rateOf: (name) => this.#rateOf(name),
     });
     this.memory = new ClientMemory(settings.clientMemoryBytes, () => this.#connections.values(), clock);
@@ -213,7 +213,7 @@ export class ClientPort implements BinaryPort, RespPort {
    * of a turn can avoid a delay until the next one.
    */
   flush(): void {
-    this.coordinator.executeReads();
+    this.coordinator.clients.executeReads();
     const batch = this.#dirty;
     if (batch.length === 0) return;
     this.#dirty = this.#flushing;
@@ -234,7 +234,7 @@ export class ClientPort implements BinaryPort, RespPort {
   #rateOf(tenant: string): number {
     const { kind, name } = parseTenant(tenant);
     const ofUser = kind === "user" ? this.access.content.users.get(name)?.rate : undefined;
-    const own = kind === "user" ? (ofUser ?? 0) : this.coordinator.bucket(name).quota.rate;
+    const own = kind === "user" ? (ofUser ?? 0) : this.coordinator.buckets.ref(name).quota.rate;
     return own === 0 ? this.settings.requestsPerSecond : own;
   }
 
@@ -251,11 +251,11 @@ export class ClientPort implements BinaryPort, RespPort {
     this.#stalled.add(connection);
     if (this.#reliefRegistered) return;
     this.#reliefRegistered = true;
-    this.coordinator.onRelief(() => {
+    this.coordinator.clients.onRelief(() => {
       this.#reliefRegistered = false;
       for (const stalled of [...this.#stalled]) {
         // One of them may congest the node again; the others keep their places.
-        if (this.coordinator.congested) break;
+        if (this.coordinator.clients.congested) break;
         if (this.#stalled.delete(stalled)) stalled.tryContinue();
       }
       const [first] = this.#stalled;

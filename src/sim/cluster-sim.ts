@@ -321,7 +321,7 @@ class ClusterSim {
   }
 
   #statuses() {
-    return this.#staying.map((node) => node.coordinator?.shards() ?? null);
+    return this.#staying.map((node) => node.coordinator?.status.shards() ?? null);
   }
 
   #awaitWatches(patienceMs: number): void {
@@ -348,11 +348,11 @@ class ClusterSim {
   #compareReplicas(): void {
     const catalogs = this.#staying
       .filter((node) => holds(node, 0))
-      .map((node) => JSON.stringify(node.coordinator?.buckets()));
+      .map((node) => JSON.stringify(node.coordinator?.buckets.list()));
     if (new Set(catalogs).size > 1) this.#violations.push(`the catalogs differ:\n  ${catalogs.join("\n  ")}`);
     for (let shard = 0; shard < this.#shape.shardCount; shard++) {
       for (const node of this.#staying.filter((one) => holds(one, shard))) {
-        const index = node.coordinator?.shards()[shard]?.appliedIndex ?? 0;
+        const index = node.coordinator?.status.shards()[shard]?.appliedIndex ?? 0;
         this.#states.compare(node, shard, index);
       }
     }
@@ -361,5 +361,5 @@ class ClusterSim {
 }
 
 function holds(node: SimNode, shard: number): boolean {
-  return (node.coordinator?.shards()[shard]?.appliedIndex ?? 0) > 0;
+  return (node.coordinator?.status.shards()[shard]?.appliedIndex ?? 0) > 0;
 }

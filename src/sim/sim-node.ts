@@ -5,7 +5,7 @@
 
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
-import type { Coordinator } from "../cluster/api/coordinator.ts";
+import type { Coordinator } from "../cluster/coordinator.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { MemberAdmin } from "../cluster/members/member-admin.ts";

@@ -10,6 +10,7 @@ import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
 import type { GroupOptions } from "../../src/cluster/group/group-events.ts";
 import { Lane } from "../../src/cluster/routing/lane.ts";
 import { KeyUse } from "../../src/cluster/key-use/key-use.ts";
+import { NodeClients } from "../../src/cluster/node-clients.ts";
 import { Router } from "../../src/cluster/router.ts";
 import { ShardGroup } from "../../src/cluster/group/shard-group.ts";
 import { Write } from "../../src/cluster/api/write.ts";
@@ -274,7 +275,12 @@ export function routerOver(shards: readonly Pick<LeadingGroup, "group" | "clock"
     },
     new KeyUse(new StillClock(), { serve: () => undefined }, () => 1),
   );
+  const clients = new NodeClients({ lanes }, router.dispatcher);
   return Object.assign(router, {
+    bucket: (name) => catalog.ref(name),
+    newOrdering: () => clients.newOrdering(),
+    setReadMode: clients.setReadMode,
+    endOrdering: clients.endOrdering,
     backlog,
     pump: () => backlog.pump(),
     executeReads() {

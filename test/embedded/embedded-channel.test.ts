@@ -1,6 +1,6 @@
 /** The channel inside the process, with a Map as coordinator: the order of calls, copies, and delayed requests. */
 import { beforeEach, expect, test } from "bun:test";
-import type { BucketRef, Ordering, Waiter } from "../../src/cluster/api/coordinator.ts";
+import type { BucketRef, Ordering, Waiter } from "../../src/cluster/api/request.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { EmbeddedChannel } from "../../src/embedded/embedded-channel.ts";
 import { OpenWrites } from "../../src/embedded/open-writes.ts";

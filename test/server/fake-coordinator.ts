@@ -1,43 +1,41 @@
 /**
- * A coordinator whose state is a Map. Effects happen in the order of calls; answers come at once, or, with a random
- * generator, later and in any order, as they do from several shards.
+ * A coordinator whose keys are in a Map. It replaces the cluster and the storage; commands run in the real `keys/`.
+ * Effects happen in the order of calls. Answers come at once or, with a random generator, later and in any order, as
+ * they do from several shards.
  */
+import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
 import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
-import { NO_QUOTA } from "../../src/cluster/catalog/bucket-quota.ts";
 import type {
   BucketChanges,
-  BucketInfo,
   BucketQuota,
   BucketRef,
-  Coordinator,
-  MemberStatus,
   Ordering,
   ReadMode,
   ShardScan,
-  ShardStatus,
   Waiter,
-} from "../../src/cluster/api/coordinator.ts";
-import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
-import { compareBytes, concatBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
-import { globMatches } from "../../src/core/text/glob.ts";
+} from "../../src/cluster/api/request.ts";
+import { NO_QUOTA } from "../../src/cluster/catalog/bucket-quota.ts";
+import type { Coordinator } from "../../src/cluster/coordinator.ts";
+import type { MemberStatus, ShardStatus } from "../../src/cluster/health/status.ts";
+import { compareBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import type { Random } from "../../src/core/random.ts";
+import { globMatches } from "../../src/core/text/glob.ts";
+import { CONFLICT } from "../../src/keys/evaluation.ts";
+import { Workspace } from "../../src/keys/workspace.ts";
+import { type ByteRange, copyOf } from "../../src/record/command-format.ts";
 import {
-  type ByteRange,
-  CommandType,
-  MODIFIER_GET,
-  MODIFIER_GT,
-  MODIFIER_KEEPTTL,
-  MODIFIER_LT,
-  MODIFIER_NX,
-  MODIFIER_PERSIST,
-  MODIFIER_XX,
-} from "../../src/record/command-format.ts";
-import { errorResult, integerResult, NIL, OK, type Result, type ScanEntry } from "../../src/record/result.ts";
-import { encodeTransaction, type Transaction } from "../../src/record/transaction-format.ts";
-import { type FakeEntry, type FakeKeys, fakeTransaction } from "./fake-transaction.ts";
+  errorResult,
+  integerResult,
+  NIL,
+  OK,
+  type Result,
+  type ScanEntry,
+  type StampedResult,
+} from "../../src/record/result.ts";
+import { type Transaction, transactionKeys } from "../../src/record/transaction-format.ts";
 
-type Entry = FakeEntry;
+type Entry = StampedResult;
 
 interface FakeBucket extends BucketRef {
   id: number;
@@ -48,9 +46,11 @@ interface FakeBucket extends BucketRef {
 }
 
 const NUMBERED = 16;
-const I64_MAX = 2n ** 63n - 1n;
+const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 export class FakeCoordinator implements Coordinator {
+  readonly status = this;
+  readonly clients = this;
   readonly keyUse = { report: async (bucket: string) => ({ bucket, hottest: [] }) };
   /** How far the stamps of all shards are ahead of the wall clock. */
   aheadMs = 0;
@@ -81,7 +81,6 @@ export class FakeCoordinator implements Coordinator {
   readonly #later: { waiter: Waiter; tag: number; result: Result }[] = [];
   #relief: (() => void)[] = [];
   #nextId = 64;
-  readonly #stamps = new WeakMap<Entry, number>();
   #nextStamp = 1;
 
   constructor(shardCount = 3) {
@@ -99,6 +98,10 @@ export class FakeCoordinator implements Coordinator {
 
   /** Tests of the past use real nodes. */
   readonly moments = { isLocal: false } as Coordinator["moments"];
+
+  keysOf() {
+    return this;
+  }
 
   get heldCount(): number {
     return this.#later.length;
@@ -141,66 +144,106 @@ export class FakeCoordinator implements Coordinator {
     this.ended.push(ordering);
   }
 
-  bucket(name: string): BucketRef {
-    let found = this.#buckets.get(name);
-    if (found === undefined) {
-      found = { name, id: 0, seed: 0, durability: 0, quota: NO_QUOTA, keys: new Map() };
-      this.#buckets.set(name, found);
-    }
-    return found;
-  }
+  readonly buckets = {
+    ref: (name: string) => {
+      let found = this.#buckets.get(name);
+      if (found === undefined) {
+        found = { name, id: 0, seed: 0, durability: 0, quota: NO_QUOTA, keys: new Map() };
+        this.#buckets.set(name, found);
+      }
+      return found;
+    },
 
-  buckets(): readonly BucketInfo[] {
-    return [...this.#buckets.values()].filter(({ id }) => id !== 0).sort((a, b) => (a.name < b.name ? -1 : 1));
-  }
+    list: () => {
+      return [...this.#buckets.values()].filter(({ id }) => id !== 0).sort((a, b) => (a.name < b.name ? -1 : 1));
+    },
 
-  refreshBucket(name: string, waiter: Waiter, tag: number): void {
-    this.looks.push(name);
-    const isThere = this.bucket(name).id !== 0;
-    this.#answer(waiter, tag, isThere ? OK : errorResult("NO_BUCKET", `no such bucket: ${name}`));
-  }
+    lookUp: (name: string, waiter: Waiter, tag: number) => {
+      this.looks.push(name);
+      const isThere = this.buckets.ref(name).id !== 0;
+      this.#answer(waiter, tag, isThere ? OK : errorResult("NO_BUCKET", `no such bucket: ${name}`));
+    },
 
-  refreshBuckets(waiter: Waiter, tag: number): void {
-    this.looks.push("all buckets");
-    this.#answer(waiter, tag, OK);
-  }
+    refresh: (waiter: Waiter, tag: number) => {
+      this.looks.push("all buckets");
+      this.#answer(waiter, tag, OK);
+    },
 
-  createBucket(name: string, durability: number | null, waiter: Waiter, tag: number): void {
-    const bucket = this.#of(this.bucket(name));
-    if (bucket.id !== 0) {
-      this.#answer(waiter, tag, errorResult("BUCKET_EXISTS", `bucket '${name}' exists`));
-      return;
-    }
-    bucket.id = this.#nextId++;
-    bucket.durability = durability ?? 0;
-    this.#answer(waiter, tag, OK);
-  }
+    create: (name: string, durability: number | null, waiter: Waiter, tag: number) => {
+      const bucket = this.#of(this.buckets.ref(name));
+      if (bucket.id !== 0) {
+        this.#answer(waiter, tag, errorResult("BUCKET_EXISTS", `bucket '${name}' exists`));
+        return;
+      }
+      bucket.id = this.#nextId++;
+      bucket.durability = durability ?? 0;
+      this.#answer(waiter, tag, OK);
+    },
 
-  dropBucket(name: string, waiter: Waiter, tag: number): void {
-    const bucket = this.#of(this.bucket(name));
-    if (bucket.id === 0) {
-      this.#answer(waiter, tag, errorResult("NO_BUCKET", `no bucket '${name}'`));
-      return;
-    }
-    bucket.id = 0;
-    bucket.keys = new Map();
-    this.#answer(waiter, tag, OK);
-  }
+    drop: (name: string, waiter: Waiter, tag: number) => {
+      const bucket = this.#of(this.buckets.ref(name));
+      if (bucket.id === 0) {
+        this.#answer(waiter, tag, errorResult("NO_BUCKET", `no bucket '${name}'`));
+        return;
+      }
+      bucket.id = 0;
+      bucket.keys = new Map();
+      this.#answer(waiter, tag, OK);
+    },
 
-  renewBucket(name: string, waiter: Waiter, tag: number): void {
-    const bucket = this.#of(this.bucket(name));
-    this.renewed.push(name);
-    bucket.id = this.#nextId++;
-    bucket.keys = new Map();
-    this.#answer(waiter, tag, OK);
-  }
+    renew: (name: string, waiter: Waiter, tag: number) => {
+      const bucket = this.#of(this.buckets.ref(name));
+      this.renewed.push(name);
+      bucket.id = this.#nextId++;
+      bucket.keys = new Map();
+      this.#answer(waiter, tag, OK);
+    },
 
-  alterBucket(name: string, { selects, ...quota }: BucketChanges, waiter: Waiter, tag: number): void {
-    const bucket = this.#of(this.bucket(name));
-    bucket.quota = { ...bucket.quota, ...quota };
-    if (selects !== undefined) bucket.selects = selects;
-    this.#answer(waiter, tag, bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
-  }
+    alter: (name: string, { selects, ...quota }: BucketChanges, waiter: Waiter, tag: number) => {
+      const bucket = this.#of(this.buckets.ref(name));
+      bucket.quota = { ...bucket.quota, ...quota };
+      if (selects !== undefined) bucket.selects = selects;
+      this.#answer(waiter, tag, bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
+    },
+  };
+
+  readonly members = {
+    add: (name: string, peerAddress: string, waiter: Waiter, tag: number) => {
+      this.memberSteps.push(`add ${name} ${peerAddress}`);
+      this.#answer(waiter, tag, OK);
+    },
+
+    remove: (name: string, forced: boolean, waiter: Waiter, tag: number) => {
+      this.memberSteps.push(`remove ${name} ${forced}`);
+      this.#answer(waiter, tag, forced ? OK : errorResult("NO_QUORUM", "it is needed"));
+    },
+
+    transferShard: (shard: number, name: string, waiter: Waiter, tag: number) => {
+      this.memberSteps.push(`transfer ${shard} ${name}`);
+      this.#answer(waiter, tag, OK);
+    },
+
+    setReplicas: (count: number, waiter: Waiter, tag: number) => {
+      this.memberSteps.push(`replicas ${count}`);
+      this.#answer(waiter, tag, OK);
+    },
+
+    list: (): readonly MemberStatus[] => {
+      return [
+        {
+          id: 1,
+          name: "n1",
+          peerAddress: "127.0.0.1:9101",
+          connected: true,
+          unreachableSince: null,
+          rack: "",
+          state: "member",
+          suspicion: 0,
+          report: null,
+        },
+      ];
+    },
+  };
 
   openSession(_owner: string, _ttlMs: number, waiter: Waiter, tag: number): void {
     this.#answer(waiter, tag, integerResult(1));
@@ -214,14 +257,9 @@ export class FakeCoordinator implements Coordinator {
   write(_ordering: Ordering, bucket: BucketRef, write, waiter: Waiter, tag: number): void {
     const { type, modifiers, key, value, expiryMs, once } = write;
     if (once !== undefined) this.sessionsUsed.push(once.session);
-    const target = this.#of(bucket);
-    if (target.id === 0) {
-      this.#answer(waiter, tag, errorResult("NO_BUCKET", `no bucket '${bucket.name}'`));
-      return;
-    }
-    const bytes = value.bytes.slice(value.start, value.end);
-    const name = nameOf(key.bytes, key.start, key.end);
-    this.#answer(waiter, tag, this.failWith ?? this.#apply(target.keys, type, modifiers, name, bytes, expiryMs));
+    const operation = { kind: "write", type, modifiers, key: copyOf(key), value: copyOf(value), expiryMs };
+    const result = this.#execute(bucket, { conditions: [], operations: [operation] });
+    this.#answer(waiter, tag, result.kind === "results" ? result.results[0] : result);
   }
 
   read(
@@ -243,16 +281,7 @@ export class FakeCoordinator implements Coordinator {
   }
 
   transact(_ordering: Ordering, bucket: BucketRef, transaction: Transaction, waiter: Waiter, tag: number): void {
-    const { keys, id } = this.#of(bucket);
-    let result = this.failWith;
-    if (id === 0) result ??= errorResult("NO_BUCKET", `no bucket '${bucket.name}'`);
-    const run = (part) => fakeTransaction(this.#keysFor(keys), encodeTransaction(part));
-    if (transaction.isBulk && transaction.conditions.length === 0)
-      result ??= {
-        kind: "results",
-        results: transaction.operations.flatMap((one) => run({ conditions: [], operations: [one] }).results),
-      };
-    this.#answer(waiter, tag, result ?? run(transaction));
+    this.#answer(waiter, tag, this.#execute(bucket, transaction));
   }
 
   transactBulk(ordering, bucket, { count, operationAt }, waiter, tag) {
@@ -274,12 +303,7 @@ export class FakeCoordinator implements Coordinator {
   ): void {
     const entry = this.#visible(this.#of(bucket).keys, nameOf(key.bytes, key.start, key.end));
     if (this.failWith !== null) this.#answer(waiter, tag, this.failWith);
-    else if (entry === null) this.#answer(waiter, tag, NIL);
-    else {
-      const { value, expiryMs } = entry;
-      const stamp = { stampHigh: 0, stampLow: this.#stampOf(entry) };
-      this.#answer(waiter, tag, { kind: "stamped", ...stamp, valueBytes: value.length, expiryMs, value });
-    }
+    else this.#answer(waiter, tag, entry ?? NIL);
   }
 
   executeReads(): void {
@@ -332,28 +356,8 @@ export class FakeCoordinator implements Coordinator {
     this.#answer(waiter, tag, OK);
   }
 
-  shardStats(done: Parameters<Coordinator["shardStats"]>[0]): void {
+  shardStats(done: Parameters<Coordinator["status"]["shardStats"]>[0]): void {
     done([null]);
-  }
-
-  addMember(name: string, peerAddress: string, waiter: Waiter, tag: number): void {
-    this.memberSteps.push(`add ${name} ${peerAddress}`);
-    this.#answer(waiter, tag, OK);
-  }
-
-  removeMember(name: string, forced: boolean, waiter: Waiter, tag: number): void {
-    this.memberSteps.push(`remove ${name} ${forced}`);
-    this.#answer(waiter, tag, forced ? OK : errorResult("NO_QUORUM", "it is needed"));
-  }
-
-  transferShard(shard: number, name: string, waiter: Waiter, tag: number): void {
-    this.memberSteps.push(`transfer ${shard} ${name}`);
-    this.#answer(waiter, tag, OK);
-  }
-
-  setReplicas(count: number, waiter: Waiter, tag: number): void {
-    this.memberSteps.push(`replicas ${count}`);
-    this.#answer(waiter, tag, OK);
   }
 
   shards(): readonly ShardStatus[] {
@@ -376,22 +380,6 @@ export class FakeCoordinator implements Coordinator {
   }
 
   readonly memberSteps: string[] = [];
-
-  members(): readonly MemberStatus[] {
-    return [
-      {
-        id: 1,
-        name: "n1",
-        peerAddress: "127.0.0.1:9101",
-        connected: true,
-        unreachableSince: null,
-        rack: "",
-        state: "member",
-        suspicion: 0,
-        report: null,
-      },
-    ];
-  }
 
   figures(): Readonly<Record<string, number>> {
     return { tables: 0 };
@@ -416,24 +404,22 @@ export class FakeCoordinator implements Coordinator {
     return found;
   }
 
-  #keysFor(keys: Map<string, Entry>): FakeKeys {
-    const name = (key: Uint8Array): string => nameOf(key, 0, key.length);
-    return {
-      visible: (key) => this.#visible(keys, name(key)),
-      set: (key, entry) => {
-        if (entry === null) keys.delete(name(key));
-        else keys.set(name(key), entry);
-      },
-      stampOf: (entry) => this.#stampOf(entry),
-      apply: (type, modifiers, key, value, expiryMs) => this.#apply(keys, type, modifiers, name(key), value, expiryMs),
-    };
-  }
-
-  /** Whatever is written is another entry. */
-  #stampOf(entry: Entry): number {
-    const stamp = this.#stamps.get(entry) ?? this.#nextStamp++;
-    this.#stamps.set(entry, stamp);
-    return stamp;
+  #execute(bucket: BucketRef, transaction: Transaction): Result {
+    if (this.failWith !== null) return this.failWith;
+    if (this.#of(bucket).id === 0) return errorResult("NO_BUCKET", `no bucket '${bucket.name}'`);
+    const { keys } = this.#of(bucket);
+    const workspace = new Workspace(Date.now(), VALUE_BYTES_MAX);
+    for (const key of transactionKeys(transaction))
+      workspace.load(bucket.name, key, keys.get(nameOf(key, 0, key.length)) ?? null);
+    if (!transaction.conditions.every((condition) => workspace.holds(bucket.name, condition))) return CONFLICT;
+    const results = transaction.operations.map((operation) => workspace.execute(bucket.name, operation));
+    const stamp = { kind: "stamped", stampHigh: 0, stampLow: this.#nextStamp++ } as const;
+    for (const { key, value, expiryMs } of workspace.writes()) {
+      const name = nameOf(key, 0, key.length);
+      if (value === null) keys.delete(name);
+      else keys.set(name, { ...stamp, value, valueBytes: value.length, expiryMs });
+    }
+    return { kind: "results", results };
   }
 
   #keysOf(bucket: BucketRef, shard: number): string[] {
@@ -452,138 +438,6 @@ export class FakeCoordinator implements Coordinator {
     const entry = keys.get(name) ?? null;
     return entry !== null && (entry.expiryMs === 0 || entry.expiryMs > Date.now()) ? entry : null;
   }
-
-  #apply(
-    keys: Map<string, Entry>,
-    type: CommandType,
-    modifiers: number,
-    name: string,
-    value: Uint8Array,
-    expiryMs: number,
-  ): Result {
-    const old = this.#visible(keys, name);
-    switch (type) {
-      case CommandType.put:
-        keys.set(name, { value, expiryMs });
-        return OK;
-      case CommandType.conditionalPut:
-        return putIf(keys, old, modifiers, name, value, expiryMs);
-      case CommandType.delete:
-        keys.delete(name);
-        return integerResult(old === null ? 0 : 1);
-      case CommandType.getDelete:
-        keys.delete(name);
-        return bytesResult(old);
-      case CommandType.getExpire:
-        if (old !== null) keys.set(name, { value: old.value, expiryMs: modifiers === MODIFIER_PERSIST ? 0 : expiryMs });
-        return bytesResult(old);
-      case CommandType.append: {
-        const joined = old === null ? value : concatBytes([old.value, value]);
-        keys.set(name, { value: joined, expiryMs: old?.expiryMs ?? 0 });
-        return integerResult(joined.length);
-      }
-      case CommandType.setRange: {
-        const offset = new DataView(value.buffer).getUint32(0, true);
-        if (value.length === 4) return integerResult(old?.value.length ?? 0);
-        const whole = grown(old, offset + value.length - 4);
-        whole.set(value.subarray(4), offset);
-        keys.set(name, { value: whole, expiryMs: old?.expiryMs ?? 0 });
-        return integerResult(whole.length);
-      }
-      case CommandType.setBit: {
-        const offset = new DataView(value.buffer).getUint32(0, true);
-        const whole = grown(old, Math.floor(offset / 8) + 1);
-        keys.set(name, { value: whole, expiryMs: old?.expiryMs ?? 0 });
-        return integerResult(exchangeBit(whole, offset, value[4] ?? 0));
-      }
-      case CommandType.incrementFloat: {
-        const sum = Number(textOf(old?.value ?? new Uint8Array([0x30]))) + Number(textOf(value));
-        if (Number.isNaN(sum)) return errorResult("NOT_A_FLOAT", "value is not a valid float");
-        const bytes = new TextEncoder().encode(String(sum));
-        keys.set(name, { value: bytes, expiryMs: old?.expiryMs ?? 0 });
-        return { kind: "bytes", bytes };
-      }
-      case CommandType.increment:
-        return add(keys, old, name, new DataView(value.buffer).getBigInt64(0, true));
-      case CommandType.persist:
-        if (old === null || old.expiryMs === 0) return integerResult(0);
-        keys.set(name, { value: old.value, expiryMs: 0 });
-        return integerResult(1);
-      case CommandType.expire:
-        return expire(keys, old, modifiers, name, expiryMs);
-      default:
-        throw new Error(`a client port never sends command type ${type}`);
-    }
-  }
-}
-
-function putIf(
-  keys: Map<string, Entry>,
-  old: Entry | null,
-  modifiers: number,
-  name: string,
-  value: Uint8Array,
-  expiryMs: number,
-): Result {
-  const isRefused = (modifiers & MODIFIER_NX) !== 0 ? old !== null : (modifiers & MODIFIER_XX) !== 0 && old === null;
-  const kept = (modifiers & MODIFIER_KEEPTTL) !== 0 ? (old?.expiryMs ?? 0) : expiryMs;
-  if (!isRefused) keys.set(name, { value, expiryMs: kept });
-  if ((modifiers & MODIFIER_GET) !== 0) return bytesResult(old);
-  return isRefused ? NIL : OK;
-}
-
-function add(keys: Map<string, Entry>, old: Entry | null, name: string, amount: bigint): Result {
-  const text = old === null ? "0" : textOf(old.value);
-  if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) {
-    return errorResult("NOT_AN_INTEGER", "value is not an integer or out of range");
-  }
-  const sum = BigInt(text) + amount;
-  if (sum > I64_MAX || sum < -I64_MAX - 1n) return errorResult("OVERFLOW", "increment or decrement would overflow");
-  keys.set(name, { value: new TextEncoder().encode(String(sum)), expiryMs: old?.expiryMs ?? 0 });
-  return integerResult(sum);
-}
-
-function expire(
-  keys: Map<string, Entry>,
-  old: Entry | null,
-  modifiers: number,
-  name: string,
-  expiryMs: number,
-): Result {
-  if (old === null) return integerResult(0);
-  const current = old.expiryMs === 0 ? Number.POSITIVE_INFINITY : old.expiryMs;
-  if ((modifiers & MODIFIER_NX) !== 0 && old.expiryMs !== 0) return integerResult(0);
-  if ((modifiers & MODIFIER_XX) !== 0 && old.expiryMs === 0) return integerResult(0);
-  if ((modifiers & MODIFIER_GT) !== 0 && expiryMs <= current) return integerResult(0);
-  if ((modifiers & MODIFIER_LT) !== 0 && expiryMs >= current) return integerResult(0);
-  if (expiryMs <= Date.now()) keys.delete(name);
-  else keys.set(name, { value: old.value, expiryMs });
-  return integerResult(1);
-}
-
-/** The value, or nothing, followed by zeros up to so many bytes. */
-function grown(old: Entry | null, byteCount: number): Uint8Array {
-  const whole = new Uint8Array(Math.max(byteCount, old?.value.length ?? 0));
-  whole.set(old?.value ?? []);
-  return whole;
-}
-
-/** Sets a bit and returns what it was, by the text of its byte. */
-function exchangeBit(bytes: Uint8Array, offset: number, bit: number): number {
-  const place = Math.floor(offset / 8);
-  const bits = [...(bytes[place] ?? 0).toString(2).padStart(8, "0")];
-  const old = Number(bits[offset % 8]);
-  bits[offset % 8] = String(bit);
-  bytes[place] = Number.parseInt(bits.join(""), 2);
-  return old;
-}
-
-function textOf(bytes: Uint8Array): string {
-  return new TextDecoder().decode(bytes);
-}
-
-function bytesResult(entry: Entry | null): Result {
-  return entry === null ? NIL : { kind: "bytes", bytes: entry.value };
 }
 
 function nameOf(bytes: Uint8Array, start: number, end: number): string {

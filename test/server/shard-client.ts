@@ -1,5 +1,5 @@
 /** Runs commands on keys on a shard of the same thread, one after the other, as a script inside the shard does. */
-import type { Waiter } from "../../src/cluster/api/coordinator.ts";
+import type { Waiter } from "../../src/cluster/api/request.ts";
 import { Write } from "../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../../src/record/command-format.ts";

@@ -29,7 +29,7 @@ const WIRE = {
 test("when the leader of a shard stops, another leads the next term long before an election timeout", () => {
   for (let seed = 1; seed <= 8; seed++) {
     const { scheduler, nodes } = cluster(seed);
-    const views = () => nodes.map(({ coordinator }) => coordinator?.shards() ?? []);
+    const views = () => nodes.map(({ coordinator }) => coordinator?.status.shards() ?? []);
     const settled = (): boolean => views().every((shards) => shards.length > 0 && shards.every(({ leader }) => leader));
     scheduler.runUntil(60_000, settled);
     scheduler.runUntil(scheduler.nowMs + 1000, () => false);
@@ -45,7 +45,7 @@ test("when the leader of a shard stops, another leads the next term long before 
     const limitMs = scheduler.nowMs + SHAPE.electionMs / 4;
     scheduler.runUntil(limitMs, () => false);
     for (const node of nodes.filter((other) => other !== leaving)) {
-      for (const { shard, term, leader } of node.coordinator!.shards()) {
+      for (const { shard, term, leader } of node.coordinator!.status.shards()) {
         const handedOver = stillLeading(shard);
         expect([seed, shard, term]).toEqual([seed, shard, before[shard]!.term + (handedOver ? 1 : 0)]);
         expect([seed, shard, leader === leaving.name, leader === null]).toEqual([seed, shard, false, false]);

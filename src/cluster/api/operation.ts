@@ -7,8 +7,7 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import type { KeyOrder } from "./key-order.ts";
-import type { BucketRef, Ordering, ReadMode, Waiter } from "./coordinator.ts";
-import type { Proof } from "../reads/pending-reads.ts";
+import type { BucketRef, Ordering, Proof, ReadMode, Waiter } from "./request.ts";
 import { Write } from "./write.ts";
 
 /** A request to the main thread of a shard's leader (leader-calls.ts). */

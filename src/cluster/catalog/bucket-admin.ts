@@ -11,7 +11,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
 import { quotaFields } from "./bucket-quota.ts";
-import type { BucketChanges } from "../api/coordinator.ts";
+import type { BucketChanges } from "../api/request.ts";
 import { BUCKET_PREFIX, bucketKey, type Catalog, PENDING_PREFIX } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";

@@ -1,5 +1,5 @@
 /** Limits of a bucket's size and rate, as stored in its profile in the catalog. 0: no limit. */
-import type { BucketQuota } from "../api/coordinator.ts";
+import type { BucketQuota } from "../api/request.ts";
 
 export const NO_QUOTA: BucketQuota = { bytes: 0, keys: 0, rate: 0 };
 

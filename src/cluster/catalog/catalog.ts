@@ -12,7 +12,7 @@ import { decode } from "@msgpack/msgpack";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { NO_QUOTA, quotaOf } from "./bucket-quota.ts";
-import type { BucketInfo, BucketQuota, BucketRef } from "../api/coordinator.ts";
+import type { BucketInfo, BucketQuota, BucketRef } from "../api/request.ts";
 
 export const BUCKET_PREFIX = "bucket/";
 export const PENDING_PREFIX = "pending/";

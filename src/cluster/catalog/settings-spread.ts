@@ -6,7 +6,7 @@ import { encodeWhole } from "../../core/bytes/whole-message.ts";
 import { SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 
 type Done = (result: Result) => void;
 

@@ -2,7 +2,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
-import type { BucketRef, Waiter } from "../api/coordinator.ts";
+import type { BucketRef, Waiter } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";

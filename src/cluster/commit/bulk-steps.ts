@@ -8,7 +8,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { Manner } from "../../record/system/commit-format.ts";
 import { integerResult, NIL, type Result } from "../../record/result.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import { ABANDONED } from "../api/operation.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
 import { type Bulk, transactionJob } from "./job.ts";

@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";

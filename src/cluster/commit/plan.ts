@@ -6,7 +6,7 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import type { CommitJob, KeyUse } from "./job.ts";
 

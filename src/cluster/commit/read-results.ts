@@ -2,7 +2,7 @@
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { copyOf } from "../../record/command-format.ts";
 import { errorResult, type Result, ValueInPlace } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 
 /** Limit of the values that one command reads at one moment. */
 export const BULK_READ_BYTES_MAX = 256 * 1024 * 1024;

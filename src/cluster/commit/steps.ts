@@ -13,7 +13,7 @@ import {
   MODIFIER_AT_LOCKS,
 } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Feature, type Features } from "../api/features.ts";
 import type { ConnectionOrdering, Work } from "../api/operation.ts";

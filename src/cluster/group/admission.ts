@@ -18,7 +18,7 @@ import { errorResult, integerResult, type Result } from "../../record/result.ts"
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
 import { StepAdmission } from "./step-admission.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";

@@ -14,7 +14,7 @@ import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import type { Result } from "../../record/result.ts";
 import { Admission } from "./admission.ts";
 import { beginAnswers, endAnswers } from "../api/answer-times.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";

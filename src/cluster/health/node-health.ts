@@ -10,7 +10,7 @@ import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { MemberStatus, ShardStatus } from "../api/coordinator.ts";
+import type { MemberStatus, ShardStatus } from "./status.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import { Gossip, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
 import type { Lane } from "../routing/lane.ts";

@@ -118,7 +118,8 @@ export class Draft {
       this.#writtenNames.add(name);
     }
     const { expiryMs, key } = operation;
-    const isPast = expiryMs !== 0 && expiryMs <= coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key));
+    const ref = coordinator.buckets.ref(bucket);
+    const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     const result = this.#workspace.execute(bucket, isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation);
     if (this.#workspace.writtenBytes <= node.commonValueBytesMax) return result;
     throw new EnvelopeError(

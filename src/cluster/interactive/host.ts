@@ -3,7 +3,8 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Result } from "../../record/result.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { Coordinator, Waiter } from "../api/coordinator.ts";
+import type { Coordinator } from "../coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 
 export interface Host {

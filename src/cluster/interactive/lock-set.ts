@@ -91,12 +91,14 @@ export class LockSet {
 
   *#callsFor(locks: readonly WantedLock[]): Steps<ShardKeys[]> {
     const { coordinator, node } = this.#host;
-    const unknown = [...new Set(locks.map(({ bucket }) => bucket))].filter((name) => coordinator.bucket(name).id === 0);
-    yield* askAll(unknown.length, (waiter, i) => coordinator.refreshBucket(unknown[i]!, waiter, i));
+    const unknown = [...new Set(locks.map(({ bucket }) => bucket))].filter(
+      (name) => coordinator.buckets.ref(name).id === 0,
+    );
+    yield* askAll(unknown.length, (waiter, i) => coordinator.buckets.lookUp(unknown[i]!, waiter, i));
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
     for (const { bucket, key, isExclusive } of locks) {
-      const { id, seed } = coordinator.bucket(bucket);
+      const { id, seed } = coordinator.buckets.ref(bucket);
       const shard = node.tokens.shardOf(seed, key, 0, key.length);
       let call = open.get(shard);
       if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {

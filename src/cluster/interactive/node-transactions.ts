@@ -80,7 +80,7 @@ export class NodeTransactions implements Interactive {
     const { node, coordinator } = this.#host;
     // The locks of this node's previous process may still stand.
     this.#lastNumber = (this.#lastNumber ?? node.random.u32()) + 1;
-    return { id: `${coordinator.nodeName}:${this.#lastNumber.toString(36)}`, beganMs: node.time.wallMs() };
+    return { id: `${coordinator.status.nodeName}:${this.#lastNumber.toString(36)}`, beganMs: node.time.wallMs() };
   }
 
   settle(once: Once, done: Done): void {
@@ -113,7 +113,7 @@ export class NodeTransactions implements Interactive {
     const answers = yield node.features.isAgreed(Feature.interactiveTransactions)
       ? node.lanes.map((_, shard) => ({ shard, work }))
       : [];
-    const reports = yield* awaited<readonly LockReport[] | Result>((take) => coordinator.locks(take));
+    const reports = yield* awaited<readonly LockReport[] | Result>((take) => coordinator.status.locks(take));
     if ("kind" in reports) return done(reports);
     const own = interactiveLocks(answers, node.time.wallMs());
     done("kind" in own ? own : [...own, ...reports.flatMap(commitLocks)]);

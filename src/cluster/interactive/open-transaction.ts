@@ -11,7 +11,7 @@ import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
-import type { Ordering } from "../api/coordinator.ts";
+import type { Ordering } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
@@ -76,7 +76,7 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#host = host;
     this.#terms = terms;
     this.#lineage = lineage;
-    this.#ordering = host.coordinator.newOrdering();
+    this.#ordering = host.coordinator.clients.newOrdering();
     this.#reads = new ReadSet(host, this.#ordering, terms);
     this.#locks = new LockSet(host, lineage.owner);
     this.#draft = new Draft(host);
@@ -177,7 +177,7 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#range(bucket: string, wish: PageWish): Steps<Result> {
     const own = this.#openDraft().writesIn(bucket, wish.keysOnly);
-    return yield* rangePage(this.#reads, this.#host.coordinator.bucket(bucket), wish, own);
+    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), wish, own);
   }
 
   *#lock(locks: readonly WantedLock[]): Steps<Result> {
@@ -212,14 +212,16 @@ export class OpenTransaction implements InteractiveTransaction {
       );
       throwIfError(this.#ending);
       this.#isCommitSent = true;
-      const bucket = coordinator.bucket(writes[0]!.bucket);
+      const bucket = coordinator.buckets.ref(writes[0]!.bucket);
       yield* askAll(1, (waiter) =>
-        coordinator.transact(this.#ordering, bucket, transaction, waiter, 0, { once, isVersioned: false }),
+        coordinator
+          .keysOf(bucket)
+          .transact(this.#ordering, bucket, transaction, waiter, 0, { once, isVersioned: false }),
       );
     }
     this.#timer.cancel();
     this.#end(COMMITTED);
-    return writes.length === 0 || once !== undefined ? OK : okAt(coordinator.bucket(writes[0]!.bucket).durability);
+    return writes.length === 0 || once !== undefined ? OK : okAt(coordinator.buckets.ref(writes[0]!.bucket).durability);
   }
 
   /** Throws if it has ended, or takes too much memory. */

@@ -3,7 +3,7 @@ import { compareBytes } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import type { EntriesResult, ScanEntry } from "../../record/result.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
 import type { PageWish } from "./interactive.ts";

@@ -11,7 +11,7 @@ import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { Ordering, Waiter } from "../api/coordinator.ts";
+import type { Ordering, Waiter } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
 import { askAll, awaited, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";
@@ -124,8 +124,9 @@ export class ReadSet {
     const found = keys.map((): Found => null);
     const ask = (waiter: Waiter, i: number): void => {
       const { bucket, key } = keys[i]!;
-      if (view !== null) view.get(coordinator.bucket(bucket), key, metadataOnly, waiter, i);
-      else coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), metadataOnly, waiter, i);
+      const ref = coordinator.buckets.ref(bucket);
+      if (view !== null) view.get(ref, key, metadataOnly, waiter, i);
+      else coordinator.keysOf(ref).readStamped(this.#ordering, ref, rangeOf(key), metadataOnly, waiter, i);
     };
     yield* askAll(keys.length, ask, (result, i) => {
       if (result.kind === "stamped") found[i] = { ...result, value: result.value.slice() };
@@ -148,15 +149,11 @@ export class ReadSet {
     const others = fresh.length === 1 ? conditions.slice(0, -1) : conditions;
     if (others.every(({ kind }) => kind === "stamp")) return yield* this.#areCurrent(others, null);
     const { coordinator } = this.#host;
-    const bucket = coordinator.bucket(conditions[0]!.bucket);
+    const bucket = coordinator.buckets.ref(conditions[0]!.bucket);
     const result = yield* awaited<Result>((done) =>
-      coordinator.transact(
-        this.#ordering,
-        bucket,
-        { conditions, operations: [] },
-        { resolve: (_, one) => done(one) },
-        0,
-      ),
+      coordinator
+        .keysOf(bucket)
+        .transact(this.#ordering, bucket, { conditions, operations: [] }, { resolve: (_, one) => done(one) }, 0),
     );
     if (result.kind === "error" && result.code === "CONFLICT") return false;
     throwIfError(result);

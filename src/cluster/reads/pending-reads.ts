@@ -7,7 +7,7 @@
  */
 import type { Result } from "../../record/result.ts";
 import { errorResult, NIL } from "../../record/result.ts";
-import type { ReadMode, Waiter } from "../api/coordinator.ts";
+import type { Proof, ReadMode, Waiter } from "../api/request.ts";
 import { hasLongValue, LONG_VALUE_BYTES, LongResults } from "./long-results.ts";
 import { ShardGets } from "./shard-gets.ts";
 
@@ -17,9 +17,6 @@ const WRITE_UNKNOWN: Result = errorResult(
   "a write sent before the read was not confirmed; the read is safe to retry",
 );
 const TOO_LATE: Result = errorResult("UNAVAILABLE", "the read was not confirmed in time; it is safe to retry");
-
-/** The proof that a read sees everything it must: a round, the leader's lease instead, or the index at which it is executed. */
-export type Proof = "round" | "lease" | "index";
 
 /** How a leader answers in this mode. A lease satisfies every bound on staleness. */
 export const PROOF_OF: Readonly<Record<ReadMode, Proof>> = {

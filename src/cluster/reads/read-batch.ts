@@ -8,8 +8,7 @@ import { copyBytes } from "../../core/bytes/copy-bytes.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ByteRange } from "../../record/command-format.ts";
-import type { Waiter } from "../api/coordinator.ts";
-import type { Proof } from "./pending-reads.ts";
+import type { Proof, Waiter } from "../api/request.ts";
 
 const KEY_BYTES_MAX = 8 * 1024;
 const NO_WAITER: Waiter = { resolve: () => undefined };

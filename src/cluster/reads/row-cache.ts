@@ -11,7 +11,7 @@
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { copyOf } from "../../record/command-format.ts";
 import { ValueInPlace, type VersionResult } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import type { KeyRead } from "./read-batch.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 

@@ -5,7 +5,7 @@
 import { decodeAnswer } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { NIL, type Result } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { hasValue, type LongResults } from "./long-results.ts";
 
 export class ShardGets implements Waiter {

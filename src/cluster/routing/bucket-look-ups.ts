@@ -12,7 +12,7 @@
  * Main thread only.
  */
 import { errorResult, type Result } from "../../record/result.ts";
-import type { BucketRef } from "../api/coordinator.ts";
+import type { BucketRef } from "../api/request.ts";
 import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 
 /** Bytes of operations that may wait for the id of their bucket. */

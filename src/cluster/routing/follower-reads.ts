@@ -21,7 +21,7 @@ import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import { ABANDONED, bucketOf, type ConnectionOrdering, isAbandoned, keyOf, type Operation } from "../api/operation.ts";
 import type { KeyRead } from "../reads/read-batch.ts";

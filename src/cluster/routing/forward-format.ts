@@ -24,9 +24,9 @@ import { checkCommitStep, decodeLock } from "../../record/system/commit-format.t
 import type { Result } from "../../record/result.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";
 import { CallType } from "../api/call-type.ts";
-import type { ReadMode } from "../api/coordinator.ts";
+import type { Proof, ReadMode } from "../api/request.ts";
 import type { Operation, Work } from "../api/operation.ts";
-import { type Proof, PROOF_OF } from "../reads/pending-reads.ts";
+import { PROOF_OF } from "../reads/pending-reads.ts";
 import { Write } from "../api/write.ts";
 
 const KIND_WRITE = 1;

@@ -12,7 +12,7 @@ import { CommandReader } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { type Admission, OVERLOADED } from "../group/admission.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { decodeForwarded, encodeForwardOutcome, type Forwarded } from "./forward-format.ts";
 import type { ForwardTransport } from "./forwarder.ts";
 import { hasLongValue, LongResults, type ValueResult } from "../reads/long-results.ts";

@@ -12,7 +12,7 @@ import {
   type TransactionOperation,
   transactionIn,
 } from "../../record/transaction-format.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 
 /** Converts milliseconds since 1970 to a clock that is this much ahead. 0 stays 0: never. */
 export function expiryBy(expiryMs: number, aheadMs: number): number {

@@ -20,7 +20,7 @@ import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
-import type { BucketQuota, Waiter } from "../api/coordinator.ts";
+import type { BucketQuota, Waiter } from "../api/request.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";

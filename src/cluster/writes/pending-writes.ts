@@ -9,7 +9,7 @@
  */
 import type { LogIndex, Term } from "../../core/ids.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import { Histogram } from "../../core/reports/histogram.ts";
 import { ANSWERING, type EntryTimes, endAnswers, NOT_YET } from "../api/answer-times.ts";
 import { VersionWaiter } from "./version-waiter.ts";

@@ -9,7 +9,7 @@ import type { Raft } from "../../raft/raft.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { SYNC } from "../../core/durability.ts";
 import { errorResult, okAt, type Result } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 import type { Gathering } from "./gathering.ts";
 import { mayExtend, type PendingExtensions } from "../locks/pending-extensions.ts";
 import { answerAll, newPendingEntry, type PendingEntry, PendingWrites, UNKNOWN } from "./pending-writes.ts";

@@ -4,7 +4,7 @@
  */
 import type { Stamp } from "../../core/stamp.ts";
 import type { Result } from "../../record/result.ts";
-import type { Waiter } from "../api/coordinator.ts";
+import type { Waiter } from "../api/request.ts";
 
 /** Passes every result except errors on as `written`. */
 export class VersionWaiter implements Waiter {

@@ -1,5 +1,5 @@
 /** The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { byteString, text } from "../../core/bytes/bytes.ts";
 import { globPrefix } from "../../core/text/glob.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -28,11 +28,11 @@ export function maySubscribe(
 }
 
 /** False if the channel's name holds a bucket or a key that the user may not read. */
-export function mayKnowOf(principal: Principal, channel: Uint8Array, numbers: Pick<Coordinator, "bucket">): boolean {
+export function mayKnowOf(principal: Principal, channel: Uint8Array, numbers: Pick<Coordinator, "buckets">): boolean {
   const [head, kind = "", label = ""] = KEYSPACE_CHANNEL.exec(byteString(channel)) ?? [];
   if (head === undefined) return true;
   const name = text(channel.subarray(kind.length, kind.length + label.length));
-  const bucket = numbers.bucket(name).selects ?? name;
+  const bucket = numbers.buckets.ref(name).selects ?? name;
   if (kind === "__keyevent@") return principal.sees(bucket);
   return principal.may(Right.read, bucket, rangeOf(channel.subarray(head.length)));
 }

@@ -5,7 +5,7 @@
  *
  * Length: its table has a row for each command.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { globPrefix } from "../../core/text/glob.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -249,7 +249,7 @@ const WITH_SUBCOMMANDS: ReadonlySet<string> = new Set(
   [...Object.keys(NEEDS), ...ACTS].filter((name) => name.includes(" ")).map((name) => name.slice(0, name.indexOf(" "))),
 );
 
-type BucketNumbers = Pick<Coordinator, "bucket">;
+type BucketNumbers = Pick<Coordinator, "buckets">;
 
 export type Verdict = "allowed" | "command" | "key" | "channel";
 
@@ -413,7 +413,7 @@ function lastKeyOf({ keys: [, end] }: CommandInfo, { count }: RequestArguments):
 /** The bucket that has the number in this argument. */
 function databaseAt(request: RequestArguments, index: number, numbers: BucketNumbers | null): string {
   const number = String(request.integer(index));
-  return NUMBERED_BUCKETS.includes(number) ? (numbers?.bucket(number).selects ?? number) : number;
+  return NUMBERED_BUCKETS.includes(number) ? (numbers?.buckets.ref(number).selects ?? number) : number;
 }
 
 function mayCopy(

@@ -3,7 +3,8 @@
  * right and writes the audit log. Each protocol supplies an `Actor`. The functions use callbacks, so they run in events of the
  * node's clock and in the simulators. Main thread only.
  */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { AuditDetails } from "../../core/reports/audit-format.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { Right } from "../../record/system/access-format.ts";

@@ -1,5 +1,6 @@
 /** Operations on buckets and members with several steps. Each ends in one call of `done`, with null or an error reply. */
-import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
@@ -12,7 +13,7 @@ export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_
 
 /** The bucket that SELECT of this number chooses, as far as this node knows. */
 export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {
-  return coordinator.bucket(coordinator.bucket(number).selects ?? number);
+  return coordinator.buckets.ref(coordinator.buckets.ref(number).selects ?? number);
 }
 
 /** A waiter that only needs the error of one result. `accepted`: an error code that counts as success. */
@@ -59,8 +60,8 @@ function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void
     },
     onEnd(error: string | null): void {
       if (error !== null || !isFilled) done(error);
-      else coordinator.renewBucket(name, whenDone(done), 0);
+      else coordinator.buckets.renew(name, whenDone(done), 0);
     },
   };
-  new KeyWalk(coordinator, coordinator.bucket(name), null, "count", visitor, null).start();
+  new KeyWalk(coordinator, coordinator.buckets.ref(name), null, "count", visitor, null).start();
 }

@@ -1,5 +1,5 @@
 /** The actor of RESP, REST and gRPC. All three use RESP's texts in refusals and in the audit log. Main thread only. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EnvelopeError, ERRORS } from "../../core/errors.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";

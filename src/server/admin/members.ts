@@ -1,17 +1,17 @@
 /** Administration of the members of the cluster. Main thread only. */
-import type { MemberStatus, ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { MemberStatus, ShardStatus } from "../../cluster/health/status.ts";
 import { isAddress } from "../../core/address.ts";
 import { isMemberName, isReplicationFactor } from "../../record/system/member-format.ts";
 import { type Actor, type Done, invalid, isLoggedIn, operatorAct, perform, waiterFor } from "./actor.ts";
 
 export function listMembers(actor: Actor, done: Done<readonly MemberStatus[]>): void {
   const task = { command: "member|list", permits: isLoggedIn, isAct: false };
-  perform(actor, task, done, (done) => done(actor.coordinator.members()));
+  perform(actor, task, done, (done) => done(actor.coordinator.members.list()));
 }
 
 export function listShards(actor: Actor, done: Done<readonly ShardStatus[]>): void {
   const task = { command: "member|shards", permits: isLoggedIn, isAct: false };
-  perform(actor, task, done, (done) => done(actor.coordinator.shards()));
+  perform(actor, task, done, (done) => done(actor.coordinator.status.shards()));
 }
 
 /** Reserves the name for a node that will join from this address. */
@@ -19,27 +19,27 @@ export function addMember(actor: Actor, name: string, address: string, done: Don
   perform(actor, operatorAct("member|add", name), done, (done) => {
     if (!isMemberName(name)) done(invalid("invalid name of a member"));
     else if (!isAddress(address)) done(invalid("the address of a member is host:port"));
-    else actor.coordinator.addMember(name, address, waiterFor(done), 0);
+    else actor.coordinator.members.add(name, address, waiterFor(done), 0);
   });
 }
 
 /** Moves the member's replicas to other members, then removes it. */
 export function removeMember(actor: Actor, name: string, isForced: boolean, done: Done): void {
   perform(actor, operatorAct("member|remove", name), done, (done) =>
-    actor.coordinator.removeMember(name, isForced, waiterFor(done), 0),
+    actor.coordinator.members.remove(name, isForced, waiterFor(done), 0),
   );
 }
 
 /** Makes a voter of the shard its leader. */
 export function transferShard(actor: Actor, shard: number, name: string, done: Done): void {
   perform(actor, operatorAct("member|transfer", String(shard)), done, (done) =>
-    actor.coordinator.transferShard(shard, name, waiterFor(done), 0),
+    actor.coordinator.members.transferShard(shard, name, waiterFor(done), 0),
   );
 }
 
 export function setReplicas(actor: Actor, count: number, done: Done): void {
   perform(actor, operatorAct("member|replicas", String(count)), done, (done) => {
-    if (isReplicationFactor(count)) actor.coordinator.setReplicas(count, waiterFor(done), 0);
+    if (isReplicationFactor(count)) actor.coordinator.members.setReplicas(count, waiterFor(done), 0);
     else done(invalid("a shard has from 1 to 9 replicas"));
   });
 }

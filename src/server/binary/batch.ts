@@ -5,7 +5,7 @@
  * The size of a value is known only when it has been read. So independent operations are submitted in portions, each in a turn of
  * its own, and reads end once the values are too large. Main thread only.
  */
-import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";

@@ -1,5 +1,5 @@
 /** What all clients of the binary protocol share: services and the node's limits. Main thread only. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import { respLimits } from "../port/settings.ts";

@@ -9,7 +9,7 @@
  *
  * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/session-owner.ts";
@@ -132,7 +132,7 @@ export class BinarySession {
     this.#pending.close();
     this.transactions.end();
     this.#services.topology.remove(this.#tellTopology);
-    this.#coordinator.endOrdering(this.keys.ordering);
+    this.#coordinator.clients.endOrdering(this.keys.ordering);
   }
 
   // ── what holds for all requests ──
@@ -159,7 +159,7 @@ export class BinarySession {
     const compression = chosenCompression(hello.compression);
     this.clientName = shown(hello.clientName);
     this.clientVersion = shown(hello.clientVersion);
-    const node = this.#coordinator.nodeName;
+    const node = this.#coordinator.status.nodeName;
     const now = topology.current();
     this.#pending.finish(pending, this.#sink, {
       type: "welcome",
@@ -231,8 +231,9 @@ export class BinarySession {
           resolve: (_: number, result: Result) => this.#pending.finish(pending, this.#sink, sessionReply(result)),
         };
         const { sessionOwner } = this.#guard;
-        if (request.type === "openSession") this.#coordinator.openSession(sessionOwner, request.ttlMs, waiter, 0);
-        else this.#coordinator.closeSession(ownedSession(sessionOwner, request.session), waiter, 0);
+        if (request.type === "openSession")
+          this.#coordinator.clients.openSession(sessionOwner, request.ttlMs, waiter, 0);
+        else this.#coordinator.clients.closeSession(ownedSession(sessionOwner, request.session), waiter, 0);
         return;
       }
       case "createBucket":
@@ -270,8 +271,8 @@ export class BinarySession {
   }
 
   #status(): BinaryReply {
-    const figures = Object.entries(this.#coordinator.figures());
-    return { type: "status", node: this.#coordinator.nodeName, figures };
+    const figures = Object.entries(this.#coordinator.status.figures());
+    return { type: "status", node: this.#coordinator.status.nodeName, figures };
   }
 }
 

@@ -1,5 +1,6 @@
 /** Requests about buckets as a whole. Each gets one reply. Main thread only. */
-import type { BucketRef, Coordinator } from "../../cluster/api/coordinator.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { invalidKeep, KEEP_MS_MAX, keepFields } from "../../core/bucket-keeps.ts";
 import { durabilityText, parseDurability } from "../../core/durability.ts";
 import type { PageResult, Result } from "../../record/result.ts";
@@ -35,7 +36,7 @@ export function bucketRequest(coordinator: Coordinator, request: BucketRequest, 
   if (request.type === "listBuckets") {
     const resolve = (_: number, result: Result): void =>
       answer(failed(result) ?? { type: "buckets", buckets: described(coordinator, guard) });
-    coordinator.refreshBuckets({ resolve }, 0);
+    coordinator.buckets.refresh({ resolve }, 0);
     return;
   }
   const problem = bucketNameProblem(request.bucket);
@@ -52,28 +53,28 @@ type Change = Extract<
 function change(coordinator: Coordinator, request: Change, guard: Guard, answer: Answer): void {
   const waiter = { resolve: (_: number, result: Result) => answer(failed(result) ?? DONE) };
   if (request.type === "dropBucket")
-    coordinator.dropBucket(request.bucket, waiter, 0, { keepsQuota: !guard.isOperator, ifId: request.ifId });
-  else if (request.type === "emptyBucket") coordinator.renewBucket(request.bucket, waiter, 0, { ifId: request.ifId });
+    coordinator.buckets.drop(request.bucket, waiter, 0, { keepsQuota: !guard.isOperator, ifId: request.ifId });
+  else if (request.type === "emptyBucket") coordinator.buckets.renew(request.bucket, waiter, 0, { ifId: request.ifId });
   else {
     const keeps = request.type === "createBucket" ? {} : keepFields(request.historyMs, request.changesMs);
     if (Object.values(keeps).some((ms) => ms > KEEP_MS_MAX)) return answer(TOO_LONG);
-    if (request.durability === null) return coordinator.alterBucket(request.bucket, keeps, waiter, 0);
+    if (request.durability === null) return coordinator.buckets.alter(request.bucket, keeps, waiter, 0);
     const durability = request.durability === "" ? null : parseDurability(request.durability);
     if (durability === null && request.durability !== "") {
       answer(failure("INVALID_ARGUMENT", "the durability is sync, os or interval:<milliseconds up to 60000>"));
-    } else coordinator.createBucket(request.bucket, durability, waiter, 0, keeps);
+    } else coordinator.buckets.create(request.bucket, durability, waiter, 0, keeps);
   }
 }
 
 function describe(coordinator: Coordinator, name: string, countKeys: boolean, answer: Answer): void {
   const resolve = (_: number, result: Result): void => {
-    const bucket = coordinator.bucket(name);
+    const bucket = coordinator.buckets.ref(name);
     if (result.kind === "error" && result.code !== "NO_BUCKET") answer(failure(result.code, result.message));
     else if (bucket.id === 0) answer(failure("NO_BUCKET", `no such bucket '${name}'`));
     else if (!countKeys) answer({ type: "buckets", buckets: [description(bucket, NOT_COUNTED)] });
     else count(coordinator, bucket, answer);
   };
-  coordinator.refreshBucket(name, { resolve }, 0);
+  coordinator.buckets.lookUp(name, { resolve }, 0);
 }
 
 function count(coordinator: Coordinator, bucket: BucketRef, answer: Answer): void {
@@ -92,8 +93,8 @@ function count(coordinator: Coordinator, bucket: BucketRef, answer: Answer): voi
 }
 
 function described(coordinator: Coordinator, guard: Guard): readonly BucketDescription[] {
-  const buckets = coordinator.buckets().filter(({ name }) => guard.sees(name));
-  return buckets.map(({ name }) => description(coordinator.bucket(name), NOT_COUNTED));
+  const buckets = coordinator.buckets.list().filter(({ name }) => guard.sees(name));
+  return buckets.map(({ name }) => description(coordinator.buckets.ref(name), NOT_COUNTED));
 }
 
 function description({ name, id, seed, durability, keeps }: BucketRef, keyCount: number): BucketDescription {

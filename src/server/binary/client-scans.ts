@@ -2,7 +2,7 @@
  * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and holds a
  * page of every shard. Main thread only.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-messages.ts";
 import { viewAt, whenOf } from "../scan/past-points.ts";
@@ -45,7 +45,7 @@ export class ClientScans {
     if (problem !== null) return this.#sink.reply(id, problem);
     if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#sink.reply(id, TOO_MANY);
     const pending = this.#pending.beginOther(id, deadlineMs, false);
-    const bucket = this.#coordinator.bucket(request.bucket);
+    const bucket = this.#coordinator.buckets.ref(request.bucket);
     const source = this.#sourceOf(request);
     const scan = detachedRange(request);
     const stream = new ScanStream(source, bucket, scan, {
@@ -97,9 +97,12 @@ export class ClientScans {
   }
 
   #sourceOf(request: ScanRequest | ScanAtRequest): ScanSource {
-    const { moments } = this.#coordinator;
-    if (request.type === "scan")
-      return moments.isLocal ? new OneMomentScan(this.#coordinator, request.limit) : this.#coordinator;
+    const { moments, status, buckets } = this.#coordinator;
+    if (request.type === "scan") {
+      if (moments.isLocal) return new OneMomentScan(this.#coordinator, request.limit);
+      const keys = this.#coordinator.keysOf(buckets.ref(request.bucket));
+      return { shardCount: status.shardCount, scan: keys.scan.bind(keys) };
+    }
     const { at, since } = request;
     return since === null
       ? viewAt(moments, at, this.#guard.sessionOwner)

@@ -3,7 +3,7 @@
  * count as an operation under way, because it must not keep the connection's other requests waiting. Main thread only.
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { ErrorReply, WatchRequest } from "../../wire/binary-messages.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
@@ -48,7 +48,7 @@ export class ClientWatches {
     const problem = bucketNameProblem(asked.bucket) ?? (isFull ? TOO_MANY : null);
     if (problem !== null) return this.#sink.reply(id, problem);
     const request = { ...asked, key: asked.key.slice() };
-    const running = this.#coordinator.changes.watch(this.#coordinator.bucket(request.bucket), request, {
+    const running = this.#coordinator.changes.watch(this.#coordinator.buckets.ref(request.bucket), request, {
       mayLeave: () => this.#mayLeave(watch),
       page: (changes, token) => {
         // The user may have lost the right since the watch began.

@@ -2,7 +2,8 @@
  * Executes the operations on keys of one client of the binary protocol: single ones, batches and atomic batches. The session has
  * checked rights and deadlines. Main thread only.
  */
-import type { BucketRef, Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Ordering, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
 import { ownedSession } from "../../core/session-owner.ts";
 import { NIL, type Result } from "../../record/result.ts";
@@ -86,8 +87,8 @@ export class KeyRequests implements Waiter {
     this.#pending = pending;
     this.#sink = sink;
     this.#guard = guard;
-    this.#bucket = coordinator.bucket(FIRST_BUCKET);
-    this.ordering = coordinator.newOrdering();
+    this.#bucket = coordinator.buckets.ref(FIRST_BUCKET);
+    this.ordering = coordinator.clients.newOrdering();
   }
 
   get bucketName(): string {
@@ -128,7 +129,7 @@ export class KeyRequests implements Waiter {
     if (!isReadOperation(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, this, tag);
-    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.executeReads();
+    if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.clients.executeReads();
   }
 
   /** A write without a request, for a caller in this process that has checked bucket and operation. */
@@ -144,7 +145,7 @@ export class KeyRequests implements Waiter {
     }
     if (name === this.#bucket.name) return null;
     const problem = bucketNameProblem(name);
-    if (problem === null) this.#bucket = this.#coordinator.bucket(name);
+    if (problem === null) this.#bucket = this.#coordinator.buckets.ref(name);
     return problem;
   }
 
@@ -152,7 +153,7 @@ export class KeyRequests implements Waiter {
     if (mode === this.#mode && staleMs === this.#staleMs) return;
     this.#mode = mode;
     this.#staleMs = staleMs;
-    this.#coordinator.setReadMode(this.ordering, mode, staleMs);
+    this.#coordinator.clients.setReadMode(this.ordering, mode, staleMs);
   }
 
   #read(bucket: BucketRef, operation: KeyOperation, waiter: Waiter, tag: number): void {
@@ -160,8 +161,8 @@ export class KeyRequests implements Waiter {
     const key = KEY.over(operation.key);
     const metadataOnly = operation.type === "metadata";
     if (isVersionedRead(operation))
-      this.#coordinator.readStamped(this.ordering, bucket, key, metadataOnly, waiter, tag);
-    else this.#coordinator.read(this.ordering, bucket, key, metadataOnly, waiter, tag);
+      this.#coordinator.keysOf(bucket).readStamped(this.ordering, bucket, key, metadataOnly, waiter, tag);
+    else this.#coordinator.keysOf(bucket).read(this.ordering, bucket, key, metadataOnly, waiter, tag);
   }
 
   #write(operation: WriteOperation, request: WriteRequest, waiter: Waiter, tag: number): void {
@@ -169,7 +170,7 @@ export class KeyRequests implements Waiter {
     const bucket = this.#bucket;
     const { type, modifiers, value, expiryMs } = COMMAND.become(operation, this.#timeOf(bucket, operation), false);
     WRITE.set(type, KEY.over(operation.key), VALUE.over(value), modifiers, expiryMs).with(this.#optionsOf(request));
-    this.#coordinator.write(this.ordering, bucket, WRITE, waiter, tag);
+    this.#coordinator.keysOf(bucket).write(this.ordering, bucket, WRITE, waiter, tag);
   }
 
   #optionsOf({ once, tellsVersion: isVersioned = false }: WriteRequest): WriteOptions {
@@ -191,7 +192,7 @@ export class KeyRequests implements Waiter {
 
   #timeOf(bucket: BucketRef, operation: KeyOperation): number {
     const hasTtl = (operation.type === "put" || operation.type === "expire") && operation.expiry.kind === "ttl";
-    return hasTtl ? this.#coordinator.timeOf(bucket, KEY.over(operation.key)) : 0;
+    return hasTtl ? this.#coordinator.keysOf(bucket).timeOf(bucket, KEY.over(operation.key)) : 0;
   }
 
   /** A transaction is decided; without execution it has no results. */
@@ -279,11 +280,13 @@ export class KeyRequests implements Waiter {
         .map((operation, i) => placed(transactionCondition(operation), i))
         .filter((condition): condition is Condition => condition !== null),
       operations: operations.map((operation, i) => {
-        const own = buckets === undefined ? bucket : this.#coordinator.bucket(buckets[i]!);
+        const own = buckets === undefined ? bucket : this.#coordinator.buckets.ref(buckets[i]!);
         return placed(transactionPart(operation, this.#timeOf(own, operation), COMMAND), i);
       }),
     };
-    this.#coordinator.transact(this.ordering, bucket, transaction, waiter, tag, this.#optionsOf(request));
+    this.#coordinator
+      .keysOf(bucket)
+      .transact(this.ordering, bucket, transaction, waiter, tag, this.#optionsOf(request));
   }
 
   #transacted(forms: readonly ReplyForm[], result: Result): BinaryReply {

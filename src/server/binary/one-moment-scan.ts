@@ -4,7 +4,8 @@
  * may have changed meanwhile. If it gets no moment or outlives it, it continues in the present, because a scan that has not asked
  * for a snapshot must not fail for one. Main thread only.
  */
-import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -25,7 +26,7 @@ export class OneMomentScan {
 
   /** `limit`: entries of the whole scan; 0: all. */
   constructor(coordinator: Coordinator, limit: number) {
-    this.shardCount = coordinator.shardCount;
+    this.shardCount = coordinator.status.shardCount;
     this.#coordinator = coordinator;
     this.#limit = limit === 0 ? Number.POSITIVE_INFINITY : limit;
   }
@@ -68,14 +69,15 @@ export class OneMomentScan {
         else this.#readAll(bucket, scan, waiter);
       });
     };
-    for (let shard = 0; shard < this.shardCount; shard++) coordinator.scan(bucket, shard, scan, { resolve }, shard);
+    for (let shard = 0; shard < this.shardCount; shard++)
+      coordinator.keysOf(bucket).scan(bucket, shard, scan, { resolve }, shard);
   }
 
   #hasExpired(bucket: BucketRef, page: Result): boolean {
     if (page.kind !== "entries") return false;
     const first = page.entries.find(({ expiryMs }) => expiryMs !== 0);
     if (first === undefined) return false;
-    const nowMs = this.#coordinator.timeOf(bucket, rangeOf(first.key));
+    const nowMs = this.#coordinator.keysOf(bucket).timeOf(bucket, rangeOf(first.key));
     return page.entries.some(({ expiryMs }) => expiryMs !== 0 && expiryMs <= nowMs);
   }
 
@@ -91,7 +93,7 @@ export class OneMomentScan {
   }
 
   #read(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
-    if (this.#moment === null) return this.#coordinator.scan(bucket, shard, scan, waiter, tag);
+    if (this.#moment === null) return this.#coordinator.keysOf(bucket).scan(bucket, shard, scan, waiter, tag);
     const resolve = (_: number, result: Result): void => {
       if (result.kind !== "error" || result.code !== "HISTORY_GONE") return waiter.resolve(tag, result);
       this.end();

@@ -1,5 +1,5 @@
 /** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Done } from "../../cluster/moments/moments.ts";
 import { unreachable } from "../../core/assert.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp-order.ts";
@@ -70,7 +70,8 @@ export class PastRequests {
   }
 
   #take(pending: PendingRequest, leaseMs: number, owner: string): void {
-    const { moments, nodeName: node } = this.#coordinator;
+    const { moments } = this.#coordinator;
+    const node = this.#coordinator.status.nodeName;
     const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
     moments.take({ leaseMs, owner }, (taken) => {
       // At a limit, waiting does not help: the program has to release snapshots.

@@ -6,7 +6,8 @@
  * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one that is
  * created or removed meanwhile may be returned or not. Main thread only.
  */
-import type { BucketRef, Coordinator, ShardScan, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
+import type { Keys } from "../../cluster/coordinator.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { stampNumber } from "../../core/stamp-order.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
@@ -20,7 +21,7 @@ const SHARD_PAGE_BYTES = 64 * 1024;
 type Failure = Extract<Result, { readonly kind: "error" }>;
 
 /** The present, or a view of the past. */
-export type ScanSource = Pick<Coordinator, "shardCount" | "scan">;
+export type ScanSource = Pick<Keys, "scan"> & { readonly shardCount: number };
 
 interface ScanEvents {
   /** Whether a page may be sent now; otherwise `resume` is called later. */

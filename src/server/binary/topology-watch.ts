@@ -3,7 +3,7 @@
  * about changes. While there are any, the topology is checked every few milliseconds, because it changes in many places and is
  * small. Main thread only.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Topology } from "../../wire/binary-messages.ts";
 
@@ -53,14 +53,14 @@ export class TopologyWatch {
 }
 
 function seen(coordinator: Coordinator, version: number): Topology {
-  const members = coordinator.members().map(({ name, rack, state, connected, report }) => ({
+  const members = coordinator.members.list().map(({ name, rack, state, connected, report }) => ({
     name,
     clientAddress: report?.clientAddress ?? "",
     rack,
     isLeaving: state === "leaving",
     isConnected: connected,
   }));
-  const leaders = coordinator.shards().map(({ leader }) => members.findIndex(({ name }) => name === leader));
-  const { shardCount, pointsPerShard } = coordinator;
+  const leaders = coordinator.status.shards().map(({ leader }) => members.findIndex(({ name }) => name === leader));
+  const { shardCount, pointsPerShard } = coordinator.status;
   return { version, shardCount, pointsPerShard, members, leaders };
 }

@@ -2,7 +2,7 @@
  * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session has checked
  * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Done, InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ownedSession } from "../../core/session-owner.ts";
@@ -144,7 +144,8 @@ export class TransactionRequests {
     if (operation.type === "getField")
       return { conditions: [], operations: [{ kind: "read", key, metadataOnly: false }] };
     const condition = transactionCondition(operation);
-    const nowMs = this.#coordinator.timeOf(this.#coordinator.bucket(bucket), rangeOf(key));
+    const ref = this.#coordinator.buckets.ref(bucket);
+    const nowMs = this.#coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     return {
       conditions: condition === null ? [] : [condition],
       operations: [transactionPart(operation, nowMs, COMMAND)],

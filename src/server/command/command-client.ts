@@ -8,7 +8,8 @@
  * Main thread only, except for implementations of CommandClient elsewhere.
  */
 import type { Bulk } from "../../cluster/commit/job.ts";
-import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import type { Write } from "../../cluster/api/write.ts";

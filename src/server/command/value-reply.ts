@@ -2,7 +2,7 @@
  * The waiter of a read whose reply is computed from the value: a part of it, or a search in it. The duration is not known in
  * advance, so it is measured and charged to the tenant. Others get their turns before the next one.
  */
-import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient, WriteReply } from "./command-client.ts";

@@ -1,5 +1,5 @@
 /** The node, as the routes of its HTTP port see it. */
-import type { MemberStatus, ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { MemberStatus, ShardStatus } from "../../cluster/health/status.ts";
 import type { FeatureStatus } from "../../cluster/members/feature-agreement.ts";
 import type { CertificateStatus } from "../../env/credentials.ts";
 import type { ClientPort } from "../client-port.ts";

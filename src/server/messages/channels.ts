@@ -3,7 +3,7 @@
  * A subscriber gets a message only if its user may read the channel's name as a key of the publisher's bucket. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
-import type { Changes } from "../../cluster/api/coordinator.ts";
+import type { Changes } from "../../cluster/coordinator.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";

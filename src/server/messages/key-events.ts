@@ -3,7 +3,7 @@
  * arrive before this node knows its name. Then it waits, with all later ones, until the catalog has been read. Main thread only.
  */
 import type { NoticeListener } from "../../cluster/changes/notice-streams.ts";
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
 
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
@@ -92,11 +92,11 @@ export class KeyEvents implements NoticeListener {
       for (const id of this.#unknownIn(batches[0]!)) this.#names.set(id, null);
       for (const batch of batches) this.notices(0, batch);
     };
-    this.#coordinator.refreshBuckets({ resolve }, 0);
+    this.#coordinator.buckets.refresh({ resolve }, 0);
   }
 
   #learnNames(): void {
-    const buckets = this.#coordinator.buckets();
+    const buckets = this.#coordinator.buckets.list();
     if (this.#names.size > buckets.length + OLD_NAMES_MAX) this.#names.clear();
     for (const { id, name } of buckets) this.#names.set(id, name);
   }

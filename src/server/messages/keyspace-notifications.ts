@@ -2,7 +2,8 @@
  * Redis's keyspace notifications: the writes of the whole cluster as messages for the subscribers of this node. Channels name a
  * bucket by its number if it has one, and otherwise by its name. Main thread only.
  */
-import type { BucketRef, Coordinator } from "../../cluster/api/coordinator.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import {
   IS_COPY,
@@ -37,7 +38,7 @@ export class KeyspaceNotifications implements KeyEventSink {
   constructor(coordinator: Coordinator, channels: Channels) {
     this.#channels = channels;
     this.#events = new KeyEvents(coordinator, this);
-    this.#numbered = Array.from({ length: DATABASE_COUNT }, (_, number) => coordinator.bucket(String(number)));
+    this.#numbered = Array.from({ length: DATABASE_COUNT }, (_, number) => coordinator.buckets.ref(String(number)));
   }
 
   configure(setting: string): void {

@@ -2,7 +2,7 @@
  * The keys that this node's clients may have cached. A key leaves the table with its invalidation: after a write, at its expiry,
  * or as the oldest one when the table is full. Main thread only.
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
@@ -71,7 +71,7 @@ export class TrackedKeys {
     if (entry.isExpiryKnown) return;
     // A later change of the expiry is a write, which invalidates the key anyway.
     const waiter = { resolve: (_: number, result: Result) => this.#learnExpiry(entry, result) };
-    this.#coordinator.read(ordering, bucket, rangeOf(key), true, waiter, 0);
+    this.#coordinator.keysOf(bucket).read(ordering, bucket, rangeOf(key), true, waiter, 0);
   }
 
   evict(): void {

@@ -8,7 +8,8 @@
  *
  * Main thread only.
  */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import { hasPrefix, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";

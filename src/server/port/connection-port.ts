@@ -1,5 +1,5 @@
 /** The interface of the port for its connections, in any protocol. Main thread only. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Access } from "../access/access.ts";

@@ -288,7 +288,7 @@ export abstract class PortConnection
     const { port } = this;
     if (this.isHeldUp || this.replies.openCount >= port.settings.requestsInflightMax) return true;
     if (this.replies.expectedBytes > port.outputPauseBytes && !this.#mayAnswerMore()) return true;
-    return port.coordinator.congested || !port.shares.admits(this.share.tenant);
+    return port.coordinator.clients.congested || !port.shares.admits(this.share.tenant);
   }
 
   /** Whether requests that wait take more memory than the replies that the client does not read. */
@@ -299,7 +299,7 @@ export abstract class PortConnection
   /** Answers wake it by themselves. */
   #waitForWhatBlocks(): void {
     const { port } = this;
-    if (port.coordinator.congested) port.waitForRelief(this);
+    if (port.coordinator.clients.congested) port.waitForRelief(this);
     else if (!port.shares.admits(this.share.tenant)) this.share.wait();
   }
 

@@ -1,5 +1,5 @@
 /** The choices of a connection. */
-import type { BucketRef, Ordering, ReadMode } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Ordering, ReadMode } from "../../cluster/api/request.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 
 /** The consistency of reads; `staleMs` applies only to the mode `stale`. */

@@ -30,10 +30,13 @@ export class ClientPortions implements Portions {
     const avoidsLeaders = session.read.mode === "follower" || session.read.mode === "stale";
     if (avoidsLeaders && bulk.operationAt(0).kind === "read") return false;
     const waiter = { resolve: (_: number, result: Result) => done(result) };
-    if (count > ARGUMENTS_AT_ONCE) coordinator.transactBulk(session.ordering, session.bucket, bulk, waiter, 0);
+    if (count > ARGUMENTS_AT_ONCE)
+      coordinator.keysOf(session.bucket).transactBulk(session.ordering, session.bucket, bulk, waiter, 0);
     else {
       const operations = Array.from({ length: count }, (_, place) => bulk.operationAt(place));
-      coordinator.transact(session.ordering, session.bucket, { conditions: [], operations, isBulk: true }, waiter, 0);
+      coordinator
+        .keysOf(session.bucket)
+        .transact(session.ordering, session.bucket, { conditions: [], operations, isBulk: true }, waiter, 0);
     }
     return true;
   }
@@ -54,7 +57,7 @@ export class ClientPortions implements Portions {
   #takeTurn(next: () => number): void {
     const client = this.#client;
     if (client.isGone) return;
-    if (client.coordinator.congested) return client.coordinator.onRelief(() => this.#takeTurn(next));
+    if (client.coordinator.clients.congested) return client.coordinator.clients.onRelief(() => this.#takeTurn(next));
     this.charge(next() * KEY_COST);
   }
 }

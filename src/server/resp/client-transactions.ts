@@ -2,7 +2,7 @@
  * The transactions of one connection: what it watches, what it has queued since MULTI, those that EXEC has under way,
  * and the interactive one since BEGIN. Main thread only.
  */
-import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -181,7 +181,9 @@ export class ClientTransactions implements TransactionState {
       );
     else if (steps.length + conditions.length === 0) run.decided();
     else if (steps.every((step) => step.kind !== "script")) {
-      coordinator.transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
+      coordinator
+        .keysOf(session.bucket)
+        .transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
     } else {
       const byteCount = requests.reduce((sum, { bytes }) => sum + bytes.length, 0);
       const finish = (result: Result): void => run.resolve(0, result);

@@ -27,5 +27,5 @@ export function queueSelection(client: ConnectedClient, queue: CommandQueue, req
     answer(problem, status("QUEUED"));
   };
   queue.bucket = chosen();
-  coordinator.refreshBucket(name, whenDone(found), 0);
+  coordinator.buckets.lookUp(name, whenDone(found), 0);
 }

@@ -6,7 +6,7 @@
  *   bit    7      6       5      3…0
  *        RESP3  silent  value   ReplyShape
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Connection } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";

@@ -9,7 +9,8 @@
  * It is one object on purpose, the connection of its port (port-connection.ts), the waiter of its commands and what handlers
  * talk to, so that no command needs an object or a closure of its own. Main thread only.
  */
-import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { NO_BYTES, Write } from "../../cluster/api/write.ts";
 import type { Connection } from "../../env/network.ts";
 import { answersValue, type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
@@ -65,9 +66,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.transactions = new ClientTransactions(this, (firstTag) => this.#newReplies(firstTag));
     this.#intake = new CommandIntake(this, this.replies);
     this.session = {
-      bucket: port.coordinator.bucket(FIRST_BUCKET),
+      bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
       read: LINEARIZABLE,
-      ordering: port.coordinator.newOrdering(),
+      ordering: port.coordinator.clients.newOrdering(),
       version: 2,
       name: "",
       libraryName: "",
@@ -115,7 +116,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.transactions.end();
     this.subscriptions?.clear();
     if (this.tracker !== null) this.port.tracking.delete(this.tracker);
-    this.coordinator.endOrdering(this.session.ordering);
+    this.coordinator.clients.endOrdering(this.session.ordering);
   }
 
   /** Looks at the first byte, which tells the protocols apart; false: this one is not spoken. */
@@ -232,7 +233,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   isAgreed(feature: Feature): boolean {
-    return this.coordinator.features.isAgreed(feature);
+    return this.coordinator.status.features.isAgreed(feature);
   }
 
   portions(): ClientPortions {
@@ -290,7 +291,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   /** What time it is for a key, as far as its expiry goes. */
   timeOf(request: RequestArguments, keyIndex: number): number {
-    return this.coordinator.timeOf(this.session.bucket, KEY.point(request, keyIndex));
+    return this.coordinator.keysOf(this.session.bucket).timeOf(this.session.bucket, KEY.point(request, keyIndex));
   }
 
   read(request: RequestArguments, keyIndex: number, shape: ReplyShape): void {
@@ -298,7 +299,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(shape, isValue);
     if (isValue) this.share.willRead();
     this.readFor(request, keyIndex, !isValue, this, tag);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.executeReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
   /** Reads a value that the reply is made of. */
@@ -306,7 +307,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
     this.readFor(request, keyIndex, false, new ValueReply(this, write), tag);
-    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.executeReads();
+    if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
   /** Proposes a command; its result is the reply. `valueIndex` 0: no value. */
@@ -336,7 +337,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       this.transactions.add({ kind: "read", key: request.copy(keyIndex), metadataOnly }, waiter, tag);
       return;
     }
-    this.coordinator.read(session.ordering, session.bucket, KEY.point(request, keyIndex), metadataOnly, waiter, tag);
+    this.coordinator
+      .keysOf(session.bucket)
+      .read(session.ordering, session.bucket, KEY.point(request, keyIndex), metadataOnly, waiter, tag);
   }
 
   writeFor(write: Write, waiter: Waiter, tag: number): void {
@@ -344,7 +347,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     if (!this.transactions.isInside) {
       const own =
         this.tracker?.options.noLoop === true ? this.port.tracking.ownWrite(this.tracker, write, waiter) : waiter;
-      return this.coordinator.write(session.ordering, session.bucket, write, own, tag);
+      return this.coordinator.keysOf(session.bucket).write(session.ordering, session.bucket, write, own, tag);
     }
     const { type, modifiers, expiryMs } = write;
     const [key, value] = [copyOf(write.key), copyOf(write.value)];
@@ -356,11 +359,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const { session } = this;
     const tag = this.#open(shape, false);
     if (this.transactions.isInside) this.transactions.addAll(transaction, this, tag);
-    else this.coordinator.transact(session.ordering, session.bucket, transaction, this, tag);
+    else this.coordinator.keysOf(session.bucket).transact(session.ordering, session.bucket, transaction, this, tag);
   }
 
   numberedBucket(number: string): string {
-    return this.coordinator.bucket(number).selects ?? number;
+    return this.coordinator.buckets.ref(number).selects ?? number;
   }
 
   useBucket(bucket: BucketRef): void {
@@ -372,7 +375,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.session.read = choice;
     // A stale read could return a value whose invalidation has passed.
     const mode = this.tracker !== null && choice.mode === "stale" ? "follower" : choice.mode;
-    this.coordinator.setReadMode(this.session.ordering, mode, choice.staleMs);
+    this.coordinator.clients.setReadMode(this.session.ordering, mode, choice.staleMs);
   }
 
   acceptsInner(request: RequestArguments): boolean {

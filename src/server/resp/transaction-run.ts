@@ -8,7 +8,7 @@
  *
  * So handlers need not know about transactions. Main thread only.
  */
-import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";

@@ -7,7 +7,8 @@
  * larger the shard, the more keys a page has, so that a scan needs only some dozens of iterations. For scans that have lost their
  * position. Main thread only.
  */
-import type { BucketRef, Coordinator } from "../../cluster/api/coordinator.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { PageResult } from "../../record/result.ts";
 import { KeyWalk } from "./key-walk.ts";

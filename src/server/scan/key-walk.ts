@@ -2,7 +2,8 @@
  * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a bounded
  * step of the shard, so a long iteration does not delay others.
  */
-import type { BucketRef, Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { PageResult, Result } from "../../record/result.ts";
 import { errorReply } from "../command/error-reply.ts";
 import type { Pace, TurnTaker } from "../port/turn-shares.ts";
@@ -55,7 +56,7 @@ export class KeyWalk implements Waiter, TurnTaker {
   }
 
   /** Visits the shards from `first` to before `end`. */
-  start(first = 0, end = this.#coordinator.shardCount): void {
+  start(first = 0, end = this.#coordinator.status.shardCount): void {
     this.#shard = first;
     this.#endShard = end;
     this.#ask();
@@ -102,13 +103,15 @@ export class KeyWalk implements Waiter, TurnTaker {
       const examineMax = pagedKeys(this.#pace, EXAMINE_MAX);
       this.#asking = true;
       this.#answered = false;
-      this.#coordinator.page(
-        this.#bucket,
-        this.#shard,
-        { after: this.#after, examineMax, pattern: this.#pattern, mode: this.#mode },
-        this,
-        0,
-      );
+      this.#coordinator
+        .keysOf(this.#bucket)
+        .page(
+          this.#bucket,
+          this.#shard,
+          { after: this.#after, examineMax, pattern: this.#pattern, mode: this.#mode },
+          this,
+          0,
+        );
       this.#asking = false;
     } while (this.#answered && !this.#ended);
   }

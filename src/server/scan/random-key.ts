@@ -15,7 +15,7 @@ const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 export function randomKey(client: ConnectedClient): void {
   const { coordinator, session, port } = client;
-  const { shardCount } = coordinator;
+  const { shardCount } = coordinator.status;
   const answer = replyLater(client);
   // The chosen shard may have no key left. Then the following ones are asked.
   const ask = (shard: number, shardsLeft: number): void => {
@@ -23,7 +23,7 @@ export function randomKey(client: ConnectedClient): void {
       if (result.kind === "nil" && shardsLeft > 1) ask((shard + 1) % shardCount, shardsLeft - 1);
       else answer(errorOf(result), result.kind === "bytes" ? result.bytes : null);
     };
-    coordinator.sample(session.bucket, shard, { resolve }, 0);
+    coordinator.keysOf(session.bucket).sample(session.bucket, shard, { resolve }, 0);
   };
   if (shardCount === 1) return ask(0, 1);
   weighShards(client, (weights) => {
@@ -36,7 +36,7 @@ export function randomKey(client: ConnectedClient): void {
 
 /** A shard that fails has no weight. */
 function weighShards({ coordinator, session, share }: ConnectedClient, done: (weights: number[]) => void): void {
-  const { shardCount } = coordinator;
+  const { shardCount } = coordinator.status;
   const examineMax = Math.ceil(pagedKeys(share, COUNTED_KEYS_MAX) / shardCount);
   const weights = new Array<number>(shardCount).fill(0);
   let missing = shardCount;
@@ -46,5 +46,6 @@ function weighShards({ coordinator, session, share }: ConnectedClient, done: (we
     if (missing === 0) done(weights);
   };
   const page = { after: null, examineMax, pattern: null, mode: "count" } as const;
-  for (let shard = 0; shard < shardCount; shard++) coordinator.page(session.bucket, shard, page, { resolve }, shard);
+  for (let shard = 0; shard < shardCount; shard++)
+    coordinator.keysOf(session.bucket).page(session.bucket, shard, page, { resolve }, shard);
 }

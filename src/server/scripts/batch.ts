@@ -2,7 +2,7 @@
  * Runs jobs one after the other over one view, within their budgets. Nothing leaves it before its lane has committed the view.
  * A view cannot undo a job, so if a later job fails or is slow, the lane runs the earlier ones again without it. Main thread only.
  */
-import type { Ordering } from "../../cluster/api/coordinator.ts";
+import type { Ordering } from "../../cluster/api/request.ts";
 import type { BucketKey } from "../../cluster/interactive/host.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";

@@ -1,5 +1,5 @@
 /** What scripts need of their node, and how they wait for it. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { CommandPort } from "../command/command-client.ts";

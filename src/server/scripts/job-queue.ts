@@ -9,7 +9,7 @@
  * is short. Transactions over shards pass them, so a further conflict leads to locked-batch.ts.
  * A batch is repeated only if it surely had no effect. Main thread only.
  */
-import type { Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -64,7 +64,7 @@ export class Lane {
     this.name = name;
     this.#scheduler = scheduler;
     this.#owner = owner;
-    this.#ordering = scheduler.host.coordinator.newOrdering();
+    this.#ordering = scheduler.host.coordinator.clients.newOrdering();
   }
 
   add(job: Job): void {
@@ -143,8 +143,8 @@ export class Lane {
 
   #commit(transaction: Transaction): Waiting<Result | null> {
     const { coordinator } = this.#scheduler.host;
-    const bucket = coordinator.bucket(this.#jobs[0]!.bucket);
-    return refusalOf((waiter) => coordinator.transact(this.#ordering, bucket, transaction, waiter, 0));
+    const bucket = coordinator.buckets.ref(this.#jobs[0]!.bucket);
+    return refusalOf((waiter) => coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0));
   }
 
   *#conflicted({ view, results }: Batch): Waiting {

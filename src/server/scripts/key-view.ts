@@ -3,7 +3,7 @@
  * used becomes a condition of the commit. Versions may be of different moments, but then the commit fails. Main thread only.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
-import type { Ordering } from "../../cluster/api/coordinator.ts";
+import type { Ordering } from "../../cluster/api/request.ts";
 import { type BucketKey, nameOf } from "../../cluster/interactive/host.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -176,15 +176,17 @@ export class KeyView {
       resolve: (place: number, result: Result): void => {
         const { bucket, key } = keys[place]!;
         take(keys[place]!, result);
-        this.#shardTimeMs = Math.max(this.#shardTimeMs, coordinator.timeOf(coordinator.bucket(bucket), rangeOf(key)));
+        const ref = coordinator.buckets.ref(bucket);
+        this.#shardTimeMs = Math.max(this.#shardTimeMs, coordinator.keysOf(ref).timeOf(ref, rangeOf(key)));
         if (--openCount === 0) done();
       },
     };
     for (let place = 0; place < keys.length; place++) {
       const { bucket, key } = keys[place]!;
-      coordinator.readStamped(this.#ordering, coordinator.bucket(bucket), rangeOf(key), metadataOnly, waiter, place);
+      const ref = coordinator.buckets.ref(bucket);
+      coordinator.keysOf(ref).readStamped(this.#ordering, ref, rangeOf(key), metadataOnly, waiter, place);
     }
-    coordinator.executeReads();
+    coordinator.clients.executeReads();
   }
 
   /** Takes versions that are locked, and need no stamps. */
@@ -275,7 +277,7 @@ export class KeyView {
         this.failure ??= cause;
         resume();
       };
-      new KeyWalk(coordinator, coordinator.bucket(bucket), pattern, "keys", { onPage, onEnd }, null).start();
+      new KeyWalk(coordinator, coordinator.buckets.ref(bucket), pattern, "keys", { onPage, onEnd }, null).start();
     };
     return this.#fits(keys.length, byteCount) ? keys : null;
   }

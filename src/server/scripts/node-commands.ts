@@ -100,11 +100,11 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   if (options.type !== "string") return new Table(["0", new Table()]);
   const { host, view, bucketName } = program.client;
   const pattern = options.pattern ?? EVERY_KEY;
-  const all = host.cursors.isWithin(bucketName, cursor, host.coordinator.shardCount)
+  const all = host.cursors.isWithin(bucketName, cursor, host.coordinator.status.shardCount)
     ? null
     : yield* listed(program, pattern, true);
   if (all !== null) return new Table(["0", yield* matchesAmong(all, pattern)]);
-  const bucket = host.coordinator.bucket(bucketName);
+  const bucket = host.coordinator.buckets.ref(bucketName);
   const wish = { ...options, count: Math.max(options.count, PAGE_KEYS_MIN), bucket, cursor };
   let page = { error: null as string | null, next: 0, keys: [] as Uint8Array[] };
   function* fetchPage(): Waiting {

@@ -1,5 +1,5 @@
 /** The client for which the ordinary handlers run a script's commands on keys. Every operation is answered at once, from a view. */
-import type { Waiter } from "../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import { assert } from "../../core/assert.ts";
@@ -48,7 +48,7 @@ export class ScriptClient implements CommandClient {
   }
 
   isAgreed(feature: Feature): boolean {
-    return this.host.coordinator.features.isAgreed(feature);
+    return this.host.coordinator.status.features.isAgreed(feature);
   }
 
   begin(): RespWriter {

@@ -68,12 +68,12 @@ export class Bank {
     if (coordinator !== null) startScripts(coordinator, scheduler, process);
     if (coordinator !== null)
       scheduler.schedule(scheduler.random.fraction() * this.#thinkMsMax, process, () =>
-        step.value(coordinator, coordinator.newOrdering(), { resolve }),
+        step.value(coordinator, coordinator.clients.newOrdering(), { resolve }),
       );
     scheduler.schedule(this.#isClosing ? 10 * GIVE_UP_MS : GIVE_UP_MS, null, () => end(NO_ANSWER));
   }
 }
 
 function hasCommitRecords({ coordinator }: SimNode): boolean {
-  return ["transaction_locks", "transaction_decisions"].some((name) => coordinator?.figures()[name] !== 0);
+  return ["transaction_locks", "transaction_decisions"].some((name) => coordinator?.status.figures()[name] !== 0);
 }

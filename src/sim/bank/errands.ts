@@ -1,7 +1,8 @@
 /** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
 import type { LockedWork } from "../../cluster/commit/job.ts";
 import { ReadResults } from "../../cluster/commit/read-results.ts";
-import type { Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { Moment, Moments } from "../../cluster/moments/moments.ts";
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
@@ -75,7 +76,7 @@ function* transfer(desk: Desk): Errand {
 /** Repeats a transfer whose outcome is unknown. */
 function* transferOnce(desk: Desk): Errand {
   if (desk.once === null) {
-    const opened = yield (coordinator, _, waiter) => coordinator.openSession("", SESSION_MS, waiter, 0);
+    const opened = yield (coordinator, _, waiter) => coordinator.clients.openSession("", SESSION_MS, waiter, 0);
     if (opened.kind !== "integer") return;
     desk.once = { session: Number(opened.value), sequence: 0 };
   }
@@ -92,8 +93,10 @@ function* transferIfUnchanged(desk: Desk): Errand {
   const conditions: Condition[] = [];
   const operations: TransactionOperation[] = [];
   for (const { bucket, key, value } of appends) {
-    const found = yield (coordinator, ordering, waiter) =>
-      coordinator.readStamped(ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, 0);
+    const found = yield (coordinator, ordering, waiter) => {
+      const ref = coordinator.buckets.ref(bucket);
+      coordinator.keysOf(ref).readStamped(ordering, ref, rangeOf(key), false, waiter, 0);
+    };
     if (found.kind === "error") return;
     conditions.push(
       found.kind === "stamped"
@@ -188,8 +191,10 @@ function* postAlone(desk: Desk): Errand {
   noteOutcome(
     desk,
     id,
-    yield (coordinator, ordering, waiter) =>
-      coordinator.write(ordering, coordinator.bucket(bucket), posting, waiter, 0),
+    yield (coordinator, ordering, waiter) => {
+      const ref = coordinator.buckets.ref(bucket);
+      coordinator.keysOf(ref).write(ordering, ref, posting, waiter, 0);
+    },
   );
 }
 
@@ -198,9 +203,10 @@ function* readAccount({ books, random }: Desk): Errand {
   const { bucket, key } = placeOf(account);
   const askedAt = books.now();
   const found = yield (coordinator, ordering, waiter) => {
-    coordinator.setReadMode(ordering, random.chance(0.5) ? "follower" : "linearizable", 0);
-    coordinator.read(ordering, coordinator.bucket(bucket), rangeOf(key), false, waiter, 0);
-    coordinator.executeReads();
+    coordinator.clients.setReadMode(ordering, random.chance(0.5) ? "follower" : "linearizable", 0);
+    const ref = coordinator.buckets.ref(bucket);
+    coordinator.keysOf(ref).read(ordering, ref, rangeOf(key), false, waiter, 0);
+    coordinator.clients.executeReads();
   };
   if (found.kind !== "error") books.checkAccount(account, textOf(found), askedAt);
 }
@@ -219,7 +225,7 @@ function* scanMoment({ books }: Desk): Errand {
   const stamp = (yield* takeMoment({ leaseMs: MOMENT_MS }))?.stamp;
   if (stamp === undefined) return;
   const journals = new Map<string, string>();
-  const scanned = yield ({ moments, shardCount }, _, waiter) => {
+  const scanned = yield ({ moments, status: { shardCount } }, _, waiter) => {
     const pages = new ReadResults(BUCKETS.length * shardCount, 0, (all) =>
       waiter.resolve(0, all.find(({ kind }) => kind === "error") ?? OK),
     );
@@ -262,8 +268,8 @@ function* backupRows(stamp: Stamp, since: Stamp | null): Errand<Row[] | null> {
     for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
       const read = { type: "backup", stamp, since, place, bytesMax: BACKUP_PAGE_BYTES } as const;
       const result: Result = yield (coordinator, _, waiter) => {
-        shardCount = coordinator.shardCount;
-        coordinator.backups.read(shard, { ...read, bucket: coordinator.bucket(name).id }, (page) =>
+        shardCount = coordinator.status.shardCount;
+        coordinator.backups.read(shard, { ...read, bucket: coordinator.buckets.ref(name).id }, (page) =>
           waiter.resolve(0, page),
         );
       };
@@ -312,8 +318,10 @@ function* report({ books, random }: Desk): Errand {
     const bulk = { count: REPORT_COUNT, operationAt: (place: number) => operations[place]! };
     if (random.chance(0.5)) yield transact({ conditions: [], operations, isBulk: true });
     else
-      yield (coordinator, ordering, waiter) =>
-        coordinator.transactBulk(ordering, coordinator.bucket(BUCKETS[0]), bulk, waiter, 0);
+      yield (coordinator, ordering, waiter) => {
+        const ref = coordinator.buckets.ref(BUCKETS[0]);
+        coordinator.keysOf(ref).transactBulk(ordering, ref, bulk, waiter, 0);
+      };
   } else if (new Set(yield* readAll(places)).size > 1)
     books.violations.push("values that were written together differ");
 }
@@ -362,8 +370,10 @@ function write(type: CommandType, place: Place, value: string): Writing {
 }
 
 function transact(transaction: Transaction, options?: WriteOptions): Request {
-  return (coordinator, ordering, waiter) =>
-    coordinator.transact(ordering, coordinator.bucket(BUCKETS[0]), transaction, waiter, 0, options);
+  return (coordinator, ordering, waiter) => {
+    const ref = coordinator.buckets.ref(BUCKETS[0]);
+    coordinator.keysOf(ref).transact(ordering, ref, transaction, waiter, 0, options);
+  };
 }
 
 function textOf(result: Result): string {

@@ -2,7 +2,8 @@
  * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part, because a run
  * that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";

@@ -1,7 +1,7 @@
 /** A client with one watch. It reads slowly at times, and resumes on another node after a failure or without a reason. */
 import { PREFIX_FIELDS } from "../../cluster/changes/token-format.ts";
 import type { RunningWatch, WatchedChange } from "../../cluster/changes/watching.ts";
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -75,7 +75,7 @@ export class SimWatcher {
 
   #watch(coordinator: Coordinator, visit: Visit): RunningWatch {
     const query = { key: utf8(this.#prefix), isPrefix: true, since: this.#token, withPrevious: true };
-    return coordinator.changes.watch(coordinator.bucket(WATCHED_BUCKET.name), query, {
+    return coordinator.changes.watch(coordinator.buckets.ref(WATCHED_BUCKET.name), query, {
       mayLeave: () => this.#isReading && this.#visit === visit,
       page: (changes, token) => this.#take(changes, token),
       failed: (code, message) => {

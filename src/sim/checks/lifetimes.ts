@@ -59,18 +59,21 @@ function any(nodes: readonly SimNode[], random: Random): SimNode {
 
 function put(node: SimNode, key: string, pass: Pass): string {
   return asked(node, pass, (coordinator, resolve) => {
-    const bucket = coordinator.bucket("0");
+    const bucket = coordinator.buckets.ref("0");
     const range = whole(key);
-    const expiryMs = coordinator.timeOf(bucket, range) + LIFE_MS;
-    const ordering = coordinator.newOrdering();
-    coordinator.write(ordering, bucket, new Write().set(CommandType.put, range, range, 0, expiryMs), { resolve }, 0);
+    const expiryMs = coordinator.keysOf(bucket).timeOf(bucket, range) + LIFE_MS;
+    const ordering = coordinator.clients.newOrdering();
+    coordinator
+      .keysOf(bucket)
+      .write(ordering, bucket, new Write().set(CommandType.put, range, range, 0, expiryMs), { resolve }, 0);
   });
 }
 
 function get(node: SimNode, key: string, pass: Pass): string {
   return asked(node, pass, (coordinator, resolve) => {
-    coordinator.read(coordinator.newOrdering(), coordinator.bucket("0"), whole(key), true, { resolve }, 0);
-    coordinator.executeReads();
+    const ref = coordinator.buckets.ref("0");
+    coordinator.keysOf(ref).read(coordinator.clients.newOrdering(), ref, whole(key), true, { resolve }, 0);
+    coordinator.clients.executeReads();
   });
 }
 

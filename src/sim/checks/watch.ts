@@ -7,7 +7,7 @@
  *   - a node's term never falls
  *   - a node that restarted with an empty disk learns no term and leads no shard
  */
-import type { ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { ShardStatus } from "../../cluster/health/status.ts";
 import type { RaftRules } from "./raft-rules.ts";
 import type { SimProcess } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -58,7 +58,7 @@ export class Watch {
       const { process } = node;
       if (process === null || (process !== running && process === this.#lives.get(node))) continue;
       this.#lives.set(node, process);
-      for (const status of node.coordinator?.shards() ?? []) this.#lookAt(node, status);
+      for (const status of node.coordinator?.status.shards() ?? []) this.#lookAt(node, status);
     }
   }
 

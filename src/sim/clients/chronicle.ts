@@ -8,7 +8,7 @@
  *   - a read at the present time gives the same when it is repeated
  *   - the versions of a key have no gaps
  */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Moment, PastView } from "../../cluster/moments/moments.ts";
 import { worstOf } from "../../cluster/moments/pin-commands.ts";
 import { Write } from "../../cluster/api/write.ts";
@@ -63,14 +63,17 @@ export class Chronicle {
       const { bucket, key } = KEYS[this.#doneCount % KEYS.length]!;
       const bit = rangeOf(encodeBit(Math.floor(this.#doneCount / KEYS.length), 1));
       const write = new Write().set(CommandType.setBit, rangeOf(key), bit);
-      const result = yield (node, waiter) => node.write(node.newOrdering(), node.bucket(bucket.name), write, waiter, 0);
+      const result = yield (node, waiter) => {
+        const ref = node.buckets.ref(bucket.name);
+        node.keysOf(ref).write(node.clients.newOrdering(), ref, write, waiter, 0);
+      };
       if (result.kind !== "error") this.#doneCount += 1;
     }
   }
 
   /** After the last fault it must get a moment, and reads its first one again. */
   *#read(): Task {
-    while ((yield (node, waiter) => node.alterBucket(KEPT.name, { historyMs: LONG_MS }, waiter, 0)).kind === "error");
+    while ((yield (node, waiter) => node.buckets.alter(KEPT.name, { historyMs: LONG_MS }, waiter, 0)).kind === "error");
     let first: Seen | null = null;
     for (let isLast = false; !isLast; ) {
       const mayEnd = this.#tasks.isClosing;
@@ -121,7 +124,7 @@ export class Chronicle {
     for (const bucket of [PLAIN, KEPT]) {
       for (let shard = 0; shard < shardCount; shard++) {
         const result = yield (node, waiter) => {
-          shardCount = node.shardCount;
+          shardCount = node.status.shardCount;
           node.moments.at(moment.stamp).scan(bucket, shard, BACKWARDS, waiter, 0);
         };
         if (isDurable) this.#mustBeKept(result);

@@ -4,7 +4,8 @@
  * end of its session. All answers to its attempts, including late ones, must tell the same outcome. A session is sometimes closed
  * while commands are open.
  */
-import type { Coordinator, Ordering, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import { Write } from "../../cluster/api/write.ts";
 import type { Result } from "../../record/result.ts";
 import { SESSION_WINDOW } from "../../core/session-window.ts";
@@ -127,14 +128,14 @@ export class ClientSession<C extends SessionConnection> {
       this.#isOpening = false;
     };
     this.#host.send(connection, { answered, abandoned }, (tag) =>
-      connection.coordinator.openSession("", this.#ttlMs, this.#host, tag),
+      connection.coordinator.clients.openSession("", this.#ttlMs, this.#host, tag),
     );
   }
 
   #close(connection: C, number: number): void {
     this.#number = null;
     this.#host.send(connection, { answered: () => undefined }, (tag) =>
-      connection.coordinator.closeSession(number, this.#host, tag),
+      connection.coordinator.clients.closeSession(number, this.#host, tag),
     );
   }
 
@@ -155,13 +156,15 @@ export class ClientSession<C extends SessionConnection> {
     const late = (result: Result): void => this.#hear(command, result);
     this.#host.send(connection, { answered, abandoned, late }, (tag) => {
       const { coordinator, ordering } = connection;
-      const bucket = coordinator.bucket(call.bucket);
+      const bucket = coordinator.buckets.ref(call.bucket);
       const options = { once: { session, sequence }, isVersioned: false };
       if (isPairInput(input))
-        return coordinator.transact(ordering, bucket, pairTransaction(call.key, input), this.#host, tag, options);
+        return coordinator
+          .keysOf(bucket)
+          .transact(ordering, bucket, pairTransaction(call.key, input), this.#host, tag, options);
       const [type, modifiers, value] = commandOf(input);
       const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs).with(options);
-      coordinator.write(ordering, bucket, write, this.#host, tag);
+      coordinator.keysOf(bucket).write(ordering, bucket, write, this.#host, tag);
     });
   }
 

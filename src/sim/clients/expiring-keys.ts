@@ -6,7 +6,8 @@
  *
  * This holds only while all clocks agree, because reads are not logged.
  */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import { Write } from "../../cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp-order.ts";
@@ -43,7 +44,7 @@ export class ExpiringKeys {
 
   *#hold(holder: number): Task {
     const keeps = { historyMs: KEPT_MS, changesMs: KEPT_MS };
-    while ((yield (node, waiter) => node.alterBucket(BUCKET.name, keeps, waiter, 0)).kind === "error");
+    while ((yield (node, waiter) => node.buckets.alter(BUCKET.name, keeps, waiter, 0)).kind === "error");
     if (holder === 0) yield (node, waiter) => this.#watch(node, waiter);
     const { random } = this.#tasks;
     while (!this.#tasks.isClosing) {
@@ -83,7 +84,12 @@ export class ExpiringKeys {
         [[key], "a follower", get(key, "follower")],
         [[key], "a snapshot", getAtMoment(key)],
         [keys, "MGET", transact(() => ({ conditions: [], operations }))],
-        [keys, "a long MGET", (node, waiter) => node.transactBulk(node.newOrdering(), bucketOf(node), bulk, waiter, 0)],
+        [
+          keys,
+          "a long MGET",
+          (node, waiter) =>
+            node.keysOf(bucketOf(node)).transactBulk(node.clients.newOrdering(), bucketOf(node), bulk, waiter, 0),
+        ],
       ];
       yield* this.#ask(...readers[random.below(readers.length)]!);
     }
@@ -133,8 +139,8 @@ export class ExpiringKeys {
   }
 }
 
-function bucketOf(node: Coordinator): ReturnType<Coordinator["bucket"]> {
-  return node.bucket(BUCKET.name);
+function bucketOf(node: Coordinator): BucketRef {
+  return node.buckets.ref(BUCKET.name);
 }
 
 function writes(type: CommandType, keys: readonly Uint8Array[], expiryMs: number): Transaction {
@@ -146,7 +152,7 @@ function transact(make: (node: Coordinator) => Transaction): Request {
   return (node, waiter) => {
     const transaction = make(node);
     const options = transaction.operations[0]?.kind === "write" ? VERSIONED : undefined;
-    node.transact(node.newOrdering(), bucketOf(node), transaction, waiter, 0, options);
+    node.keysOf(bucketOf(node)).transact(node.clients.newOrdering(), bucketOf(node), transaction, waiter, 0, options);
   };
 }
 
@@ -166,16 +172,16 @@ function interact(make: (node: Coordinator) => Transaction): Request {
 function expire(key: Uint8Array, lifeMs: number): Request {
   return (node, waiter) => {
     const write = new Write().set(CommandType.expire, rangeOf(key), rangeOf(EMPTY_BYTES), 0, node.wallMs() + lifeMs);
-    node.write(node.newOrdering(), bucketOf(node), write.with(VERSIONED), waiter, 0);
+    node.keysOf(bucketOf(node)).write(node.clients.newOrdering(), bucketOf(node), write.with(VERSIONED), waiter, 0);
   };
 }
 
 function get(key: Uint8Array, mode: "linearizable" | "follower"): Request {
   return (node, waiter) => {
-    const ordering = node.newOrdering();
-    node.setReadMode(ordering, mode, 0);
-    node.read(ordering, bucketOf(node), rangeOf(key), true, waiter, 0);
-    node.executeReads();
+    const ordering = node.clients.newOrdering();
+    node.clients.setReadMode(ordering, mode, 0);
+    node.keysOf(bucketOf(node)).read(ordering, bucketOf(node), rangeOf(key), true, waiter, 0);
+    node.clients.executeReads();
   };
 }
 

@@ -24,18 +24,20 @@ export class Loader {
     const { random, violations } = this.#tasks;
     for (let round = 0; !this.#tasks.isClosing; round++) {
       const keys = Array.from({ length: random.between(1, KEY_COUNT) }, (_, i) => utf8(`load/${round}/${i}`));
-      const opened = yield (node, waiter) => node.openSession("", SESSION_MS, waiter, 0);
+      const opened = yield (node, waiter) => node.clients.openSession("", SESSION_MS, waiter, 0);
       if (opened.kind !== "integer") continue;
       const session = Number(opened.value);
       const attempt = batchOf(keys, "loaded", { session, sequence: 1 });
       if (!(yield* acknowledged(() => attempt))) continue;
-      if (random.chance(0.7)) yield (node, waiter) => node.closeSession(session, waiter, 0);
+      if (random.chance(0.7)) yield (node, waiter) => node.clients.closeSession(session, waiter, 0);
       if (!(yield* acknowledged((tries) => batchOf(keys, `newer.${tries}`, undefined)))) continue;
       // The copy that was held up.
       yield attempt;
       const reads = keys.map((key) => ({ kind: "read", key, metadataOnly: false }) as const);
-      const found = yield (node, waiter) =>
-        node.transact(node.newOrdering(), node.bucket(BUCKET), { conditions: [], operations: reads }, waiter, 0);
+      const found = yield (node, waiter) => {
+        const ref = node.buckets.ref(BUCKET);
+        node.keysOf(ref).transact(node.clients.newOrdering(), ref, { conditions: [], operations: reads }, waiter, 0);
+      };
       for (const one of found.kind === "results" ? found.results : []) {
         if (one.kind === "nil" || (one.kind === "version" && !text(one.value).startsWith("newer")))
           violations.push(`a late request of a tool has undone a newer write of load/${round}`);
@@ -52,6 +54,8 @@ function* acknowledged(request: (tries: number) => Request): Task<boolean> {
 function batchOf(keys: readonly Uint8Array[], value: string, once: Once | undefined): Request {
   const put = { kind: "write", type: CommandType.put, modifiers: 0, value: utf8(value), expiryMs: 0 } as const;
   const transaction = { conditions: [], operations: keys.map((key) => ({ ...put, key })) };
-  return (node, waiter) =>
-    node.transact(node.newOrdering(), node.bucket(BUCKET), transaction, waiter, 0, { once, isVersioned: false });
+  return (node, waiter) => {
+    const ref = node.buckets.ref(BUCKET);
+    node.keysOf(ref).transact(node.clients.newOrdering(), ref, transaction, waiter, 0, { once, isVersioned: false });
+  };
 }

@@ -1,5 +1,5 @@
 /** The read modes of a simulated client. */
-import type { ReadMode } from "../../cluster/api/coordinator.ts";
+import type { ReadMode } from "../../cluster/api/request.ts";
 import type { Random } from "../../core/random.ts";
 
 export interface ReadChoice {

@@ -8,7 +8,8 @@ import { Write } from "../../cluster/api/write.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import type { Result } from "../../record/result.ts";
-import type { Coordinator, Ordering } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Ordering } from "../../cluster/api/request.ts";
 import {
   commandOf,
   detached,
@@ -180,7 +181,7 @@ export class SimClient implements SessionHost<Connection> {
     if (this.#connection?.process === process) return this.#connection;
     this.#leave();
     const session = this.#history.newSession();
-    const ordering = coordinator.newOrdering();
+    const ordering = coordinator.clients.newOrdering();
     const choice = this.#random.chance(this.#options.leaseChance) ? LEASE : chooseReadMode(this.#random);
     this.#connection = { process, coordinator, ordering, session, choice, arrivalMs: 0 };
     return this.#connection;
@@ -190,7 +191,7 @@ export class SimClient implements SessionHost<Connection> {
   #pickNode(): SimNode | undefined {
     const any = this.#nodes[this.#random.below(this.#nodes.length)];
     if (!this.#random.chance(this.#options.leaderChance)) return any;
-    const leaders = this.#nodes.filter((node) => node.coordinator?.shards()[0]?.role === "leader");
+    const leaders = this.#nodes.filter((node) => node.coordinator?.status.shards()[0]?.role === "leader");
     return leaders[this.#random.below(Math.max(1, leaders.length))] ?? any;
   }
 
@@ -203,7 +204,7 @@ export class SimClient implements SessionHost<Connection> {
       this.#forsaken.set(tag, expectation);
       expectation.abandoned?.();
     }
-    if (connection?.process.alive === true) connection.coordinator.endOrdering(connection.ordering);
+    if (connection?.process.alive === true) connection.coordinator.clients.endOrdering(connection.ordering);
   }
 
   /** Abandons the connection if an answer takes too long or the node is gone. */
@@ -268,19 +269,22 @@ export class SimClient implements SessionHost<Connection> {
     };
     this.send(connection, { answered, abandoned }, (tag) => {
       const { coordinator, ordering } = connection;
-      const ref = coordinator.bucket(bucket);
+      const ref = coordinator.buckets.ref(bucket);
       if (input.kind === "list") {
         const pattern = utf8(`${input.prefix}*`);
         const page = { after: null, examineMax: PAGE_KEYS_MAX, pattern, mode: "keys" } as const;
-        return coordinator.page(ref, input.shard, page, this, tag);
+        return coordinator.keysOf(ref).page(ref, input.shard, page, this, tag);
       }
       if (input.kind === "get") {
-        coordinator.setReadMode(ordering, choice.mode, choice.staleMs);
-        return coordinator.read(ordering, ref, keyRangeOf(call), false, this, tag);
+        coordinator.clients.setReadMode(ordering, choice.mode, choice.staleMs);
+        return coordinator.keysOf(ref).read(ordering, ref, keyRangeOf(call), false, this, tag);
       }
-      if (isPairInput(input)) return coordinator.transact(ordering, ref, pairTransaction(key, input), this, tag);
+      if (isPairInput(input))
+        return coordinator.keysOf(ref).transact(ordering, ref, pairTransaction(key, input), this, tag);
       const [type, modifiers, value] = commandOf(input);
-      coordinator.write(ordering, ref, new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs), this, tag);
+      coordinator
+        .keysOf(ref)
+        .write(ordering, ref, new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs), this, tag);
     });
   }
 
@@ -296,7 +300,7 @@ export class SimClient implements SessionHost<Connection> {
   /** Reads, then writes a new value as a separate request. The whole counts as one operation at the place of the write. */
   #swap(connection: Connection, call: Call, value: string, done: (outcome: Outcome) => void): void {
     const { coordinator, ordering } = connection;
-    const ref = coordinator.bucket(call.bucket);
+    const ref = coordinator.buckets.ref(call.bucket);
     const answered = (outcome: Outcome, result: Result): void => {
       this.note(call, outcome, result);
       done(outcome);
@@ -317,7 +321,7 @@ export class SimClient implements SessionHost<Connection> {
       };
       const transaction = swapTransaction(call.key, value, read);
       this.send(connection, { answered: written, abandoned }, (tag) =>
-        coordinator.transact(ordering, ref, transaction, this, tag),
+        coordinator.keysOf(ref).transact(ordering, ref, transaction, this, tag),
       );
     };
     const read = (result: Result): void => {
@@ -329,7 +333,7 @@ export class SimClient implements SessionHost<Connection> {
       done("notExecuted");
     };
     this.send(connection, { answered: read, abandoned: unread }, (tag) =>
-      coordinator.readStamped(ordering, ref, keyRangeOf(call), false, this, tag),
+      coordinator.keysOf(ref).readStamped(ordering, ref, keyRangeOf(call), false, this, tag),
     );
   }
 
@@ -340,7 +344,7 @@ export class SimClient implements SessionHost<Connection> {
       else if (isRefused(result)) renewal.void = true;
     };
     this.send(connection, { answered }, (tag) => {
-      connection.coordinator.renewBucket(bucket, this, tag);
+      connection.coordinator.buckets.renew(bucket, this, tag);
       this.onRenewal(connection.process);
     });
   }
@@ -349,7 +353,7 @@ export class SimClient implements SessionHost<Connection> {
     const answered = (result: Result): void => {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
-    this.send(connection, { answered }, (tag) => connection.coordinator.createBucket(bucket, null, this, tag));
+    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, null, this, tag));
   }
 
   send(connection: Connection, expectation: Expectation, submit: (tag: number) => void): void {

@@ -1,5 +1,6 @@
 /** Runs clients that are written as generators. Each of their requests goes to a random node. */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Random } from "../../core/random.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Scheduler } from "../world/scheduler.ts";

@@ -1,5 +1,5 @@
 /** In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log has. */
-import type { Coordinator } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
 import { Write } from "../../cluster/api/write.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX, rangeOf } from "../../record/command-format.ts";
@@ -51,12 +51,12 @@ export class Audience {
     scheduler.schedule(1 + scheduler.random.below(STEP_MS_MAX), null, () => this.#step());
     const { coordinator, process } = this.#anyOf(this.#nodes);
     if (coordinator === null) return;
-    const hasFeed = this.#log.feedShards.size === coordinator.shardCount;
+    const hasFeed = this.#log.feedShards.size === coordinator.status.shardCount;
     if (hasFeed) for (const watcher of this.#watchers) watcher.step(this.#anyOf(this.#nodes), this.isClosing);
     if (this.isClosing) return;
     scheduler.schedule(0, process, () => {
       if (hasFeed) this.#write(coordinator);
-      else coordinator.alterBucket(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, UNHEEDED, 0);
+      else coordinator.buckets.alter(WATCHED_BUCKET.name, { changesMs: KEPT_MS }, UNHEEDED, 0);
     });
   }
 
@@ -68,8 +68,8 @@ export class Audience {
     const expiryMs = isPut && random.chance(this.#expiryChance) ? coordinator.wallMs() + random.below(600) : 0;
     const modifiers = type === CommandType.conditionalPut ? MODIFIER_NX : 0;
     const write = new Write().set(type, rangeOf(utf8(this.#anyOf(KEYS))), rangeOf(utf8(value)), modifiers, expiryMs);
-    const bucket = coordinator.bucket(WATCHED_BUCKET.name);
-    coordinator.write(coordinator.newOrdering(), bucket, write, UNHEEDED, 0);
+    const bucket = coordinator.buckets.ref(WATCHED_BUCKET.name);
+    coordinator.keysOf(bucket).write(coordinator.clients.newOrdering(), bucket, write, UNHEEDED, 0);
   }
 
   #anyOf<Item>(items: readonly Item[]): Item {

@@ -3,7 +3,8 @@
  * once. Writes may be refused. But as soon as all nodes run and are connected, every node must answer linearizable reads,
  * although there is no more space than before.
  */
-import type { Coordinator, Waiter } from "../../cluster/api/coordinator.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import type { Random } from "../../core/random.ts";
 import type { Result } from "../../record/result.ts";
 import { drawn } from "./misfortunes.ts";
@@ -74,7 +75,7 @@ export class FullDisks {
   }
 
   #changeLeader(random: Random): void {
-    const leader = this.#stage.nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
+    const leader = this.#stage.nodes.find((node) => node.coordinator?.status.shards()[0]?.role === "leader");
     const dice = random.fraction();
     if (dice < 0.2) {
       for (const node of this.#stage.nodes) if (node.isUp) this.#nemesis.powerCut(node, drawn(random, DOWN_MS));
@@ -90,7 +91,7 @@ export class FullDisks {
   #expectReads(random: Random): void {
     this.#stage.wire.healAll();
     const questions = this.#stage.nodes.flatMap((node) =>
-      (node.coordinator?.shards() ?? []).map(({ shard }) => ({ node, shard })),
+      (node.coordinator?.status.shards() ?? []).map(({ shard }) => ({ node, shard })),
     );
     let openCount = questions.length;
     const answered = (): void => {
@@ -131,11 +132,6 @@ export class FullDisks {
 }
 
 function countKeys(coordinator: Coordinator, shard: number, waiter: Waiter): void {
-  coordinator.page(
-    coordinator.bucket("0"),
-    shard,
-    { after: null, examineMax: 1, pattern: null, mode: "count" },
-    waiter,
-    0,
-  );
+  const ref = coordinator.buckets.ref("0");
+  coordinator.keysOf(ref).page(ref, shard, { after: null, examineMax: 1, pattern: null, mode: "count" }, waiter, 0);
 }

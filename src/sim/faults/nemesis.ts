@@ -277,7 +277,7 @@ export class Nemesis {
   }
 
   #leader(): SimNode | undefined {
-    return this.#stage.nodes.find((node) => node.coordinator?.shards()[0]?.role === "leader");
+    return this.#stage.nodes.find((node) => node.coordinator?.status.shards()[0]?.role === "leader");
   }
 
   /** Pauses a node until others lead. It may learn of them late, and so may a node that still follows it. */

@@ -4,7 +4,7 @@
  * left, and removed replicas must be empty.
  */
 
-import type { ShardStatus } from "../../cluster/api/coordinator.ts";
+import type { ShardStatus } from "../../cluster/health/status.ts";
 import { placement } from "../../cluster/members/placement.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -19,7 +19,7 @@ export function censusOf(nodes: readonly SimNode[]): readonly MemberRecord[] {
 export function isAtRest(nodes: readonly SimNode[], shape: SimClusterShape, isPlaced: boolean): boolean {
   const { shardCount, replicationFactor } = shape;
   const staying = nodes.filter((node) => !node.isRetired);
-  const statuses = staying.map((node) => node.coordinator?.shards() ?? null);
+  const statuses = staying.map((node) => node.coordinator?.status.shards() ?? null);
   if (statuses.includes(null)) return false;
   for (let shard = 0; shard < shardCount; shard++) {
     const views = statuses.map((shards) => shards?.[shard]);

@@ -31,7 +31,7 @@ async function converse(
 
 test("no leaves everything as it is, yes creates the bucket and goes on", async () => {
   const server = startPort();
-  const isThere = (): boolean => server.coordinator.buckets().some(({ name }) => name === "orderz");
+  const isThere = (): boolean => server.coordinator.buckets.list().some(({ name }) => name === "orderz");
   const refused = await converse(server.port, [["[y/N]", "n\r"]]);
   expect(refused.shown).toContain("There is no bucket orderz. Create it?");
   expect([refused.code, isThere()]).toEqual([1, false]);

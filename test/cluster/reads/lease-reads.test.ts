@@ -1,6 +1,6 @@
 /** A read on the leader's lease costs no round, and is never answered after the lease. */
 import { expect, test } from "bun:test";
-import type { ReadMode } from "../../../src/cluster/api/coordinator.ts";
+import type { ReadMode } from "../../../src/cluster/api/request.ts";
 import { encodeOtherAnswer } from "../../../src/bridge/gets-format.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { PROOF_OF } from "../../../src/cluster/reads/pending-reads.ts";

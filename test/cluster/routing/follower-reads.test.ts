@@ -1,6 +1,6 @@
 /** A follower answers what it can prove to be recent enough, in the order in which a connection asked, and once. */
 import { expect, test } from "bun:test";
-import type { ReadMode, Waiter } from "../../../src/cluster/api/coordinator.ts";
+import type { ReadMode, Waiter } from "../../../src/cluster/api/request.ts";
 import { FollowerReads, type FollowingGroup } from "../../../src/cluster/routing/follower-reads.ts";
 import { ConnectionOrdering, type Operation } from "../../../src/cluster/api/operation.ts";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";

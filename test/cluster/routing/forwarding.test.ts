@@ -3,7 +3,7 @@
  * be not executed, and those of one node in the order in which they came, whatever happens to leadership meanwhile.
  */
 import { expect, test } from "bun:test";
-import type { ReadMode, Waiter } from "../../../src/cluster/api/coordinator.ts";
+import type { ReadMode, Waiter } from "../../../src/cluster/api/request.ts";
 import { FENCED } from "../../../src/cluster/catalog/fence-set.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { Forwarder, type ForwardTransport } from "../../../src/cluster/routing/forwarder.ts";

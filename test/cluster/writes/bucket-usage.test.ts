@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { BucketUsage, type UsageGroup } from "../../../src/cluster/writes/bucket-usage.ts";
-import type { BucketQuota } from "../../../src/cluster/api/coordinator.ts";
+import type { BucketQuota } from "../../../src/cluster/api/request.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { type ByteRange, CommandType } from "../../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";

@@ -1,6 +1,6 @@
 /** Writes that copy long values wait for the shard, and delay only the connections that have sent them. */
 import { expect, test } from "bun:test";
-import type { Ordering } from "../../../src/cluster/api/coordinator.ts";
+import type { Ordering } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandReader, CommandType } from "../../../src/record/command-format.ts";

@@ -1,7 +1,7 @@
 /** Small requests that ask for very much work or memory, on a node with four shards. */
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { RoutedView } from "../../../src/cluster/moments/routed-view.ts";
-import { NodeCoordinator } from "../../../src/cluster/node-coordinator.ts";
+import { Router } from "../../../src/cluster/router.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { open } from "../../../src/embedded.ts";
 import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
@@ -29,7 +29,7 @@ test.each([get("long"), { type: "getField", key: utf8("long"), path: "a" } as co
   "a batch stops reading long values, and still writes ($type)",
   async (read) => {
     await db.bucket("0").put("long", { a: 1, b: "x".repeat(500_000) });
-    using reads = spyOn(NodeCoordinator.prototype, "read");
+    using reads = spyOn(Router.prototype, "read");
     const results = await batch([...Array(1000).fill(read), increment(read.type)]);
     expect([results[0], ...results.slice(-2)]).toMatchObject([{ type: "value" }, { code: "TOO_LARGE" }, { value: 1n }]);
     expect(reads.mock.calls.length).toBe(64);

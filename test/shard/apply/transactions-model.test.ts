@@ -11,7 +11,7 @@ import {
   type Transaction,
   type TransactionOperation,
 } from "../../../src/record/transaction-format.ts";
-import { type FakeEntry, type FakeKeys, fakeTransaction } from "../../server/fake-transaction.ts";
+import { type ModelEntry, type ModelBucket, modelTransaction } from "./transaction-model.ts";
 import { BUCKET, command, i64, ShardHarness } from "../shard-harness.ts";
 
 setDefaultTimeout(60_000);
@@ -19,14 +19,14 @@ setDefaultTimeout(60_000);
 const KEYS = ["a", "b", "c", "d"];
 const STEPS = 400;
 
-class ModelKeys implements FakeKeys {
-  readonly entries = new Map<string, FakeEntry>();
+class ModelKeys implements ModelBucket {
+  readonly entries = new Map<string, ModelEntry>();
 
-  visible(key: Uint8Array): FakeEntry | null {
+  visible(key: Uint8Array): ModelEntry | null {
     return this.entries.get(text(key)) ?? null;
   }
 
-  set(key: Uint8Array, entry: FakeEntry | null): void {
+  set(key: Uint8Array, entry: ModelEntry | null): void {
     if (entry === null) this.entries.delete(text(key));
     else this.entries.set(text(key), entry);
   }
@@ -163,7 +163,7 @@ describe.each([1, 2, 3, 4, 5, 6, 7, 8])("seed %d", (seed) => {
       } else {
         const value = encodeTransaction(randomTransaction(random, 0));
         const result = shard.run(command(CommandType.transaction, aKey(random), { value }))[0];
-        expect(`${step}: ${said(result)}`).toBe(`${step}: ${said(fakeTransaction(model, value))}`);
+        expect(`${step}: ${said(result)}`).toBe(`${step}: ${said(modelTransaction(model, value))}`);
       }
       for (const key of KEYS) {
         const found = shard.read({ type: "get", bucket: BUCKET, key: utf8(key), metadataOnly: false });

@@ -7,7 +7,7 @@ const TEXT = "isFounded: members.length === 1,";
 plugin({
   name: "plant a bug",
   setup(build) {
-    build.onLoad({ filter: /src\/cluster\/identity\.ts$/ }, ({ path }) => {
+    build.onLoad({ filter: /src\/cluster\/members\/identity\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8");
       if (text.split(TEXT).length !== 2) throw new Error("the text to be changed was not found once");
       console.error("planted");

@@ -61,12 +61,12 @@ function runs(client: ConnectedClient): void {
 
 function topology(client: ConnectedClient): void {
   const { coordinator } = client;
-  const addresses = coordinator.members().flatMap((member) => member.report?.clientAddress || []);
+  const addresses = coordinator.members.list().flatMap((member) => member.report?.clientAddress || []);
   const answer = replyLater(client);
-  coordinator.shardStats((shards) => {
+  coordinator.status.shardStats((shards) => {
     // Keys are spread evenly, so one shard stands for those that this node lacks.
     const versions = Math.max(...shards.map((stats) => (stats?.tableEntries ?? 0) + (stats?.memtableEntries ?? 0)));
-    answer(null, [coordinator.shardCount, versions * coordinator.shardCount, ...addresses]);
+    answer(null, [coordinator.status.shardCount, versions * coordinator.status.shardCount, ...addresses]);
   });
 }
 
@@ -105,7 +105,7 @@ function probe(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const span = spanOf(request);
   const length = request.count - 4;
-  if (span === null || length * coordinator.shardCount > PROBES_MAX) return client.replyError(SYNTAX);
+  if (span === null || length * coordinator.status.shardCount > PROBES_MAX) return client.replyError(SYNTAX);
   const buckets = Array.from({ length }, (_, at) => numberAt(request, 4 + at, 0, BUCKET_ID_MAX));
   if (!buckets.every((bucket) => bucket !== null)) return client.replyError(SYNTAX);
   coordinator.backups.probe(buckets, span, answerer(client));
@@ -114,7 +114,7 @@ function probe(client: ConnectedClient, request: RequestArguments): void {
 function read(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const span = spanOf(request);
-  const shard = numberAt(request, 4, 0, coordinator.shardCount - 1);
+  const shard = numberAt(request, 4, 0, coordinator.status.shardCount - 1);
   const bucket = numberAt(request, 5, 0, BUCKET_ID_MAX);
   const beforeMs = request.count === 8 ? numberAt(request, 7, 0, Number.MAX_SAFE_INTEGER) : null;
   if (span === null || shard === null || bucket === null) return client.replyError(SYNTAX);

@@ -1,5 +1,5 @@
 /** Parses the options of BUCKET CREATE, ALTER and QUOTA. */
-import type { BucketQuota } from "../../../cluster/api/coordinator.ts";
+import type { BucketQuota } from "../../../cluster/api/request.ts";
 import { type BucketKeeps, invalidKeep, parseKeep } from "../../../core/bucket-keeps.ts";
 import { parseByteSize } from "../../../core/text/byte-size.ts";
 import { parseDurability } from "../../../core/durability.ts";

@@ -59,7 +59,7 @@ function selectNumber(client: ConnectedClient, number: string): void {
   const done = replyWhenDone(client);
   const choose: Done = () => {
     const found = numberedBucket(coordinator, number);
-    if (found.id === 0) coordinator.refreshBucket(found.name, whenDone(use), 0);
+    if (found.id === 0) coordinator.buckets.lookUp(found.name, whenDone(use), 0);
     else use(null);
   };
   const use: Done = (error) => {
@@ -73,7 +73,7 @@ function selectNumber(client: ConnectedClient, number: string): void {
     done(null);
   };
   if (number === "0") choose(null);
-  else coordinator.refreshBucket(number, whenDone(choose), 0);
+  else coordinator.buckets.lookUp(number, whenDone(choose), 0);
 }
 
 /** The entry of the numbered bucket names the bucket with its number, so no two can have the same. */
@@ -88,29 +88,29 @@ function numberBucket(client: ConnectedClient, request: RequestArguments): void 
   const done = replyWhenDone(client);
   const found: Done = (error) => {
     if (error !== null) done(error);
-    else coordinator.alterBucket(String(number), { selects: name }, whenDone(done), 0);
+    else coordinator.buckets.alter(String(number), { selects: name }, whenDone(done), 0);
   };
-  coordinator.refreshBucket(name, whenDone(found), 0);
+  coordinator.buckets.lookUp(name, whenDone(found), 0);
 }
 
 function use(client: ConnectedClient, request: RequestArguments): void {
   const name = bucketName(request.view(1));
   if (name === null) return client.replyError(INVALID_BUCKET_NAME);
   const { coordinator } = client;
-  if (coordinator.bucket(name).id !== 0 || client.transactions.isGathering) {
-    client.useBucket(coordinator.bucket(name));
+  if (coordinator.buckets.ref(name).id !== 0 || client.transactions.isGathering) {
+    client.useBucket(coordinator.buckets.ref(name));
     client.replyOk();
     return;
   }
   const done = replyWhenDone(client);
   const choose: Done = (error) => {
-    const found = coordinator.bucket(name);
+    const found = coordinator.buckets.ref(name);
     if (error === null && found.id !== 0) client.useBucket(found);
     done(error ?? (found.id === 0 ? noSuchBucket(name) : null));
   };
   const mayCreate = client.login.principal.may(Right.admin, name, null);
   if (!client.port.settings.bucketsCreateByUse || !mayCreate)
-    return coordinator.refreshBucket(name, whenDone(choose, "NO_BUCKET"), 0);
+    return coordinator.buckets.lookUp(name, whenDone(choose, "NO_BUCKET"), 0);
   // Recorded like any other creation of a bucket.
   client.login.record(`bucket|create ${name}`, client.session.bucket.name, (act) => {
     if (act === null) return done(ACT_NOT_RECORDED);
@@ -119,7 +119,7 @@ function use(client: ConnectedClient, request: RequestArguments): void {
       act.end(error);
       choose(error);
     };
-    coordinator.createBucket(name, null, whenDone(created, "BUCKET_EXISTS"), 0);
+    coordinator.buckets.create(name, null, whenDone(created, "BUCKET_EXISTS"), 0);
   });
 }
 
@@ -136,11 +136,11 @@ function listBuckets(client: ConnectedClient): void {
   const { coordinator, login } = client;
   const answer = replyLater(client);
   const done: Done = (error) => {
-    const names = coordinator.buckets().map(({ name }) => name);
+    const names = coordinator.buckets.list().map(({ name }) => name);
     const visible = names.filter((name) => login.principal.sees(name));
     answer(error, visible);
   };
-  coordinator.refreshBuckets(whenDone(done), 0);
+  coordinator.buckets.refresh(whenDone(done), 0);
 }
 
 function bucket(client: ConnectedClient, request: RequestArguments): void {
@@ -152,9 +152,11 @@ function bucket(client: ConnectedClient, request: RequestArguments): void {
   else if (name === null) client.replyError(INVALID_BUCKET_NAME);
   else if (action === "info") bucketInfo(client, name);
   else if (action === "create") createBucket(client, name, options);
-  else if (action === "quota") client.coordinator.alterBucket(name, options.quota, whenDone(replyWhenDone(client)), 0);
-  else if (action === "alter") client.coordinator.alterBucket(name, options.keeps, whenDone(replyWhenDone(client)), 0);
-  else client.coordinator.dropBucket(name, whenDone(replyWhenDone(client)), 0, { keepsQuota: !isOperator(client) });
+  else if (action === "quota")
+    client.coordinator.buckets.alter(name, options.quota, whenDone(replyWhenDone(client)), 0);
+  else if (action === "alter")
+    client.coordinator.buckets.alter(name, options.keeps, whenDone(replyWhenDone(client)), 0);
+  else client.coordinator.buckets.drop(name, whenDone(replyWhenDone(client)), 0, { keepsQuota: !isOperator(client) });
 }
 
 function isOperator({ login }: ConnectedClient): boolean {
@@ -169,34 +171,34 @@ function createBucket(client: ConnectedClient, name: string, { durability, quota
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const created: Done = (error) => {
-    const limits = isOperator(client) ? quota : stricterLimits(quota, coordinator.bucket(name).quota);
+    const limits = isOperator(client) ? quota : stricterLimits(quota, coordinator.buckets.ref(name).quota);
     if (error !== null || Object.keys(limits).length === 0) done(error);
-    else coordinator.alterBucket(name, limits, whenDone(done), 0);
+    else coordinator.buckets.alter(name, limits, whenDone(done), 0);
   };
-  coordinator.createBucket(name, durability, whenDone(created), 0, keeps);
+  coordinator.buckets.create(name, durability, whenDone(created), 0, keeps);
 }
 
 function bucketInfo(client: ConnectedClient, name: string): void {
   const { coordinator } = client;
   const answer = replyLater(client);
   const finish = (error: string | null, keys = 0, bytes = 0): void => {
-    const { id, durability, quota, keeps } = coordinator.bucket(name);
+    const { id, durability, quota, keeps } = coordinator.buckets.ref(name);
     const limits = { "quota-bytes": quota.bytes, "quota-keys": quota.keys, rate: quota.rate };
     const kept = { "history-ms": keeps?.historyMs ?? 0, "changes-ms": keeps?.changesMs ?? 0 };
     const info = { name, id, durability: durabilityText(durability), keys, bytes, ...limits, ...kept };
     answer(error ?? (id === 0 ? noSuchBucket(name) : null), info);
   };
   const count: Done = (error) => {
-    const found = coordinator.bucket(name);
+    const found = coordinator.buckets.ref(name);
     if (error !== null || found.id === 0) finish(error);
     else countBucket(client, found, finish);
   };
-  coordinator.refreshBucket(name, whenDone(count, "NO_BUCKET"), 0);
+  coordinator.buckets.lookUp(name, whenDone(count, "NO_BUCKET"), 0);
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
   if (!isFlushOption(request)) client.replyError(SYNTAX);
-  else client.coordinator.renewBucket(client.session.bucket.name, whenDone(replyWhenDone(client)), 0);
+  else client.coordinator.buckets.renew(client.session.bucket.name, whenDone(replyWhenDone(client)), 0);
 }
 
 function flushall(client: ConnectedClient, request: RequestArguments): void {
@@ -204,12 +206,12 @@ function flushall(client: ConnectedClient, request: RequestArguments): void {
   const { coordinator } = client;
   const done = replyWhenDone(client);
   const empty: Done = (error) => {
-    const names = new Set(coordinator.buckets().map((info) => info.name));
+    const names = new Set(coordinator.buckets.list().map((info) => info.name));
     for (const number of NUMBERED_BUCKETS) names.add(number);
     if (error === null) emptyBuckets(coordinator, [...names], done);
     else done(error);
   };
-  coordinator.refreshBuckets(whenDone(empty), 0);
+  coordinator.buckets.refresh(whenDone(empty), 0);
 }
 
 /** ASYNC and SYNC are the same: the keys are gone when the answer arrives, and their space is freed later. */
@@ -220,5 +222,5 @@ function isFlushOption(request: RequestArguments): boolean {
 }
 
 function maintain(what: "flush" | "compact"): CommandHandler {
-  return (client) => client.coordinator.maintain(what, whenDone(replyWhenDone(client)), 0);
+  return (client) => client.coordinator.status.maintain(what, whenDone(replyWhenDone(client)), 0);
 }

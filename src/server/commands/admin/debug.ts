@@ -45,7 +45,7 @@ function protocol(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function reload(client: ConnectedClient): void {
-  client.coordinator.maintain("flush", whenDone(replyWhenDone(client)), 0);
+  client.coordinator.status.maintain("flush", whenDone(replyWhenDone(client)), 0);
 }
 
 function sleep(client: ConnectedClient, request: RequestArguments): void {

@@ -18,7 +18,8 @@ export function hotKeys(client: ConnectedClient, request: RequestArguments): voi
   const answer = replyLater(client);
   const found: Done = (error) => {
     if (error !== null) answer(error, null);
-    else void coordinator.keyUse.report(name).then((report) => answer(null, visibleJson(JSON.stringify(report))));
+    else
+      void coordinator.status.keyUse.report(name).then((report) => answer(null, visibleJson(JSON.stringify(report))));
   };
-  coordinator.refreshBucket(name, whenDone(found), 0);
+  coordinator.buckets.lookUp(name, whenDone(found), 0);
 }

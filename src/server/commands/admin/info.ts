@@ -2,7 +2,9 @@
  * INFO: Redis's sections, as far as they mean something here, and two of our own. Many clients ask for it at every
  * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the section.
  */
-import type { BucketRef, MemberStatus, ShardStats } from "../../../cluster/api/coordinator.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { MemberStatus } from "../../../cluster/health/status.ts";
+import type { ShardStats } from "../../../cluster/coordinator.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { CommandPort, ConnectedClient } from "../../command/command-client.ts";
@@ -164,12 +166,14 @@ function statsFields(port: CommandPort): Fields {
 
 /** Every node takes every command, so to a Redis client each looks like a primary. */
 function replicationFields({ coordinator }: CommandPort): Fields {
-  const others = coordinator.members().filter(({ name, connected }) => connected && name !== coordinator.nodeName);
+  const others = coordinator.members
+    .list()
+    .filter(({ name, connected }) => connected && name !== coordinator.status.nodeName);
   return [
     ["role", "master"],
     ["connected_slaves", others.length],
     // Grows with every write, as in Redis, but in entries of the logs.
-    ["master_repl_offset", coordinator.shards().reduce((sum, { commitIndex }) => sum + commitIndex, 0)],
+    ["master_repl_offset", coordinator.status.shards().reduce((sum, { commitIndex }) => sum + commitIndex, 0)],
   ];
 }
 
@@ -189,7 +193,7 @@ function cpuFields(): Fields {
 
 function envelopeFields(port: CommandPort, bucket: BucketRef): Fields {
   const { coordinator } = port;
-  const shards = coordinator
+  const shards = coordinator.status
     .shards()
     .map(
       (status) =>
@@ -198,8 +202,8 @@ function envelopeFields(port: CommandPort, bucket: BucketRef): Fields {
           `role=${status.role},term=${status.term},leader=${status.leader ?? ""},commit=${status.commitIndex},applied=${status.appliedIndex},quarantined=${status.quarantined},readable=${status.readable},writable=${status.writable},disk=${status.disk}`,
         ] as const,
     );
-  const members = coordinator
-    .members()
+  const members = coordinator.members
+    .list()
     .map(
       (member, place) =>
         [
@@ -208,11 +212,11 @@ function envelopeFields(port: CommandPort, bucket: BucketRef): Fields {
         ] as const,
     );
   return [
-    ["node", coordinator.nodeName],
+    ["node", coordinator.status.nodeName],
     ["database_id", port.control.databaseId()],
     ["bucket_id", bucket.id],
-    ["congested", coordinator.congested ? 1 : 0],
-    ...Object.entries(coordinator.figures()),
+    ["congested", coordinator.clients.congested ? 1 : 0],
+    ...Object.entries(coordinator.status.figures()),
     ...shards,
     ...members,
   ];
@@ -239,7 +243,7 @@ function countKeys(client: ConnectedClient, done: (fields: Fields) => void): voi
 
 /** A line for each shard of this node; one that has failed has none. */
 function askShards(client: ConnectedClient, done: (fields: Fields) => void): void {
-  client.coordinator.shardStats((all) => {
+  client.coordinator.status.shardStats((all) => {
     done(all.flatMap((stats, shard) => (stats === null ? [] : [[`shard${shard}`, statsText(stats)] as const])));
   });
 }

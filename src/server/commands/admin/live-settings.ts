@@ -121,7 +121,8 @@ export function changeOf(port: CommandPort, name: string, text: string): Change 
   const { settings } = port.control;
   const own = liveName(port, name);
   // Other nodes may have started with another value.
-  const concernsOthers = own !== null && settings.scopeOf(own) === "cluster" && port.coordinator.members().length > 1;
+  const concernsOthers =
+    own !== null && settings.scopeOf(own) === "cluster" && port.coordinator.members.list().length > 1;
   if (settingText(port, name) === text && !concernsOthers) return null;
   if (own === null) return "can't set immutable config";
   const alias = ALIASES[name];

@@ -8,7 +8,7 @@
  *   MEMBER TRANSFER <shard> <name>    the member, a voter of the shard, becomes its leader
  *   MEMBER REPLICAS <count>           sets the number of replicas of each shard
  */
-import type { MemberStatus, ShardStatus } from "../../../cluster/api/coordinator.ts";
+import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { addMember, listMembers, listShards, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";

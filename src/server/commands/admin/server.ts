@@ -76,7 +76,7 @@ function timeoutProblem(request: RequestArguments, index: number): string | null
 
 /** Number of other nodes that certainly have every answered write: the majority of the least replicated shard, minus one. */
 function certainReplicas(client: ConnectedClient): number {
-  const counts = client.coordinator.shards().map(({ voters }) => Math.floor(voters.length / 2));
+  const counts = client.coordinator.status.shards().map(({ voters }) => Math.floor(voters.length / 2));
   return counts.length === 0 ? 0 : Math.min(...counts);
 }
 

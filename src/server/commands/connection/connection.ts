@@ -33,7 +33,7 @@ function ping(client: ConnectedClient, request: RequestArguments): void {
 
 function reset(client: ConnectedClient): void {
   const { session } = client;
-  session.bucket = client.coordinator.bucket(FIRST_BUCKET);
+  session.bucket = client.coordinator.buckets.ref(FIRST_BUCKET);
   session.version = 2;
   session.name = "";
   // CLIENT REPLY SKIP also applies to this answer.

@@ -2,7 +2,7 @@
  * SENTINEL: the questions of Redis clients to Sentinels, by which they find a working node. Every node accepts every command, so
  * each names itself as the master, because it is evidently alive. The others are its replicas and the other Sentinels.
  */
-import type { MemberStatus } from "../../../cluster/api/coordinator.ts";
+import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { hostOf } from "../../access/access.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -79,12 +79,12 @@ function bareHost(address: string): string {
 }
 
 function ownPlace({ coordinator, localHost }: ConnectedClient): Place | null {
-  const own = coordinator.members().find(({ name }) => name === coordinator.nodeName);
+  const own = coordinator.members.list().find(({ name }) => name === coordinator.status.nodeName);
   return own === undefined ? null : placeOf(own, localHost, true);
 }
 
 function otherPlaces({ coordinator, localHost }: ConnectedClient): readonly Place[] {
-  const others = coordinator.members().filter(({ name }) => name !== coordinator.nodeName);
+  const others = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
   return others.map((member) => placeOf(member, localHost, false)).filter((place) => place !== null);
 }
 

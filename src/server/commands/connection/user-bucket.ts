@@ -28,11 +28,11 @@ export function changeUserHere(
     password?.fill(0);
     done(error);
   };
-  client.coordinator.refreshBucket(bucket, whenDone(found), 0);
+  client.coordinator.buckets.lookUp(bucket, whenDone(found), 0);
 }
 
 /** Call it after a login. Without a bucket of the user, the connection stays in its present one. */
 export function startInBucketOf(client: ConnectedClient, user: string): void {
   const bucket = client.port.access.content.users.get(user)?.bucket;
-  if (bucket !== undefined) client.useBucket(client.coordinator.bucket(bucket));
+  if (bucket !== undefined) client.useBucket(client.coordinator.buckets.ref(bucket));
 }

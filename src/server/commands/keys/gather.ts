@@ -9,7 +9,7 @@
  * The keys stay in the parser meanwhile, because command-intake.ts takes no other command of the connection. Main thread only.
  */
 import { BULK_READ_BYTES_MAX } from "../../../cluster/commit/read-results.ts";
-import type { Waiter } from "../../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 import { Write } from "../../../cluster/api/write.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";

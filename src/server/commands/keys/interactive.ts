@@ -126,7 +126,7 @@ function locks(client: ConnectedClient): void {
   coordinator.interactive.locks((all) => {
     if ("kind" in all) return answer(errorOf(all), null);
     const reply = (): void => {
-      const names = new Map(coordinator.buckets().map(({ id, name }) => [id, name]));
+      const names = new Map(coordinator.buckets.list().map(({ id, name }) => [id, name]));
       const rows = all.flatMap((one) => {
         const bucket = names.get(one.bucket) ?? "";
         return client.login.principal.may(keyRights("metadata"), bucket, rangeOf(one.key)) ? [rowOf(one, bucket)] : [];
@@ -134,7 +134,7 @@ function locks(client: ConnectedClient): void {
       answer(null, rows);
     };
     if (all.length === 0) reply();
-    else coordinator.refreshBuckets({ resolve: reply }, 0);
+    else coordinator.buckets.refresh({ resolve: reply }, 0);
   });
 }
 

@@ -1,5 +1,6 @@
 /** Commands that search a bucket: SCAN, KEYS, DBSIZE, RANDOMKEY. */
-import type { BucketRef, Coordinator } from "../../../cluster/api/coordinator.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult, Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -91,13 +92,13 @@ export function scanPage(
 ): void {
   const { coordinator } = port;
   const found = port.cursors.position(bucket.name, cursor);
-  const isShard = found.shard < coordinator.shardCount;
+  const isShard = found.shard < coordinator.status.shardCount;
   const shard = isShard ? found.shard : 0;
   // `further` null: the shard has no more keys.
   const finish = (error: string | null, page: readonly Uint8Array[], further: ScanPosition | null): void => {
     if (error !== null) return done(error, 0, []);
     const next: ScanPosition = further ?? { order: "keys", shard: shard + 1, after: null };
-    done(null, next.shard < coordinator.shardCount ? port.cursors.remember(bucket.name, next) : 0, page);
+    done(null, next.shard < coordinator.status.shardCount ? port.cursors.remember(bucket.name, next) : 0, page);
   };
   if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);
@@ -111,7 +112,7 @@ export function scanPage(
   };
   const after = isShard ? found.after : null;
   const examineMax = pagedKeys(share, count);
-  coordinator.page(bucket, shard, { after, examineMax, pattern, mode: "keys" }, { resolve }, 0);
+  coordinator.keysOf(bucket).page(bucket, shard, { after, examineMax, pattern, mode: "keys" }, { resolve }, 0);
 }
 
 function keys(client: ConnectedClient, request: RequestArguments): void {

@@ -37,7 +37,7 @@ function swapdb(client: ConnectedClient, request: RequestArguments): void {
     if (error !== null || buckets[0] === buckets[1]) done(error);
     else new Swap(client, buckets, done).attempt();
   };
-  coordinator.refreshBuckets(whenDone(refreshed), 0);
+  coordinator.buckets.refresh(whenDone(refreshed), 0);
 }
 
 class Swap {

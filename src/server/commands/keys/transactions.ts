@@ -2,7 +2,7 @@
  * MULTI, EXEC, DISCARD, WATCH, UNWATCH. Queued commands become one transaction: all or nothing, and isolated. A
  * failing command has its error in its place, as in Redis.
  */
-import type { Waiter } from "../../../cluster/api/coordinator.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
@@ -80,5 +80,6 @@ function watch(client: ConnectedClient, request: RequestArguments): void {
       if (missing === 0) done(error);
     },
   };
-  for (const [i, key] of keys.entries()) client.coordinator.watch(client.session.ordering, bucket, key, waiter, i);
+  for (const [i, key] of keys.entries())
+    client.coordinator.keysOf(bucket).watch(client.session.ordering, bucket, key, waiter, i);
 }

@@ -75,7 +75,7 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
 
   takeTurn(): void {
     if (this.isGone || this.commandCount > 0) return;
-    if (this.port.coordinator.congested) return this.port.waitForRelief(this);
+    if (this.port.coordinator.clients.congested) return this.port.waitForRelief(this);
     if (!this.port.shares.admits(this.share.tenant)) return this.share.wait();
     this.commandCount = 1;
     this.share.worked(CALL_COST);

@@ -102,7 +102,7 @@ function words(options: Readonly<Record<string, unknown>>): string[] {
 function statesIn({ port }: Caller, reply: BinaryReply): BucketState[] {
   assert(reply.type === "buckets", "a question about buckets is answered with buckets");
   return reply.buckets.map(({ name, id, durability, historyMs: history = 0, changesMs: changes = 0 }) => {
-    const { bytes: quotaBytes, keys: quotaKeys, rate } = port.coordinator.bucket(name).quota;
+    const { bytes: quotaBytes, keys: quotaKeys, rate } = port.coordinator.buckets.ref(name).quota;
     return { name, id, durability, quotaBytes, quotaKeys, rate, history, changes };
   });
 }

@@ -127,7 +127,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
       if (!this.#hasRoom()) return;
       return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
     }
-    if (coordinator.congested) return this.#port.waitForRelief(this);
+    if (coordinator.clients.congested) return this.#port.waitForRelief(this);
     const { isCounted } = this.#exchange;
     const { tenant } = this.#share;
     if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();

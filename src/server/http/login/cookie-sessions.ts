@@ -30,7 +30,7 @@ export class CookieSessions {
   constructor(node: HttpNode) {
     this.#node = node;
     // Browsers share cookies between the ports of a host.
-    this.#name = `${node.settings.hasTls ? "__Host-" : ""}envelopedb-${node.port.coordinator.nodeName}`;
+    this.#name = `${node.settings.hasTls ? "__Host-" : ""}envelopedb-${node.port.coordinator.status.nodeName}`;
   }
 
   open(identity: Identity): CookieSession {

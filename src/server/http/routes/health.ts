@@ -20,7 +20,7 @@ export const HEALTH_ROUTES: readonly Route[] = [
     summary: "Succeeds while the process answers, whatever the state of its cluster",
     access: "public",
     reply: z.object({ status: z.literal("ok"), node: z.string() }),
-    handle: ({ node }) => ({ status: "ok" as const, node: node.port.coordinator.nodeName }),
+    handle: ({ node }) => ({ status: "ok" as const, node: node.port.coordinator.status.nodeName }),
   }),
   route({
     id: "getReadiness",

@@ -125,7 +125,8 @@ export const KEY_ROUTES: readonly Route[] = [
       if (found !== true) throw noKey();
       if (expiresAtMs === undefined) return { ttlMs: null, expiresAtMs: null };
       const { coordinator } = request.node.port;
-      const nowMs = coordinator.timeOf(coordinator.bucket(request.params.bucket), rangeOf(key));
+      const ref = coordinator.buckets.ref(request.params.bucket);
+      const nowMs = coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
       return { ttlMs: Math.max(0, expiresAtMs - nowMs), expiresAtMs };
     },
   }),

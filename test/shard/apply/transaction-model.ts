@@ -1,28 +1,28 @@
 /** Transactions over a map: what the shard promises of them, said once more and shorter. */
-import { CommandReader, CommandType, MODIFIER_NX } from "../../src/record/command-format.ts";
-import { errorResult, integerResult, NIL, OK, type Result } from "../../src/record/result.ts";
-import { type Condition, decodeTransaction, type EncodedOperation } from "../../src/record/transaction-format.ts";
+import { CommandReader, CommandType, MODIFIER_NX } from "../../../src/record/command-format.ts";
+import { errorResult, integerResult, NIL, OK, type Result } from "../../../src/record/result.ts";
+import { type Condition, decodeTransaction, type EncodedOperation } from "../../../src/record/transaction-format.ts";
 
-export interface FakeEntry {
+export interface ModelEntry {
   readonly value: Uint8Array;
   readonly expiryMs: number;
 }
 
 /** A bucket as a transaction uses it. */
-export interface FakeKeys {
-  visible(key: Uint8Array): FakeEntry | null;
-  set(key: Uint8Array, entry: FakeEntry | null): void;
-  stampOf(entry: FakeEntry): number;
+export interface ModelBucket {
+  visible(key: Uint8Array): ModelEntry | null;
+  set(key: Uint8Array, entry: ModelEntry | null): void;
+  stampOf(entry: ModelEntry): number;
   apply(type: CommandType, modifiers: number, key: Uint8Array, value: Uint8Array, expiryMs: number): Result;
 }
 
-export function fakeTransaction(keys: FakeKeys, bytes: Uint8Array): Result {
+export function modelTransaction(keys: ModelBucket, bytes: Uint8Array): Result {
   const { conditions, operations } = decodeTransaction(bytes);
   if (!conditions.every((condition) => holds(keys, condition))) return errorResult("CONFLICT", "no");
   return { kind: "results", results: operations.map((operation) => carryOut(keys, operation)) };
 }
 
-function holds(keys: FakeKeys, condition: Condition): boolean {
+function holds(keys: ModelBucket, condition: Condition): boolean {
   const entry = keys.visible(condition.key);
   const isAbsence = condition.kind === "absent" || condition.kind === "untouched";
   if (isAbsence || entry === null) return isAbsence && entry === null;
@@ -30,7 +30,7 @@ function holds(keys: FakeKeys, condition: Condition): boolean {
   return condition.kind === "present" || Buffer.compare(entry.value, condition.value) === 0;
 }
 
-function carryOut(keys: FakeKeys, operation: EncodedOperation): Result {
+function carryOut(keys: ModelBucket, operation: EncodedOperation): Result {
   if (operation.kind === "read") {
     const entry = keys.visible(operation.key);
     if (entry === null) return NIL;
@@ -41,7 +41,7 @@ function carryOut(keys: FakeKeys, operation: EncodedOperation): Result {
   command.readWhole(operation.command);
   const key = command.key();
   const value = command.value().slice();
-  if (command.type === CommandType.transaction) return fakeTransaction(keys, value);
+  if (command.type === CommandType.transaction) return modelTransaction(keys, value);
   const isMove = command.type === CommandType.rename;
   if (!isMove && command.type !== CommandType.copy)
     return keys.apply(command.type, command.modifiers, key, value, command.expiryMs);

@@ -1,0 +1,75 @@
+/** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
+import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
+import type { BucketKeeps } from "../../core/bucket-keeps.ts";
+import type { Result } from "../../record/result.ts";
+
+/** What a bucket may hold and how fast it may be used; 0: without a limit. */
+export interface BucketQuota {
+  /** Of keys and values. */
+  readonly bytes: number;
+  readonly keys: number;
+  /** Commands per second, for clients without a login. */
+  readonly rate: number;
+}
+
+/** A bucket by name; the id behind the name may change (FLUSHDB), so connections hold this and never the id. */
+export interface BucketRef {
+  readonly name: string;
+  /** 0 while the name is not known to exist. */
+  readonly id: number;
+  /** Decides in which shard a key is (core/token-table.ts); it stays when the bucket is emptied. */
+  readonly seed: number;
+  /** The durability of its writes (core/durability.ts), if the shard has a single voter. */
+  readonly durability: number;
+  readonly quota: BucketQuota;
+  /** With the revision of the catalog's entry; undefined if they were never set. */
+  readonly keeps?: (BucketKeeps & { readonly revision: number }) | undefined;
+  /** Of a numbered bucket: the one that SELECT of the number chooses in its place. */
+  readonly selects?: string | undefined;
+}
+
+/** What may be changed of a bucket. */
+export interface BucketChanges extends Partial<BucketQuota>, Partial<BucketKeeps> {
+  /** Of a numbered bucket; its own name: itself. */
+  readonly selects?: string;
+}
+
+/** Gets the result of the operation it tagged. Views in the result are valid only during the call. */
+export interface Waiter {
+  resolve(tag: number, result: Result): void;
+}
+
+/**
+ * The order of one connection: operations submitted with the same one take effect in that order, per shard, and on one
+ * bucket also while its id changes.
+ */
+export interface Ordering {
+  readonly __ordering: never;
+}
+
+/**
+ * The consistency of a read.
+ *
+ *   linearizable  the leader answers, after a round that confirms it
+ *   lease         the same without a round while its lease holds, which takes it for granted that the clocks of two
+ *                 nodes run at rates less than a quarter apart
+ *   follower      linearizable: the leader only says from which index on a replica is up to date, and the node that was
+ *                 asked answers
+ *   stale         what was current at some moment since a given time before the read arrived; the node that was asked
+ *                 answers, if it knows that it can
+ */
+export type ReadMode = "linearizable" | "lease" | "follower" | "stale";
+
+/** One page of a walk over keys and values, see ScanRequest. */
+export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
+
+/** One page of a walk over keys, see ReadRequest. */
+export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax">;
+
+export interface BucketInfo {
+  readonly name: string;
+  readonly id: number;
+}
+
+/** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */
+export type Proof = "round" | "lease" | "index";

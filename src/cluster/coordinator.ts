@@ -1,0 +1,197 @@
+/**
+ * The requests that a client port can make to its node. The node finds the shard, and proposes the operation or forwards
+ * it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later.
+ * Main thread only.
+ */
+import type { ShardStats } from "../bridge/shard-protocol.ts";
+import type { BucketKeeps } from "../core/bucket-keeps.ts";
+import type { ByteRange } from "../record/command-format.ts";
+import type { Interest } from "../record/notice-format.ts";
+import type { Result } from "../record/result.ts";
+import type { Retirement } from "../record/system/retirement-format.ts";
+import type { Transaction } from "../record/transaction-format.ts";
+import type { Features } from "./api/features.ts";
+import type {
+  BucketChanges,
+  BucketInfo,
+  BucketRef,
+  Ordering,
+  ReadMode,
+  ShardPage,
+  ShardScan,
+  Waiter,
+} from "./api/request.ts";
+import type { Write, WriteOptions } from "./api/write.ts";
+import type { BackupAdmin } from "./catalog/backup-admin.ts";
+import type { Publication } from "./changes/changes-frame-format.ts";
+import type { NoticeListener } from "./changes/notice-streams.ts";
+import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts";
+import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
+import type { MemberStatus, ShardStatus } from "./health/status.ts";
+import type { Interactive } from "./interactive/interactive.ts";
+import type { KeyUse } from "./key-use/key-use.ts";
+import type { LockReport } from "./locks/lock-report-format.ts";
+import type { Moments } from "./moments/moments.ts";
+
+export type { ShardStats };
+
+export interface Coordinator {
+  /** Returns the part that serves the keys of a bucket. Ask for each operation: the bucket may have been created anew. */
+  keysOf(bucket: BucketRef): Keys;
+  readonly buckets: Buckets;
+  readonly members: Members;
+  readonly status: Status;
+  readonly clients: Clients;
+  /** Locks keys or whole buckets, runs a function and commits its writes. Result: that of the function, or an error. */
+  transactLocked(ordering: Ordering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void;
+  readonly interactive: Interactive;
+  /** Snapshots over all shards, and the histories of buckets. */
+  readonly moments: Moments;
+  readonly changes: Changes;
+  readonly backups: BackupAdmin;
+  wallMs(): number;
+}
+
+/** Operations on the keys of a bucket. The caller checks rights. */
+export interface Keys {
+  /** Proposes a command on one key. The caller may reuse `write` and its bytes after the call. */
+  write(ordering: Ordering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void;
+  /**
+   * Executes operations on keys of any shards and buckets atomically and in isolation. The result is `results`, with one
+   * for each operation; an operation that fails has its error there and undoes nothing. If a condition does not hold, the
+   * result is CONFLICT and nothing is done. The caller may reuse the transaction's bytes after the call. Later operations
+   * of the connection on the same keys wait for the transaction.
+   */
+  transact(
+    ordering: Ordering,
+    bucket: BucketRef,
+    transaction: Transaction,
+    waiter: Waiter,
+    tag: number,
+    options?: WriteOptions,
+  ): void;
+  /** As `transact`, for a command on any number of keys. The connection must have no other operation under way. */
+  transactBulk(ordering: Ordering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void;
+  /** Reads one key in the connection's read mode: version or nil. The read may wait until `Clients.executeReads`. */
+  read(ordering: Ordering, bucket: BucketRef, key: ByteRange, metadataOnly: boolean, waiter: Waiter, tag: number): void;
+  /** Reads one key and the stamp of its version at the leader, whatever the connection's read mode: stamped or nil. */
+  readStamped(
+    ordering: Ordering,
+    bucket: BucketRef,
+    key: ByteRange,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+  ): void;
+  /**
+   * Reads the stamp of a key for a transaction that depends on it: stamped. For an absent key the result is the mark of
+   * the condition `untouched` as an integer, or nil while some member of the cluster does not know that condition.
+   */
+  watch(ordering: Ordering, bucket: BucketRef, key: Uint8Array, waiter: Waiter, tag: number): void;
+  /** Reads one page of the keys of one shard (0 ≤ shard < shardCount); see ReadRequest. */
+  page(bucket: BucketRef, shard: number, page: ShardPage, waiter: Waiter, tag: number): void;
+  /** Reads one page of the keys and values of one shard: entries. */
+  scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
+  /** Picks a random key of one shard: bytes or nil. */
+  sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void;
+  /**
+   * Returns the time by which a key expires and from which its time to live is counted: the wall clock, or the newest
+   * stamp that this node has seen in the key's shard if that is later.
+   */
+  timeOf(bucket: BucketRef, key: ByteRange): number;
+}
+
+/** The catalog of buckets. */
+export interface Buckets {
+  /** Never fails: an unknown name gives a ref with id 0. */
+  ref(name: string): BucketRef;
+  /** The live buckets that this node knows, sorted by name. */
+  list(): readonly BucketInfo[];
+  /** Looks up one name, linearizably: ok once `ref(name)` is up to date, or NO_BUCKET. */
+  lookUp(name: string, waiter: Waiter, tag: number): void;
+  /** Reads the whole catalog, linearizably: ok once `list()` is up to date. */
+  refresh(waiter: Waiter, tag: number): void;
+  /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. `durability` null: the node's default. */
+  create(name: string, durability: number | null, waiter: Waiter, tag: number, keeps?: Partial<BucketKeeps>): void;
+  /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
+  alter(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
+  /** Drops a bucket; ok, or NO_BUCKET. */
+  drop(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
+  /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */
+  renew(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
+}
+
+/** The nodes of the cluster, and the placement of replicas and leaders on them. */
+export interface Members {
+  list(): readonly MemberStatus[];
+  /** Reserves a name for a node that will join; ok, or MEMBER_EXISTS. */
+  add(name: string, peerAddress: string, waiter: Waiter, tag: number): void;
+  /**
+   * Moves the replicas of a member to others, then removes it; ok as soon as that plan is committed, or NO_MEMBER.
+   * Unless `forced`, the result is NO_QUORUM if a shard would lose its quorum.
+   */
+  remove(name: string, forced: boolean, waiter: Waiter, tag: number): void;
+  /** Makes a voter the leader of a shard; ok once it leads. */
+  transferShard(shard: number, name: string, waiter: Waiter, tag: number): void;
+  /** Sets the number of replicas of each shard; ok as soon as that plan is committed. */
+  setReplicas(count: number, waiter: Waiter, tag: number): void;
+}
+
+/** This node and its shards. */
+export interface Status {
+  readonly nodeName: string;
+  readonly shardCount: number;
+  /** The points of each shard on the ring that places keys. */
+  readonly pointsPerShard: number;
+  /** The features that every member understands, and that may therefore be proposed. */
+  readonly features: Features;
+  /** The hottest keys of buckets. */
+  readonly keyUse: Pick<KeyUse, "report">;
+  shards(): readonly ShardStatus[];
+  /** Plain figures for INFO, by name. */
+  figures(): Readonly<Record<string, number>>;
+  /** The storage figures of every shard on this node, in order; null for a shard that has failed. */
+  shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void;
+  /** The locks of two-phase commits in all shards and the operations that wait for them, or the error of a shard. */
+  locks(done: (reports: readonly LockReport[] | Result) => void): void;
+  /** Writes the memtables of every shard on this node to tables (`flush`), or compacts all tables (`compact`); ok. */
+  maintain(what: "flush" | "compact", waiter: Waiter, tag: number): void;
+}
+
+/** The order, sessions and back-pressure of client connections. */
+export interface Clients {
+  newOrdering(): Ordering;
+  /**
+   * Sets how this connection's reads of single keys are answered; linearizable at first. `staleMs` is the age that a
+   * value may have in the mode `stale`.
+   */
+  setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void;
+  /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */
+  endOrdering(ordering: Ordering): void;
+  /**
+   * Opens a session that ends when it has not been used for `ttlMs`; integer: its number for the client. The other
+   * methods take the number that combines it with the owner (core/session-owner.ts).
+   */
+  openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void;
+  /** Ends a session; ok. */
+  closeSession(session: number, waiter: Waiter, tag: number): void;
+  /** Executes the gathered reads. Those that memory can answer are answered now. */
+  executeReads(): void;
+  /** Whether clients that write must be paused now. Each `onRelief` callback is called once when that ends. */
+  readonly congested: boolean;
+  onRelief(run: () => void): void;
+  /** Whether a turn is scheduled. */
+  readonly isTurnAhead: boolean;
+}
+
+/** News from the whole cluster (changes/node-changes.ts). The caller checks rights. */
+export interface Changes {
+  /** Every committed change of some keys, once and in the order of each key. */
+  watch(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch;
+  /** Sets the notices of writes that a listener gets; null removes it. */
+  listen(listener: NoticeListener, interest: Interest | null): void;
+  /** Sends a message to all other nodes, at most once. */
+  publish(message: Publication): void;
+  /** Gets the messages of other nodes. Their bytes are valid during the call. */
+  onPublished: (message: Publication) => void;
+}
