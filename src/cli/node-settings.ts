@@ -4,13 +4,14 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { isAddress } from "../core/address.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { isSetting, SETTINGS } from "../core/settings/setting-table.ts";
+import { FILE } from "../core/settings/setting-types.ts";
 import { memoryLimit } from "../env/memory-limit.ts";
 import { lineNote, readToml, type SettingsFile } from "../node/config-file.ts";
-import { isSetting, type NodeSettings, parseSetting, resolveSettings } from "../node/config.ts";
+import { type NodeSettings, parseSetting, resolveSettings } from "../node/config.ts";
 import { homePath, printWarning, type Warn } from "./surroundings.ts";
 
 const IDENTITY_FILE = "node.meta";
-const FILE_SETTINGS = ["initialPasswordFile", "tlsCertificate", "tlsKey", "tlsAuthority"] as const;
 
 export interface GivenSettings {
   /** Settings from the command line, by name. */
@@ -41,7 +42,9 @@ export function settingsOf({ flags, configFile }: GivenSettings, warn: Warn = pr
     if (isMember && !hasDatabase(data)) throw new EnvelopeError("CONFIG", stray.message);
     warn(stray.message);
   }
-  const files = FILE_SETTINGS.map((name) => [name, settings[name] && homePath(settings[name], "", warn)]);
+  const files = Object.entries(settings)
+    .filter(([name, path]) => isSetting(name) && SETTINGS[name].type === FILE && path !== undefined)
+    .map(([name, path]) => [name, homePath(String(path), "", warn)]);
   return { ...settings, ...Object.fromEntries(files), data };
 }
 

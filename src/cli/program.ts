@@ -20,7 +20,7 @@ import { type Weather, WEATHERS } from "../sim/weathers.ts";
 import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
 import { addAudit, addCerts } from "./security/security-commands.ts";
-import { byGroup, groupOf } from "./setting-groups.ts";
+import { TOPICS } from "../core/settings/setting-table.ts";
 import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "./target-options.ts";
 import { addExport } from "./export/export-command.ts";
@@ -95,12 +95,14 @@ type NodeFlags = Record<string, string> & Partial<LocalMember> & { exitWithParen
 
 function addNode(parent: Command): void {
   const command = parent.command("node").description("run one node in this process");
-  for (const { name, flag, variable, description, fallback, choices } of byGroup(settingDocs())) {
+  const docs = settingDocs();
+  const byTopic = Object.values(TOPICS).flatMap((topic) => docs.filter((doc) => doc.topic === topic));
+  for (const { flag, variable, description, topic, fallback, choices } of byTopic) {
     const shown = fallback === null ? "" : ` (default: ${fallback})`;
     const option = new Option(`${flag} <value>`, `${description}${shown} [${variable}]`);
     // For help and completion only. Values are checked after all sources have been merged.
     if (choices !== null) option.argChoices = [...choices];
-    command.addOption(option.helpGroup(`${groupOf(name)}:`));
+    command.addOption(option.helpGroup(`${topic}:`));
   }
   command
     .option("--config <file>", "TOML file with settings by their names [ENVELOPEDB_CONFIG]")

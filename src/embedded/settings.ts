@@ -1,99 +1,27 @@
 /**
- * The options of a database inside the process: which settings of a node and which of a client it accepts. Their meaning, range
- * and default are those in config.ts and client/settings.ts; different defaults are here. Part of the composition root.
+ * Converts the options of `open` and `serve` to the settings of a node and of a client. The table of settings says
+ * which ones they accept. Defaults that differ from a server's are here. Part of the composition root.
  */
 import { availableParallelism } from "node:os";
 import { type ConnectOptions, type Settings, settingsOf } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
 import { memoryLimit } from "../env/memory-limit.ts";
-import { type NodeSettings, type SettingName, settingsFrom, type SettingValues } from "../node/config.ts";
+import { type NodeSettings, settingsFrom, type SettingValues } from "../node/config.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { DatabaseOptions, OpenOptions, ServeOptions } from "./options.ts";
+import { SETTING_NAMES, SETTINGS, type SettingName } from "../core/settings/setting-table.ts";
+import type { DatabaseOptions, ServeOptions } from "./options.ts";
 
 /** The `path` of a database without files, whose data is lost when it is closed. */
 export const IN_MEMORY = ":memory:";
 
-const OPEN_SETTINGS = [
-  "shards",
-  "workers",
-  "compactors",
-  "memoryBytes",
-  "durability",
-  "keyBytesMax",
-  "valueBytesMax",
-  "logLevel",
-  "requestTimeoutMs",
-  "uncommittedBytes",
-  "logTailBytes",
-  "memtableBytes",
-  "memtableArenas",
-  "memtableAgeMs",
-  "replayBytes",
-  "segmentBytes",
-  "logIo",
-  "snapshotsMax",
-  "snapshotAgeMs",
-  "blockBytes",
-  "bloomBitsPerKey",
-  "prefixFilterBytes",
-  "compression",
-  "compressionLevel",
-  "blockCacheBytes",
-  "blockChecks",
-  "tableIo",
-  "compaction",
-  "level0Tables",
-  "levelBytes",
-  "tableBytes",
-  "debtBytes",
-  "scrubBytesPerSecond",
-  "scrubIntervalHours",
-  "separateValueBytes",
-  "collectBelowPercent",
-  "hotKeyBytes",
-  "ringBytes",
-] as const satisfies readonly (SettingName & keyof OpenOptions)[];
+type OptionOf<Taker> = {
+  [Name in SettingName]: (typeof SETTINGS)[Name]["option"] extends Taker ? Name : never;
+}[SettingName];
 
-const SERVE_SETTINGS = [
-  "client",
-  "http",
-  "httpHosts",
-  "httpCorsOrigins",
-  "httpSessionMs",
-  "initialUser",
-  "initialPasswordFile",
-  "insecureOpen",
-  "tlsCertificate",
-  "tlsKey",
-  "tlsAuthority",
-  "tlsClient",
-  "tlsHttp",
-  "connectionsMax",
-  "requestsInflightMax",
-  "requestsPerSecond",
-  "rateDelayMs",
-  "scriptTimeMs",
-  "scriptStallMs",
-  "scriptMemoryBytes",
-  "clientMemoryBytes",
-  "argumentsMax",
-  "lineBytesMax",
-  "outputBytesMax",
-  "outputIdleMs",
-  "frameIdleMs",
-  "loginTimeoutMs",
-  "loginChecks",
-  "slowLogMicros",
-  "slowLogEntries",
-  "otlpEndpoint",
-  "auditFileBytes",
-  "auditFilesKept",
-  "bucketsCreateByUse",
-  "notifyKeyspaceEvents",
-  "trackedKeysMax",
-  "debugCommands",
-] as const satisfies readonly (SettingName & keyof ServeOptions)[];
+/** These annotations do not compile if a row of the table names an option that options.ts does not declare. */
+const OPEN_SETTINGS: readonly (SettingName & keyof DatabaseOptions)[] = optionsOf("open");
+const SERVE_SETTINGS: readonly (SettingName & keyof ServeOptions)[] = optionsOf("serve");
 
 const CLIENT_SETTINGS = [
   "timeoutMs",
@@ -146,6 +74,10 @@ export function servedSettings(open: NodeSettings, options: ServeOptions): NodeS
   requireOptions(options, "serve");
   const ports = settingsFrom(chosen(options, SERVE_SETTINGS, "serve", []), "serve", availableParallelism());
   return { ...open, ...only(ports, SERVE_SETTINGS) };
+}
+
+function optionsOf<Taker extends "open" | "serve">(taker: Taker): OptionOf<Taker>[] {
+  return SETTING_NAMES.filter((name): name is OptionOf<Taker> => SETTINGS[name].option === taker);
 }
 
 function requireOptions(options: object, of: string): void {

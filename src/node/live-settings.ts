@@ -17,7 +17,8 @@ import type { Environment } from "../env/environment.ts";
 import type { SettingChanges } from "../record/system/cluster-settings-format.ts";
 import type { SettingsControl } from "../server/admin/node-control.ts";
 import { type ChangedSettings, readChangedSettings, writeChangedSettings } from "./changed-settings-file.ts";
-import { isSetting, type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";
+import { isSetting } from "../core/settings/setting-table.ts";
+import { type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";
 
 export interface SettingsHome extends Pick<Environment, "disk" | "log"> {
   readonly catalog: Pick<SettingsCatalog, "values" | "change" | "onChange">;

@@ -1,9 +1,9 @@
 /** The settings of a node as its HTTP port needs them. */
 import { hostname } from "node:os";
+import { itemsOf } from "../core/settings/setting-types.ts";
 import { splitAddress } from "../env/network/real-connection.ts";
 import type { HttpSettings } from "../server/http/http-node.ts";
 import type { NodeSettings } from "./config.ts";
-import { itemsOf } from "./config-http.ts";
 
 /** The names of the machine and of the node's own addresses need not be listed in `httpHosts`. */
 export function httpSettings(settings: NodeSettings): HttpSettings {

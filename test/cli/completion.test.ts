@@ -1,6 +1,5 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { settingDocs } from "../../src/node/config.ts";
-import { byGroup, groupOf } from "../../src/cli/setting-groups.ts";
 import { readableLine } from "../../src/core/text/log-line.ts";
 import { formatReply } from "../../src/cli/prompt/reply-text.ts";
 import { runMain } from "./run-main.ts";
@@ -28,8 +27,7 @@ test("-v is the version, and a misspelt command gets a suggestion", async () => 
 
 test("the help of node has its settings in groups, none lost", async () => {
   const docs = settingDocs();
-  expect(byGroup(docs)).toHaveLength(docs.length);
-  expect(groupOf("client")).toBe("The node and its addresses");
+  expect(docs.find(({ name }) => name === "client")?.topic).toBe("The node and its addresses");
   const { out } = await runMain(["node", "--help"]);
   expect(out.indexOf("Users and certificates:")).toBeLessThan(out.indexOf("--initial-user "));
   for (const { flag } of docs) expect(out).toContain(`${flag} <value>`);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
+import type { SettingName } from "../../src/core/settings/setting-table.ts";
 import {
   parseSetting,
   resolveSettings,
-  type SettingName,
   type SettingSources,
   settingDocs,
   settingsForShards,

@@ -9,7 +9,8 @@ import { errorOf } from "../../src/client/errors.ts";
 import { runProgram } from "../../src/cli/program.ts";
 import { ERRORS, type ErrorCode } from "../../src/core/errors.ts";
 import { open } from "../../src/embedded.ts";
-import { isSetting, parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
+import { isSetting } from "../../src/core/settings/setting-table.ts";
+import { parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
 

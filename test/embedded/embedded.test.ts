@@ -20,7 +20,8 @@ import {
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { parseTargets } from "../../src/client/target.ts";
-import { isSetting, parseSetting } from "../../src/node/config.ts";
+import { isSetting } from "../../src/core/settings/setting-table.ts";
+import { parseSetting } from "../../src/node/config.ts";
 import { TestCluster } from "../process/test-cluster.ts";
 
 // Processes are started here, on machines that may be busy.

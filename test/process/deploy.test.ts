@@ -1,6 +1,6 @@
 /** The files of deploy/: a tool of its kind accepts each, and their settings, probes and metrics exist. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { itemsOf } from "../../src/node/config-http.ts";
+import { itemsOf } from "../../src/core/settings/setting-types.ts";
 import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -4,8 +4,6 @@
 const ALL_CLASSES = "g$lshzxetd";
 const OTHERS = "nKEm";
 
-export const KEYSPACE_FLAGS = /^[Ag$lshzxetdnKEm]*$/;
-
 /** Each letter once and in order, with `A` expanded. */
 export function expandedFlags(flags: string): string {
   const given = flags.includes("A") ? flags + ALL_CLASSES : flags;
