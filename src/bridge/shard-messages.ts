@@ -35,7 +35,7 @@ const ERROR_CODE: Field<ErrorCode> = {
 };
 
 /** From one table key to another, both included. A table key is the bucket, big-endian, then the key. */
-export const TABLE_KEY_RANGE = record({ smallest: blob, largest: blob });
+const TABLE_KEY_RANGE = record({ smallest: blob, largest: blob });
 export const TABLE_KEY_RANGES = list(TABLE_KEY_RANGE, 8);
 
 /** A key of the shard's system bucket; a null value means that it was removed. */

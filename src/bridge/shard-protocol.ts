@@ -16,7 +16,6 @@ import type {
   RARE_REQUESTS,
   STATS,
   SYSTEM_CHANGE,
-  TABLE_KEY_RANGE,
 } from "./shard-messages.ts";
 
 /** A read of one shard. Each is answered by a Result. */
@@ -126,7 +125,6 @@ export type LostEnd = ValueOf<typeof LOST_END>;
 export type InstallFile = ValueOf<typeof INSTALL_FILE>;
 export type SystemChange = ValueOf<typeof SYSTEM_CHANGE>;
 export type ShardStats = ValueOf<typeof STATS>;
-export type TableKeyRange = ValueOf<typeof TABLE_KEY_RANGE>;
 
 /** The result of one command, identified by its entry and its position in it (from 0). */
 export interface CommandResult {

@@ -31,7 +31,7 @@ import { LogLimits } from "./members/log-limits.ts";
 import type { MemberAdmin } from "./members/member-admin.ts";
 import { Members } from "./members/members.ts";
 import { Membership } from "./membership.ts";
-import { LeaderRounds } from "./moments/leader-rounds.ts";
+import { PeerCalls } from "./peers/peer-calls.ts";
 import { NodeCoordinator } from "./node-coordinator.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -72,7 +72,7 @@ export class ClusterNode implements NodeParts {
   readonly membership: Membership;
   readonly questions: NodeQuestions;
   readonly settingsCatalog = new SettingsCatalog(() => this.coordinator.dispatcher);
-  readonly momentRounds: LeaderRounds = new LeaderRounds(this);
+  readonly peerCalls: PeerCalls = new PeerCalls(this);
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;
@@ -298,6 +298,7 @@ export class ClusterNode implements NodeParts {
     const events = {
       send: (from: number, message: RaftMessage) => this.#send(from, message),
       frame: this.transport.frame.bind(this.transport),
+      peerCalls: this.peerCalls,
       ...this.turns.eventsOf(shard),
       systemChanged: (from: number, changes: readonly SystemChange[], isWhole: boolean) => {
         this.limits.learn(from, changes, isWhole);

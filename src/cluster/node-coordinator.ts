@@ -1,7 +1,7 @@
 /** The coordinator of a real node. Each of its parts passes requests on to the code that serves them. Main thread only. */
-import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketKeeps } from "../core/bucket-keeps.ts";
-import { OK, type Result } from "../record/result.ts";
+import { gather } from "../core/waiting.ts";
+import { errorAmong, OK, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import type { ConnectionOrdering } from "./api/operation.ts";
@@ -125,30 +125,15 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
         disk: group.diskCondition,
       })),
     figures: () => ({ ...health.figures(node.turns.count), ...commits.figures() }),
-    shardStats(done) {
-      const found: (ShardStats | null)[] = lanes.map(() => null);
-      let waiting = found.length;
-      for (const [shard, { group }] of lanes.entries()) {
-        group.stats((stats) => {
-          found[shard] = stats;
-          waiting -= 1;
-          if (waiting === 0) done(found);
-        });
-      }
-    },
+    shardStats: (done) => gather(lanes.length, (shard, answer) => lanes[shard]!.group.stats(answer), done),
     locks: (done) => (features.isAgreed(Feature.twoPhaseCommit) ? collectLocks(dispatcher, done) : done([])),
     maintain(what, waiter, tag) {
-      let waiting = lanes.length;
-      let failure: Result | null = null;
-      const begin = (): void => {
-        for (const { group } of lanes) {
-          group.maintain(what, (result) => {
-            if (result.kind === "error") failure = result;
-            waiting -= 1;
-            if (waiting === 0) waiter.resolve(tag, failure ?? OK);
-          });
-        }
-      };
+      const begin = (): void =>
+        gather<Result>(
+          lanes.length,
+          (shard, answer) => lanes[shard]!.group.maintain(what, answer),
+          (results) => waiter.resolve(tag, errorAmong(results) ?? OK),
+        );
       dispatcher.buckets.settings.advance(what === "compact" ? node.catalog.withKeeps() : [], begin);
     },
   };

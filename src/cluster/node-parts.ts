@@ -13,7 +13,7 @@ import type { Membership } from "./membership.ts";
 import type { NodeQuestions } from "./peers/node-questions.ts";
 import type { LogLimits } from "./members/log-limits.ts";
 import type { Members } from "./members/members.ts";
-import type { LeaderRounds } from "./moments/leader-rounds.ts";
+import type { PeerCalls } from "./peers/peer-calls.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { RaftTimes } from "./group/raft-times.ts";
@@ -34,7 +34,7 @@ export interface NodeParts extends RoutingParts {
   readonly members: Members;
   readonly membership: Membership;
   readonly questions: NodeQuestions;
-  readonly momentRounds: LeaderRounds;
+  readonly peerCalls: PeerCalls;
   readonly founding: Founding;
   readonly features: FeatureAgreement;
   readonly limits: LogLimits;

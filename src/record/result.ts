@@ -142,3 +142,7 @@ export function stampedResult(found: Omit<FoundVersion, "origin" | "value">, val
   const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = found;
   return { kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value };
 }
+
+export function errorAmong(results: readonly Result[]): Result | undefined {
+  return results.find(({ kind }) => kind === "error");
+}

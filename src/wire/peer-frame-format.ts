@@ -25,6 +25,23 @@ export const FRAME_BYTES_MAX = 640 * 1024 * 1024;
 /** The largest frame before the sender has been identified: a hello with the list of members. */
 export const STRANGER_FRAME_BYTES_MAX = 256 * 1024;
 
+/** Questions and their answers (cluster/peers/peer-calls.ts). They share their numbers with the other frame types. */
+const CALL_FRAMES = {
+  /** A follower fetches a snapshot from its leader. */
+  snapshotAsk: 9,
+  snapshotGiven: 10,
+  /** A member that has lost ranges of keys fetches them from another one. */
+  repairAsk: 16,
+  repairGiven: 17,
+  /** About the receiver itself, for reports on the whole cluster. */
+  question: 24,
+  answer: 25,
+  /** The leader of shard 0 has the other leaders pause and pin a moment (Feature.moments). */
+  momentAsk: 28,
+  momentGiven: 29,
+} as const;
+export type CallFrameType = (typeof CALL_FRAMES)[keyof typeof CALL_FRAMES];
+
 export const FrameType = {
   /** First frame of the dialing node: its identity. */
   hello: 1,
@@ -39,9 +56,6 @@ export const FrameType = {
   alive: 7,
   /** Health and load of nodes, as known to the sender. */
   report: 8,
-  /** A follower fetches a snapshot from its leader. */
-  snapshotAsk: 9,
-  snapshotGiven: 10,
   /** Sent instead of a hello by a node that is not a member yet and asks to join. The listener answers. */
   join: 11,
   joined: 12,
@@ -50,9 +64,6 @@ export const FrameType = {
   /** For all groups with a heartbeat for this peer. */
   heartbeats: 14,
   heartbeatReplies: 15,
-  /** A member that has lost ranges of keys fetches them from another one. */
-  repairAsk: 16,
-  repairGiven: 17,
   /** Asks the receiver, which leads the shard, to transfer its leadership. */
   handOver: 18,
   /** Asks whether the sender is still a member of the shard's group. Only the leader answers, and only if it is not. */
@@ -60,12 +71,7 @@ export const FrameType = {
   farewell: 20,
   /** Notices of writes, and published messages. */
   changes: 21,
-  /** About the receiver itself, for reports on the whole cluster. */
-  question: 24,
-  answer: 25,
-  /** The leader of shard 0 has the other leaders pause and pin a moment (Feature.moments). */
-  momentAsk: 28,
-  momentGiven: 29,
+  ...CALL_FRAMES,
 } as const;
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 

@@ -15,8 +15,9 @@ import {
   USER_PREFIX,
   type UserRecord,
 } from "../../record/system/access-format.ts";
+import { gather } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { OK, type Result } from "../../record/result.ts";
+import { errorAmong, OK, type Result } from "../../record/result.ts";
 import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 import type { Features } from "../api/features.ts";
@@ -122,16 +123,11 @@ export class AccessAdmin {
   }
 
   #readEach(keys: readonly string[], content: AccessContent, done: Done): void {
-    let waiting = keys.length;
-    if (waiting === 0) return done(OK);
-    let failure: Result | null = null;
-    for (const key of keys) {
-      this.#access.get(CATALOG_SHARD, utf8(key), (result) => {
-        if (result.kind === "error") failure = result;
-        else if (result.kind === "version") content.set(key, result.value);
-        waiting -= 1;
-        if (waiting === 0) done(failure ?? OK);
+    const read = (place: number, answer: Done): void =>
+      this.#access.get(CATALOG_SHARD, utf8(keys[place]!), (result) => {
+        if (result.kind === "version") content.set(keys[place]!, result.value);
+        answer(result);
       });
-    }
+    gather(keys.length, read, (results) => done(errorAmong(results) ?? OK));
   }
 }

@@ -1,9 +1,10 @@
 /** A node's part in backups, which run in another process: it reads their pages, and keeps their reports. Main thread only. */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { gather } from "../../core/waiting.ts";
 import { decodeRunList, RUN_LIST_KEY, runKey } from "../../record/system/backup-runs-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { errorAmong, type Result } from "../../record/result.ts";
 
 const CATALOG_SHARD = 0;
 
@@ -33,17 +34,18 @@ export class BackupAdmin {
   /** Result: bytes, one for each shard of each bucket; 0 if `read` would find nothing there. */
   probe(buckets: readonly number[], span: Pick<BackupRead, "stamp" | "since">, done: Done): void {
     const { shardCount } = this.#shards;
-    const bytes = new Uint8Array(buckets.length * shardCount);
-    let failure: Result | null = null;
-    let waiting = bytes.length;
-    for (const index of bytes.keys()) {
+    const read = (index: number, answer: Done): void => {
       const bucket = buckets[Math.floor(index / shardCount)]!;
-      this.read(index % shardCount, { type: "backup", bucket, ...span, place: null, bytesMax: 0 }, (result) => {
-        if (result.kind === "error") failure = result;
-        bytes[index] = result.kind === "nil" ? 0 : 1;
-        if (--waiting === 0) done(failure ?? { kind: "bytes", bytes });
-      });
-    }
+      this.read(index % shardCount, { type: "backup", bucket, ...span, place: null, bytesMax: 0 }, answer);
+    };
+    gather(buckets.length * shardCount, read, (results) =>
+      done(
+        errorAmong(results) ?? {
+          kind: "bytes",
+          bytes: Uint8Array.from(results, ({ kind }) => (kind === "nil" ? 0 : 1)),
+        },
+      ),
+    );
   }
 
   /** Result: bytes, which identify the database. */
@@ -57,15 +59,12 @@ export class BackupAdmin {
       if (list.kind !== "version") return done(list.kind === "error" ? list : []);
       const { ids } = decodeRunList(list.value);
       const runs: string[] = [];
-      let failure: Result | null = null;
-      let waiting = ids.length;
-      for (const id of ids) {
-        this.#shards.get(CATALOG_SHARD, runKey(id), (result) => {
-          if (result.kind === "error") failure = result;
-          else if (result.kind === "version") runs.push(text(result.value));
-          if (--waiting === 0) done(failure ?? runs);
+      const read = (place: number, answer: Done): void =>
+        this.#shards.get(CATALOG_SHARD, runKey(ids[place]!), (result) => {
+          if (result.kind === "version") runs.push(text(result.value));
+          answer(result);
         });
-      }
+      gather(ids.length, read, (results) => done(errorAmong(results) ?? runs));
     });
   }
 }

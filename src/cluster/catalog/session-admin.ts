@@ -6,8 +6,9 @@ import { SESSION_BUCKET } from "../../core/ids.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { ownedSession } from "../../core/session-owner.ts";
+import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
-import { OK, type Result } from "../../record/result.ts";
+import { errorAmong, OK, type Result } from "../../record/result.ts";
 import { encodeSessionTtl } from "../../record/system/session-format.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 
@@ -44,14 +45,10 @@ export class SessionAdmin {
     const command = new Write().set(type, NO_BYTES, rangeOf(value));
     command.bucket = SESSION_BUCKET;
     command.once = { session, sequence: 0 };
-    let waiting = this.#shardCount;
-    let failure: Result | null = null;
-    for (let shard = 0; shard < this.#shardCount; shard++) {
-      this.#submit(shard, command, (result) => {
-        if (result.kind === "error") failure = result;
-        waiting -= 1;
-        if (waiting === 0) done(failure ?? OK);
-      });
-    }
+    gather<Result>(
+      this.#shardCount,
+      (shard, answer) => this.#submit(shard, command, answer),
+      (results) => done(errorAmong(results) ?? OK),
+    );
   }
 }

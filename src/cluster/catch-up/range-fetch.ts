@@ -3,19 +3,18 @@
  * first, and fetches them piece by piece, as fast as its own disk permits. Several damages are repaired one after another, each
  * from a member that is undamaged there. So members with damage in different places repair each other.
  *
- *   idle ──► beginning ──► opening ──► fetching ──► ending ──► idle: repaired, or the next attempt asks the next member
- *
  * Meanwhile the shard applies nothing after the index of the repair, which a leader cannot do. So a leader only asks who could
  * provide the ranges, and hands over to an undamaged voter. As a follower it then repairs itself. Main thread only.
  */
-import type { TableKeyRange } from "../../bridge/shard-protocol.ts";
 import type { ShardRequest } from "../../bridge/shard-protocol.ts";
 import { at } from "../../core/assert.ts";
-import type { LogIndex, NodeId } from "../../core/ids.ts";
+import type { NodeId } from "../../core/ids.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
-import type { RepairAsk, RepairGiven } from "./repair-frame-format.ts";
+import { REPAIR_CALL, type RepairAsk, type RepairGiven } from "./repair-frame-format.ts";
 import { type Answer, type Question, whyNot } from "../link/shard-questions.ts";
+import type { PeerCalls } from "../peers/peer-calls.ts";
 
 /** Time between two failed attempts. */
 const RETRY_MS = 1_000;
@@ -31,8 +30,7 @@ export interface RangeFetchPorts {
   ask(question: Question, done: (answer: Answer) => void): void;
   /** Sends a message to the shard. */
   tell(request: Extract<ShardRequest, { readonly type: "repairAbandon" }>): void;
-  /** Asks another member. The bytes of the question are not used after the call. */
-  request(to: NodeId, ask: RepairAsk): void;
+  readonly peerCalls: PeerCalls;
   /** The other members, the leader first. */
   others(): readonly NodeId[];
   isLeading(): boolean;
@@ -45,15 +43,10 @@ interface Fetching {
   readonly number: number;
   /** False if it only asks who could provide the ranges. */
   readonly holds: boolean;
-  state: "beginning" | "opening" | "fetching" | "ending";
-  /** The id under which the other member has opened the ranges. */
+  /** The id under which the other member has opened the ranges, until they are closed. */
   id: number | null;
-  ordinal: number;
-  /** Whether a requested piece has not arrived. */
-  isAsked: boolean;
-  /** Times of the last progress and of the last question. */
-  movedMs: number;
-  askedMs: number;
+  /** The time by which the present step must have ended. */
+  deadlineMs: number;
 }
 
 export class RangeFetch {
@@ -80,27 +73,8 @@ export class RangeFetch {
       if (isDamaged && nowMs >= this.#nextMs) this.#begin(nowMs);
       return;
     }
-    if (fetching.holds && this.#ports.isLeading()) return this.#giveUp(fetching, "this node leads");
-    const quietMs = nowMs - fetching.movedMs;
-    const limitMs = { beginning: END_MS, opening: ANSWER_MS, fetching: GIVE_UP_MS, ending: END_MS }[fetching.state];
-    if (quietMs > limitMs) return this.#giveUp(fetching, "it takes too long");
-    const isLost = fetching.state === "fetching" && fetching.isAsked && nowMs - fetching.askedMs > ANSWER_MS;
-    if (isLost) this.#askForPiece(fetching);
-  }
-
-  given(from: NodeId, given: RepairGiven): void {
-    const fetching = this.#fetching;
-    if (fetching === null || from !== fetching.from || given.number !== fetching.number) return;
-    switch (given.kind) {
-      case "refused":
-        return this.#giveUp(fetching, given.why);
-      case "opened":
-        if (fetching.state === "opening") this.#opened(fetching, given.id, given.index, given.isWhole);
-        return;
-      case "piece":
-        if (fetching.state === "fetching" && fetching.isAsked) this.#take(fetching, given.bytes);
-        return;
-    }
+    if (fetching.holds && this.#ports.isLeading()) this.#giveUp(fetching, "this node leads");
+    else if (nowMs > fetching.deadlineMs) this.#giveUp(fetching, "it takes too long");
   }
 
   /** The next attempt asks the next member for the same damage, until all have been asked. */
@@ -111,99 +85,82 @@ export class RangeFetch {
     const from = at(others, this.#attempts % others.length);
     const attempt = Math.floor(this.#attempts / others.length);
     this.#attempts += 1;
-    this.#number += 1;
-    const fetching: Fetching = {
-      from,
-      number: this.#number,
-      holds: !this.#ports.isLeading(),
-      state: "beginning",
-      id: null,
-      ordinal: 0,
-      isAsked: false,
-      movedMs: nowMs,
-      askedMs: nowMs,
-    };
-    this.#fetching = fetching;
-    this.#ports.ask({ type: "repairBegin", attempt, holds: fetching.holds }, (answer) => {
-      if (this.#fetching !== fetching) return;
-      if (answer.type !== "repairWanted") return this.#giveUp(fetching, whyNot(answer));
-      if (answer.ranges.length === 0) this.#fetching = null;
-      else this.#open(fetching, answer.minIndex, answer.ranges);
-    });
+    this.#fetching = { from, number: ++this.#number, holds: !this.#ports.isLeading(), id: null, deadlineMs: 0 };
+    run(this.#open(this.#fetching, attempt));
   }
 
-  #open(fetching: Fetching, minIndex: LogIndex, ranges: readonly TableKeyRange[]): void {
-    this.#moveTo(fetching, "opening");
-    const { from, number } = fetching;
-    this.#ports.request(from, { kind: "open", number, minIndex, ranges });
-  }
-
-  #opened(fetching: Fetching, id: number, index: LogIndex, isWhole: boolean): void {
-    fetching.id = id;
-    if (!fetching.holds) {
-      this.#close(fetching);
-      this.#fetching = null;
-      if (isWhole && this.#ports.isLeading()) this.#ports.handTo(fetching.from);
-      return;
-    }
-    this.#moveTo(fetching, "fetching");
-    this.#ports.ask({ type: "repairAt", index }, (answer) => {
-      if (this.#fetching !== fetching) return;
-      if (!isOk(answer)) return this.#giveUp(fetching, whyNot(answer));
-      this.#log.info("repairing damage from another member", { shard: this.#shard, from: fetching.from, index });
-      this.#askForPiece(fetching);
-    });
-  }
-
-  #askForPiece(fetching: Fetching): void {
-    const { from, number, id, ordinal } = fetching;
-    if (id === null) return;
-    fetching.isAsked = true;
-    fetching.askedMs = this.#clock.monotonicMs();
-    this.#ports.request(from, { kind: "read", number, id, ordinal });
-  }
-
-  #take(fetching: Fetching, bytes: Uint8Array): void {
-    fetching.isAsked = false;
-    fetching.movedMs = this.#clock.monotonicMs();
-    this.#ports.ask({ type: "repairPiece", bytes: bytes.slice() }, (answer) => {
-      if (this.#fetching !== fetching) return;
-      if (answer.type !== "repairTaken") return this.#giveUp(fetching, whyNot(answer));
-      fetching.ordinal += 1;
-      if (answer.isLast) this.#end(fetching);
-      else this.#askForPiece(fetching);
-    });
-  }
-
-  #end(fetching: Fetching): void {
-    this.#moveTo(fetching, "ending");
+  *#open(fetching: Fetching, attempt: number): Waiting {
+    const { from, number, holds } = fetching;
+    const wanted = yield* this.#askShard(fetching, { type: "repairBegin", attempt, holds }, END_MS);
+    if (wanted.type !== "repairWanted") return this.#giveUp(fetching, whyNot(wanted));
+    const { minIndex, ranges } = wanted;
+    if (ranges.length === 0) return this.#close(fetching);
+    const opened = yield* this.#askMember(fetching, { kind: "open", number, minIndex, ranges }, ANSWER_MS);
+    if (opened?.kind !== "opened") return this.#giveUp(fetching, refusalOf(opened));
+    fetching.id = opened.id;
+    if (holds) return yield* this.#fetch(fetching, opened);
     this.#close(fetching);
-    this.#ports.ask({ type: "repairEnd" }, (answer) => {
-      if (this.#fetching !== fetching) return;
-      if (!isOk(answer)) return this.#giveUp(fetching, whyNot(answer));
-      this.#fetching = null;
-      this.#attempts = 0;
-      this.#nextMs = 0;
-      this.#log.info("damage was repaired", { shard: this.#shard, from: fetching.from });
-    });
+    if (opened.isWhole && this.#ports.isLeading()) this.#ports.handTo(from);
   }
 
-  #moveTo(fetching: Fetching, state: Fetching["state"]): void {
-    fetching.state = state;
-    fetching.movedMs = this.#clock.monotonicMs();
+  *#fetch(fetching: Fetching, { id, index }: Extract<RepairGiven, { kind: "opened" }>): Waiting {
+    const { from, number } = fetching;
+    const placed = yield* this.#askShard(fetching, { type: "repairAt", index }, GIVE_UP_MS);
+    if (!isOk(placed)) return this.#giveUp(fetching, whyNot(placed));
+    this.#log.info("repairing damage from another member", { shard: this.#shard, from, index });
+    for (let ordinal = 0, isLast = false; !isLast; ordinal++) {
+      const piece = yield* this.#askMember(fetching, { kind: "read", number, id, ordinal }, GIVE_UP_MS);
+      if (piece?.kind !== "piece") return this.#giveUp(fetching, refusalOf(piece));
+      const taken = yield* this.#askShard(fetching, { type: "repairPiece", bytes: piece.bytes.slice() }, GIVE_UP_MS);
+      if (taken.type !== "repairTaken") return this.#giveUp(fetching, whyNot(taken));
+      isLast = taken.isLast;
+    }
+    this.#closeRanges(fetching);
+    const ended = yield* this.#askShard(fetching, { type: "repairEnd" }, END_MS);
+    if (!isOk(ended)) return this.#giveUp(fetching, whyNot(ended));
+    this.#close(fetching);
+    this.#attempts = 0;
+    this.#nextMs = 0;
+    this.#log.info("damage was repaired", { shard: this.#shard, from });
   }
 
-  #close({ from, number, id }: Fetching): void {
-    if (id !== null) this.#ports.request(from, { kind: "close", number, id });
+  #askShard(fetching: Fetching, question: Question, limitMs: number): Waiting<Answer> {
+    return this.#step(fetching, limitMs, (done) => this.#ports.ask(question, done));
+  }
+
+  #askMember(fetching: Fetching, question: RepairAsk, limitMs: number): Waiting<RepairGiven | null> {
+    const asking = { node: fetching.from, shard: this.#shard, question, isOver: () => this.#fetching !== fetching };
+    const repeated = question.kind === "read" ? { ...asking, repeatMs: ANSWER_MS } : asking;
+    return this.#step(fetching, limitMs, (done) => this.#ports.peerCalls.ask(REPAIR_CALL, repeated, done));
+  }
+
+  /** A repair that `tick` gives up meanwhile is not resumed. */
+  #step<Value>(fetching: Fetching, limitMs: number, start: (done: (value: Value) => void) => void): Waiting<Value> {
+    fetching.deadlineMs = this.#clock.monotonicMs() + limitMs;
+    return awaited((done) => start((value) => this.#fetching === fetching && done(value)));
+  }
+
+  #closeRanges(fetching: Fetching): void {
+    const { from: node, number, id } = fetching;
+    if (id !== null)
+      this.#ports.peerCalls.tell(REPAIR_CALL, { node, shard: this.#shard }, { kind: "close", number, id });
+    fetching.id = null;
+  }
+
+  #close(fetching: Fetching): void {
+    this.#closeRanges(fetching);
+    this.#fetching = null;
   }
 
   #giveUp(fetching: Fetching, why: string): void {
-    if (this.#fetching !== fetching) return;
-    this.#fetching = null;
-    if (fetching.state !== "ending") this.#close(fetching);
+    this.#close(fetching);
     if (fetching.holds) this.#ports.tell({ type: "repairAbandon" });
     this.#log.info("damage is not repaired yet", { shard: this.#shard, from: fetching.from, why });
   }
+}
+
+function refusalOf(given: RepairGiven | null): string {
+  return given?.kind === "refused" ? given.why : "the member cannot be reached";
 }
 
 function isOk(answer: Answer): boolean {

@@ -14,8 +14,10 @@
  */
 import { TABLE_KEY_RANGES } from "../../bridge/shard-messages.ts";
 import { flag, indexField, rest, u32, u64, type ValueOf, variants, words } from "../../core/bytes/message-fields.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import type { PeerCall } from "../peers/peer-calls.ts";
 
-export const REPAIR_ASK = variants(
+const REPAIR_ASK = variants(
   "kind",
   { number: u64 },
   {
@@ -26,7 +28,7 @@ export const REPAIR_ASK = variants(
 );
 export type RepairAsk = ValueOf<typeof REPAIR_ASK>;
 
-export const REPAIR_GIVEN = variants(
+const REPAIR_GIVEN = variants(
   "kind",
   { number: u64 },
   {
@@ -36,3 +38,11 @@ export const REPAIR_GIVEN = variants(
   },
 );
 export type RepairGiven = ValueOf<typeof REPAIR_GIVEN>;
+
+export const REPAIR_CALL: PeerCall<RepairAsk, RepairGiven> = {
+  frames: [FrameType.repairAsk, FrameType.repairGiven],
+  question: REPAIR_ASK,
+  answer: REPAIR_GIVEN,
+  pairs: (ask, { number, kind }) =>
+    number === ask.number && (kind === "refused" || kind === (ask.kind === "open" ? "opened" : "piece")),
+};

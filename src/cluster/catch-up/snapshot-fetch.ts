@@ -14,7 +14,8 @@ import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import { type Answer, type Question, whyNot } from "../link/shard-questions.ts";
-import type { SnapshotAsk, SnapshotGiven } from "./snapshot-frame-format.ts";
+import { SNAPSHOT_CALL } from "./snapshot-frame-format.ts";
+import type { PeerCalls } from "../peers/peer-calls.ts";
 
 /** Bytes of a piece: one frame, small enough not to delay heartbeats. */
 const PIECE_BYTES = 128 * 1024;
@@ -36,8 +37,9 @@ export interface FetchedSnapshot {
 export interface SnapshotFetchPorts {
   /** Asks the shard. */
   ask(question: Question, done: (answer: Answer) => void): void;
-  /** Asks the leader. */
-  request(to: NodeId, ask: SnapshotAsk): void;
+  readonly peerCalls: PeerCalls;
+  /** NO_NODE while this node hears from none. */
+  leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
   startInstall(): boolean;
   installed(boot: ShardBoot): void;
@@ -54,15 +56,11 @@ interface Fetching {
   isAsked: boolean;
   unwritten: number;
   isEnding: boolean;
-  /** Times of the last answer and of the last question. */
-  heardMs: number;
-  askedMs: number;
 }
 
 export class SnapshotFetch {
   readonly #shard: number;
   readonly #ports: SnapshotFetchPorts;
-  readonly #clock: Clock;
   readonly #log: Logger;
   readonly #beganLine: RepeatedLine;
   readonly #abandonedLine: RepeatedLine;
@@ -70,7 +68,6 @@ export class SnapshotFetch {
 
   constructor(shard: number, clock: Clock, log: Logger, ports: SnapshotFetchPorts) {
     this.#shard = shard;
-    this.#clock = clock;
     this.#log = log;
     this.#ports = ports;
     // If the disk is full, the next heartbeat offers it again.
@@ -79,58 +76,31 @@ export class SnapshotFetch {
   }
 
   begin(offer: FetchedSnapshot): void {
-    const nowMs = this.#clock.monotonicMs();
     this.#beganLine.write({ shard: this.#shard, from: offer.from, index: offer.index });
-    this.#fetching = {
-      offer,
-      files: null,
-      file: 0,
-      offset: 0,
-      isAsked: false,
-      unwritten: 0,
-      isEnding: false,
-      heardMs: nowMs,
-      askedMs: nowMs,
-    };
+    this.#fetching = { offer, files: null, file: 0, offset: 0, isAsked: false, unwritten: 0, isEnding: false };
     this.#ask(this.#fetching);
-  }
-
-  given(from: NodeId, given: SnapshotGiven): void {
-    const fetching = this.#fetching;
-    if (fetching === null || from !== fetching.offer.from || given.snapshot !== fetching.offer.id) return;
-    // A repeated question may be answered twice, and the shard may already be installing the files.
-    if (!fetching.isAsked) return;
-    if (given.kind === "gone") return this.#abandon(fetching, "the leader has it no more");
-    if (given.kind === "description" && fetching.files === null) this.#describe(fetching, given.description);
-    else if (given.kind === "piece" && given.file === fetching.file && given.offset === fetching.offset) {
-      this.#take(fetching, given.bytes);
-    }
-  }
-
-  /** A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch. */
-  tick(leader: NodeId): void {
-    const fetching = this.#fetching;
-    if (fetching === null || !fetching.isAsked) return;
-    const nowMs = this.#clock.monotonicMs();
-    const silenceMsMax = leader === fetching.offer.from ? GIVE_UP_MS : ASK_AGAIN_MS;
-    if (nowMs - fetching.heardMs > silenceMsMax) this.#abandon(fetching, "the leader gives nothing");
-    else if (nowMs - fetching.askedMs > ASK_AGAIN_MS) this.#ask(fetching);
   }
 
   #ask(fetching: Fetching): void {
     const { offer, files, file, offset } = fetching;
-    fetching.isAsked = true;
-    fetching.askedMs = this.#clock.monotonicMs();
     const byteCount = files === null ? 0 : Math.min(PIECE_BYTES, at(files, file).byteCount - offset);
-    this.#ports.request(offer.from, {
-      snapshot: offer.id,
-      piece: files === null ? null : { file, offset, byteCount },
+    const question = { snapshot: offer.id, piece: files === null ? null : { file, offset, byteCount } };
+    // A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch.
+    const isOver = (waitedMs: number): boolean =>
+      this.#fetching !== fetching || waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS : ASK_AGAIN_MS);
+    fetching.isAsked = true;
+    const asking = { node: offer.from, shard: this.#shard, question, repeatMs: ASK_AGAIN_MS, isOver };
+    this.#ports.peerCalls.ask(SNAPSHOT_CALL, asking, (given) => {
+      if (this.#fetching !== fetching) return;
+      fetching.isAsked = false;
+      if (given === null) this.#abandon(fetching, "the leader does not answer");
+      else if (given.kind === "gone") this.#abandon(fetching, "the leader no longer has it");
+      else if (given.kind === "description") this.#describe(fetching, given.description);
+      else this.#take(fetching, given.bytes);
     });
   }
 
   #describe(fetching: Fetching, description: Uint8Array): void {
-    fetching.isAsked = false;
-    fetching.heardMs = this.#clock.monotonicMs();
     this.#ports.ask({ type: "installBegin", description: description.slice() }, (answer) => {
       if (this.#fetching !== fetching) return;
       if (answer.type !== "installBegun") return this.#abandon(fetching, whyNot(answer));
@@ -142,8 +112,6 @@ export class SnapshotFetch {
 
   #take(fetching: Fetching, bytes: Uint8Array): void {
     const { file, offset } = fetching;
-    fetching.isAsked = false;
-    fetching.heardMs = this.#clock.monotonicMs();
     if (bytes.length === 0) return this.#abandon(fetching, "the leader's file is shorter than it was said to be");
     fetching.unwritten += 1;
     fetching.offset += bytes.length;

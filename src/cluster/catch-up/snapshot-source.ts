@@ -30,7 +30,6 @@ export interface SnapshotSourcePorts {
   offer(to: NodeId, snapshot: OfferedSnapshot): void;
   /** There is no snapshot for this follower now. */
   failed(to: NodeId): void;
-  give(to: NodeId, given: SnapshotGiven): void;
 }
 
 interface Made extends OfferedSnapshot {
@@ -64,30 +63,23 @@ export class SnapshotSource {
     this.#make();
   }
 
-  asked(from: NodeId, { snapshot, piece }: SnapshotAsk): void {
+  asked(from: NodeId, { snapshot, piece }: SnapshotAsk, give: (given: SnapshotGiven) => void): void {
+    const gone = (): void => {
+      give({ kind: "gone", snapshot });
+      // The follower must get another offer, because it asks for this snapshot as long as it is offered.
+      this.#ports.failed(from);
+    };
     const made = this.#made;
-    if (made === null || made.id !== snapshot) return this.#gone(from, snapshot);
+    if (made === null || made.id !== snapshot) return gone();
     this.#usedMs = this.#clock.monotonicMs();
-    if (piece === null) {
-      this.#ports.give(from, { kind: "description", snapshot, description: made.description });
-      return;
-    }
+    if (piece === null) return give({ kind: "description", snapshot, description: made.description });
     const { file, offset, byteCount } = piece;
     this.#ports.ask({ type: "snapshotRead", id: snapshot, file, offset, byteCount }, (answer) => {
-      if (answer.type === "snapshotPiece") {
-        this.#ports.give(from, { kind: "piece", snapshot, file, offset, bytes: answer.bytes });
-        return;
-      }
+      if (answer.type === "snapshotPiece") return give({ kind: "piece", snapshot, file, offset, bytes: answer.bytes });
       // After a read error the follower needs a new snapshot, if one can be made.
       if (this.#made?.id === snapshot) this.#drop();
-      this.#gone(from, snapshot);
+      gone();
     });
-  }
-
-  /** The follower must get another offer, because it asks for this snapshot as long as it is offered. */
-  #gone(to: NodeId, snapshot: number): void {
-    this.#ports.give(to, { kind: "gone", snapshot });
-    this.#ports.failed(to);
   }
 
   tick(): void {

@@ -2,8 +2,10 @@
  * Makes expiry visible in one shard that this node leads. The shard reports expired keys to listeners itself. For keys of buckets
  * with a feed, the sweep proposes `noteExpiry`. One bounded round is under way at a time. Main thread only.
  */
+import { gather } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { errorAmong, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Answer } from "../link/shard-questions.ts";
@@ -38,18 +40,12 @@ export class ExpirySweep {
   #propose(answer: Answer): void {
     if (answer.type !== "swept") return this.#end(false);
     this.#group.hasFeeds = answer.hasFeeds;
-    let { hasMore } = answer;
-    let openCount = answer.keys.length;
-    if (openCount === 0) return this.#end(hasMore);
-    for (const key of answer.keys) {
-      const write = new Write().set(CommandType.noteExpiry, rangeOf(key), NO_BYTES);
+    const note = (place: number, done: (result: Result) => void): void => {
+      const write = new Write().set(CommandType.noteExpiry, rangeOf(answer.keys[place]!), NO_BYTES);
       write.bucket = answer.bucket;
-      this.#dispatcher.submitOwn(this.#group.shard, write.copy(), (result) => {
-        hasMore &&= result.kind !== "error";
-        openCount -= 1;
-        if (openCount === 0) this.#end(hasMore);
-      });
-    }
+      this.#dispatcher.submitOwn(this.#group.shard, write.copy(), done);
+    };
+    gather(answer.keys.length, note, (results) => this.#end(answer.hasMore && errorAmong(results) === undefined));
   }
 
   #end(hasMore: boolean): void {

@@ -1,8 +1,10 @@
 /** The watches of this node: starts them at the heads of their feeds or at a token, and passes notices on. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import { gather } from "../../core/waiting.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
-import type { BucketRef, Waiter } from "../api/request.ts";
+import type { Result } from "../../record/result.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -106,26 +108,19 @@ export class Watches implements NoticeListener {
   /** Asks at once, so that the reads precede the client's next write. */
   #readHeads(bucket: BucketRef, watch: Watch, begin: (heads: readonly FeedPage[]) => void): void {
     const { time, lanes } = this.#node;
-    const heads: FeedPage[] = [];
-    let openCount = lanes.length;
-    const take = (shard: number, page: FeedPage | EnvelopeError): void => {
-      if (page instanceof EnvelopeError) return watch.fail(page.code, page.message);
-      heads[shard] = page;
-      openCount -= 1;
-      if (openCount > 0 || watch.isStopped) return;
-      if (heads.every((head) => head.bucket === page.bucket)) begin(heads);
-      else watch.fail("UNAVAILABLE", "the bucket is being emptied");
-    };
-    const waiter: Waiter = {
-      resolve: (shard, result) => {
+    const read = { type: "feed", bucket: bucket.id, ...HEAD_QUERY } as const;
+    const readHead = (shard: number, done: (head: FeedPage) => void): void => {
+      const resolve = (_: number, result: Result): void => {
         const page = feedPageOf(result);
-        time.soon(() => take(shard, page));
-      },
+        time.soon(() => (page instanceof EnvelopeError ? watch.fail(page.code, page.message) : done(page)));
+      };
+      this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter: { resolve }, tag: 0 });
     };
-    for (let shard = 0; shard < lanes.length; shard++) {
-      const read = { type: "feed", bucket: bucket.id, ...HEAD_QUERY } as const;
-      this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter, tag: shard });
-    }
+    gather(lanes.length, readHead, (heads) => {
+      if (watch.isStopped) return;
+      if (heads.every((head) => head.bucket === heads[0]!.bucket)) begin(heads);
+      else watch.fail("UNAVAILABLE", "the bucket is being emptied");
+    });
   }
 
   #feedOf(prefix: string, heads: readonly FeedPage[]): WatchedFeed {

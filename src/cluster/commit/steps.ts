@@ -1,8 +1,9 @@
 /**
- * Lets a protocol of several rounds be written as a generator: it yields the requests of a round and gets their results. Promises
- * would not do, because the simulator and synchronous embedded reads run turns without the event loop. Main thread only.
+ * The steps of two-phase commits. A protocol is a generator that yields the requests of a round and gets their results.
+ * Main thread only.
  */
 import type { Stamp } from "../../core/stamp.ts";
+import { drive, type Wait } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import {
   type AttemptId,
@@ -30,7 +31,7 @@ export interface ShardWork {
 }
 
 /** Requests that are sent at once, or a function that calls back when the protocol may continue. */
-type Round = readonly ShardWork[] | ((resume: () => void) => void);
+type Round = readonly ShardWork[] | Wait;
 
 export type Steps<Outcome> = Generator<Round, Outcome, readonly Result[]>;
 
@@ -39,21 +40,16 @@ const FINISH_TRIES = 3;
 /** Parts that are ended at once. Each may keep its shard busy for some milliseconds. */
 export const ROUND_PARTS_MAX = 8;
 
-export function runSteps(
-  dispatcher: Pick<Dispatcher, "submit">,
-  steps: Steps<void>,
-  results: readonly Result[] = [],
-): void {
-  const next = steps.next(results);
-  if (next.done === true) return;
-  const round = next.value;
-  if (typeof round === "function") return round(() => runSteps(dispatcher, steps));
-  if (round.length === 0) return runSteps(dispatcher, steps);
-  const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, (all) => runSteps(dispatcher, steps, all));
-  for (let tag = 0; tag < round.length; tag++) {
-    const { shard, work, ordering = null, bucket = null } = round[tag]!;
-    dispatcher.submit(work, shard, { bucket, ordering, waiter, tag });
-  }
+export function runSteps(dispatcher: Pick<Dispatcher, "submit">, steps: Steps<void>): void {
+  drive(steps, (round, resume) => {
+    if (typeof round === "function") return round(() => resume([]));
+    if (round.length === 0) return resume([]);
+    const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, resume);
+    for (let tag = 0; tag < round.length; tag++) {
+      const { shard, work, ordering = null, bucket = null } = round[tag]!;
+      dispatcher.submit(work, shard, { bucket, ordering, waiter, tag });
+    }
+  });
 }
 
 export function stepCommand(type: CommandType, stream: number, part: number, value: Uint8Array, once?: Once): Write {

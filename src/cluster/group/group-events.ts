@@ -10,6 +10,7 @@ import type { RaftMessage } from "../../raft/messages.ts";
 import type { RaftOptions } from "../../raft/ready.ts";
 import type { Result } from "../../record/result.ts";
 import type { FrameType } from "../../wire/peer-frame-format.ts";
+import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { UsageLimits } from "../writes/bucket-usage.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { LeaderCall } from "../api/operation.ts";
@@ -30,6 +31,7 @@ export interface GroupEvents {
   send(shard: number, message: RaftMessage): void;
   /** Sends another frame to a peer; lost if it cannot be sent now. */
   readonly frame: (to: NodeId, type: FrameType, shard: number, write: (writer: ByteWriter) => void) => void;
+  readonly peerCalls: PeerCalls;
   /** The group has work for the next turn, whenever that is. */
   readonly touched: () => void;
   /** The group has work and needs a turn soon. */

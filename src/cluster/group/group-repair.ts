@@ -5,14 +5,12 @@
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { ShardLink } from "../../bridge/shard-protocol.ts";
-import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { RangeFetch } from "../catch-up/range-fetch.ts";
-import { REPAIR_ASK, REPAIR_GIVEN, type RepairAsk, type RepairGiven } from "../catch-up/repair-frame-format.ts";
+import type { RepairAsk, RepairGiven } from "../catch-up/repair-frame-format.ts";
 import { type Answer, type ShardQuestions, whyNot } from "../link/shard-questions.ts";
 
 export class GroupRepair {
-  readonly #shard: number;
   readonly #events: GroupEvents;
   readonly #questions: ShardQuestions;
   readonly #link: ShardLink;
@@ -26,7 +24,6 @@ export class GroupRepair {
     link: ShardLink,
     handTo: (node: NodeId) => void,
   ) {
-    this.#shard = shard;
     this.#events = events;
     this.#questions = questions;
     this.#link = link;
@@ -36,10 +33,7 @@ export class GroupRepair {
         link.send(request);
         events.wake();
       },
-      request: (to, ask) => {
-        events.frame(to, FrameType.repairAsk, shard, (writer) => REPAIR_ASK.write(ask, writer));
-        events.wake();
-      },
+      peerCalls: events.peerCalls,
       others: () => othersOf(raft, id),
       isLeading: () => raft.role === "leader",
       handTo,
@@ -50,45 +44,24 @@ export class GroupRepair {
     this.#fetch.tick(isDamaged);
   }
 
-  given(from: NodeId, given: RepairGiven): void {
-    this.#fetch.given(from, given);
-  }
-
-  asked(from: NodeId, ask: RepairAsk): void {
+  asked(ask: RepairAsk, give: (given: RepairGiven) => void): void {
     const { number } = ask;
+    const pass = (answer: Answer): void => {
+      if (answer.type === "rangeOpened") give({ ...answer, kind: "opened", number });
+      else if (answer.type === "rangePiece") give({ kind: "piece", number, bytes: answer.bytes });
+      else give({ kind: "refused", number, why: whyNot(answer) });
+    };
     switch (ask.kind) {
       case "open": {
-        const ranges = ask.ranges.map(({ smallest, largest }) => ({
-          smallest: smallest.slice(),
-          largest: largest.slice(),
-        }));
-        this.#questions.ask({ type: "rangeOpen", minIndex: ask.minIndex, ranges }, (answer) => {
-          if (answer.type !== "rangeOpened") return this.#refuse(from, number, answer);
-          const { id, index, isWhole } = answer;
-          this.#give(from, { kind: "opened", number, id, index, isWhole });
-        });
-        break;
+        const ranges = ask.ranges.map((one) => ({ smallest: one.smallest.slice(), largest: one.largest.slice() }));
+        return this.#questions.ask({ type: "rangeOpen", minIndex: ask.minIndex, ranges }, pass);
       }
       case "read":
-        this.#questions.ask({ type: "rangeRead", id: ask.id, ordinal: ask.ordinal }, (answer) => {
-          if (answer.type !== "rangePiece") return this.#refuse(from, number, answer);
-          this.#give(from, { kind: "piece", number, bytes: answer.bytes });
-        });
-        break;
+        return this.#questions.ask({ type: "rangeRead", id: ask.id, ordinal: ask.ordinal }, pass);
       case "close":
         this.#link.send({ type: "rangeClose", id: ask.id });
-        this.#events.wake();
-        break;
+        return this.#events.wake();
     }
-  }
-
-  #refuse(to: NodeId, number: number, answer: Answer): void {
-    this.#give(to, { kind: "refused", number, why: whyNot(answer) });
-  }
-
-  #give(to: NodeId, given: RepairGiven): void {
-    this.#events.frame(to, FrameType.repairGiven, this.#shard, (writer) => REPAIR_GIVEN.write(given, writer));
-    this.#events.wake();
   }
 }
 

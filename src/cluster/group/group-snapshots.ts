@@ -8,17 +8,11 @@ import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { GroupContext } from "./group-events.ts";
 import { configurationIn } from "../peers/raft-message-format.ts";
 import type { ShardQuestions } from "../link/shard-questions.ts";
 import { SnapshotFetch } from "../catch-up/snapshot-fetch.ts";
-import {
-  SNAPSHOT_ASK,
-  SNAPSHOT_GIVEN,
-  type SnapshotAsk,
-  type SnapshotGiven,
-} from "../catch-up/snapshot-frame-format.ts";
+import type { SnapshotAsk, SnapshotGiven } from "../catch-up/snapshot-frame-format.ts";
 import { type OfferedSnapshot, SnapshotSource } from "../catch-up/snapshot-source.ts";
 
 export class GroupSnapshots {
@@ -37,7 +31,7 @@ export class GroupSnapshots {
   ) {
     this.#raft = raft;
     this.#firstMembers = firstMembers;
-    const { frame, wake } = events;
+    const { peerCalls, wake } = events;
     this.#source = new SnapshotSource(shard, clock, log, {
       ask: (question, done) => questions.ask(question, done),
       drop: (id) => {
@@ -49,17 +43,11 @@ export class GroupSnapshots {
         wake();
       },
       failed: (to) => raft.snapshotFailed(to),
-      give: (to, given) => {
-        frame(to, FrameType.snapshotGiven, shard, (writer) => SNAPSHOT_GIVEN.write(given, writer));
-        wake();
-      },
     });
     this.#fetch = new SnapshotFetch(shard, clock, log, {
       ask: (question, done) => questions.ask(question, done),
-      request: (to, ask) => {
-        frame(to, FrameType.snapshotAsk, shard, (writer) => SNAPSHOT_ASK.write(ask, writer));
-        wake();
-      },
+      peerCalls,
+      leader: () => (raft.isLed ? raft.leader : NO_NODE),
       startInstall: () => raft.startInstall(),
       installed,
       abandoned: () => raft.installAbandoned(),
@@ -71,17 +59,12 @@ export class GroupSnapshots {
     if (install !== null) this.#fetch.begin(install);
   }
 
-  asked(from: NodeId, ask: SnapshotAsk): void {
-    this.#source.asked(from, ask);
-  }
-
-  given(from: NodeId, given: SnapshotGiven): void {
-    this.#fetch.given(from, given);
+  asked(from: NodeId, ask: SnapshotAsk, give: (given: SnapshotGiven) => void): void {
+    this.#source.asked(from, ask, give);
   }
 
   tick(): void {
     this.#source.tick();
-    this.#fetch.tick(this.#raft.isLed ? this.#raft.leader : NO_NODE);
   }
 
   #configurationOf({ configuration }: OfferedSnapshot): Configuration {

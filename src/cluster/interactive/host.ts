@@ -1,8 +1,8 @@
 /** What the parts of an interactive transaction share: their node, their errors, and a way to wait for it. Main thread only. */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Result } from "../../record/result.ts";
-import type { Steps } from "../commit/steps.ts";
+import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { errorAmong, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -26,36 +26,20 @@ export function nameOf({ bucket, key }: BucketKey): string {
   return `${bucket}/${byteString(key)}`;
 }
 
-export function* awaited<Value>(start: (done: (value: Value) => void) => void): Steps<Value> {
-  let value: Value | undefined;
-  yield (resume) =>
-    start((given) => {
-      value = given;
-      resume();
-    });
-  return value!;
-}
-
 /** Makes `count` requests at once. `take` gets each result while its bytes are valid. Throws the first error. */
 export function* askAll(
   count: number,
   ask: (waiter: Waiter, tag: number) => void,
   take?: (result: Result, tag: number) => void,
-): Steps<void> {
-  if (count === 0) return;
-  const errors: Result[] = [];
-  let missing = count;
-  yield (resume) => {
-    const waiter: Waiter = {
-      resolve(tag, result) {
-        if (result.kind === "error") errors.push(result);
-        else take?.(result, tag);
-        if (--missing === 0) resume();
-      },
+): Waiting {
+  const start = (tag: number, answer: (result: Result) => void): void => {
+    const resolve = (_: number, result: Result): void => {
+      if (result.kind !== "error") take?.(result, tag);
+      answer(result);
     };
-    for (let tag = 0; tag < count; tag++) ask(waiter, tag);
+    ask({ resolve }, tag);
   };
-  throwIfError(errors[0]);
+  throwIfError(errorAmong(yield* awaited<Result[]>((done) => gather(count, start, done))));
 }
 
 export function throwIfError(result: Result | null | undefined): void {

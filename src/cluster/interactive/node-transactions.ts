@@ -2,6 +2,7 @@
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
+import { awaited } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
@@ -12,7 +13,7 @@ import { runSteps, type Steps } from "../commit/steps.ts";
 import { Feature } from "../api/features.ts";
 import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
-import { awaited, type Host, throwIfError } from "./host.ts";
+import { type Host, throwIfError } from "./host.ts";
 import type {
   Done,
   Interactive,

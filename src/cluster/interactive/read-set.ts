@@ -7,13 +7,14 @@
  */
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { awaited } from "../../core/waiting.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
 import type { Steps } from "../commit/steps.ts";
 import type { Ordering, Waiter } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
-import { askAll, awaited, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
+import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";
 
 const CHECKED_KEYS_MAX = 16;

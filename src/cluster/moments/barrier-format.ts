@@ -3,10 +3,12 @@ import { type Field, list, record, u32, type ValueOf, variants } from "../../cor
 import { PIN_MOMENT } from "../../record/system/pin-format.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";
 import type { Result } from "../../record/result.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import type { PeerCall } from "../peers/peer-calls.ts";
 
 const result: Field<Result> = { write: encodeResult, read: (from) => decodeResult(from) };
 
-export const MOMENT_ASK = variants(
+const MOMENT_ASK = variants(
   "kind",
   { round: u32 },
   {
@@ -18,6 +20,13 @@ export const MOMENT_ASK = variants(
     resume: [3, {}],
   },
 );
-export const MOMENT_GIVEN = record({ round: u32, result });
+const MOMENT_GIVEN = record({ round: u32, result });
 
 export type MomentAsk = ValueOf<typeof MOMENT_ASK>;
+
+export const MOMENT_CALL: PeerCall<MomentAsk, ValueOf<typeof MOMENT_GIVEN>> = {
+  frames: [FrameType.momentAsk, FrameType.momentGiven],
+  question: MOMENT_ASK,
+  answer: MOMENT_GIVEN,
+  pairs: (ask, given) => given.round === ask.round,
+};

@@ -9,6 +9,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { firstStampAt, isAbove, laterStamp } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
+import { gather } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/system/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
@@ -87,13 +88,13 @@ export class Barrier {
     );
     if (!isUnchanged) return answer(LEADER_MISSING);
     const write = pinCommand(moment, this.#node.settings.syncsAllPins);
-    const one = worstOf(reported.length, answer);
-    const waiter = { resolve: (_: number, result: Result) => one(result) };
-    for (const { group } of reported) {
+    const pin = (place: number, done: (result: Result) => void): void => {
+      const { group } = reported[place]!;
       group.observeStamp(moment.stamp);
-      const outcome = group.admission!.write(write, waiter, 0);
-      if (typeof outcome !== "number") one(outcome);
-    }
+      const outcome = group.admission!.write(write, { resolve: (_, result) => done(result) }, 0);
+      if (typeof outcome !== "number") done(outcome);
+    };
+    gather(reported.length, pin, (results) => answer(worstOf(results)));
   }
 
   #resume(): void {

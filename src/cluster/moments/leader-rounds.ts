@@ -1,111 +1,66 @@
 /**
- * Asks the barriers of all nodes that lead shards, one round at a time. The questions have frames of their own, because forwarded
+ * Asks the barriers of all nodes that lead shards (barrier.ts). The questions have frames of their own, because forwarded
  * operations queue up behind a pause. Main thread only.
  */
-import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { Timer } from "../../env/clock.ts";
+import { gather } from "../../core/waiting.ts";
 import type { Result } from "../../record/result.ts";
-import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
+import { NO_SHARD } from "../../wire/peer-frame-format.ts";
+import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
-import { MOMENT_ASK, MOMENT_GIVEN, type MomentAsk } from "./barrier-format.ts";
+import { MOMENT_CALL, type MomentAsk } from "./barrier-format.ts";
 import { Barrier, type BarrierParts, LEADER_MISSING } from "./barrier.ts";
 import type { Failure } from "./moments.ts";
-
-/** How often a round checks that the nodes that it waits for still lead. */
-const CHECK_MS = 20;
 
 /** The shards of each leader. */
 export type Leaders = ReadonlyMap<NodeId, readonly number[]>;
 
 interface RoundParts extends BarrierParts {
   readonly identity: { readonly nodeId: NodeId };
-  readonly transport: Pick<PeerTransport, "frame" | "connected">;
-}
-
-interface Round {
-  readonly number: number;
-  readonly missing: Map<NodeId, readonly number[]>;
-  readonly results: Result[];
-  readonly deadlineMs: number;
-  readonly done: (results: Result[] | Failure) => void;
-  timer: Timer | null;
+  readonly transport: Pick<PeerTransport, "connected">;
+  readonly peerCalls: PeerCalls;
 }
 
 export class LeaderRounds {
   readonly #node: RoundParts;
-  readonly #barrier: Barrier;
-  readonly #reader = new ByteReader("PROTOCOL", "a message about a moment");
-  #round: Round | null = null;
 
   constructor(node: RoundParts) {
     this.#node = node;
-    this.#barrier = new Barrier(node);
+    const barrier = new Barrier(node);
+    node.peerCalls.serve(MOMENT_CALL, (ask, from, answer) =>
+      barrier.asked(from.node, ask, (result) => answer({ round: ask.round, result })),
+    );
   }
 
   /** `done` gets all results, or the first error. It runs during the call if all answers are there by then. */
-  ask(leaders: Leaders, question: MomentAsk, deadlineMs: number, done: Round["done"]): void {
-    if (leaders.size === 0) return done([]);
-    const round: Round = {
-      number: question.round,
-      missing: new Map(leaders),
-      results: [],
-      deadlineMs,
-      done,
-      timer: null,
+  ask(leaders: Leaders, ask: MomentAsk, deadlineMs: number, done: (results: Result[] | Failure) => void): void {
+    const { time, peerCalls } = this.#node;
+    const asked = [...leaders];
+    let hasFailed = false;
+    const askOne = (place: number, answer: (result: Result) => void): void => {
+      if (hasFailed) return;
+      const [node, shards] = asked[place]!;
+      const question = ask.kind === "pause" ? { ...ask, shards } : ask;
+      const isOver = (): boolean => hasFailed || time.monotonicMs() > deadlineMs || !this.#leads(node, shards);
+      peerCalls.ask(MOMENT_CALL, { node, shard: NO_SHARD, question, isOver }, (given) => {
+        const result = given?.result ?? LEADER_MISSING;
+        if (hasFailed) return;
+        if (result.kind !== "error") return answer(result);
+        hasFailed = true;
+        done(result);
+      });
     };
-    this.#round = round;
-    for (const [node, shards] of leaders) {
-      if (this.#round === round) this.tell(node, question.kind === "pause" ? { ...question, shards } : question);
-    }
-    if (this.#round === round) this.#checkLater(round);
+    gather(asked.length, askOne, done);
   }
 
-  tell(node: NodeId, ask: MomentAsk): void {
-    const { identity, transport, turns } = this.#node;
-    if (node === identity.nodeId)
-      return this.#barrier.asked(node, ask, (result) => this.#answered(node, ask.round, result));
-    const isSent = transport.frame(node, FrameType.momentAsk, NO_SHARD, (writer) => MOMENT_ASK.write(ask, writer));
-    turns.wake();
-    if (!isSent) this.#answered(node, ask.round, LEADER_MISSING);
+  /** Ends the pause of a node without a pin. */
+  resume(node: NodeId): void {
+    this.#node.peerCalls.tell(MOMENT_CALL, { node, shard: NO_SHARD }, { kind: "resume", round: 0 });
   }
 
-  /** Throws PROTOCOL if the frame does not parse. */
-  received(from: NodeId, type: FrameType, body: Uint8Array): void {
-    if (type === FrameType.momentGiven) {
-      const { round, result } = MOMENT_GIVEN.read(this.#reader.over(body));
-      return this.#answered(from, round, result);
-    }
-    const { transport, turns } = this.#node;
-    const ask = MOMENT_ASK.read(this.#reader.over(body));
-    this.#barrier.asked(from, ask, (result) => {
-      transport.frame(from, FrameType.momentGiven, NO_SHARD, (writer) =>
-        MOMENT_GIVEN.write({ round: ask.round, result }, writer),
-      );
-      turns.wake();
-    });
-  }
-
-  #answered(node: NodeId, number: number, result: Result): void {
-    const round = this.#round;
-    if (round?.number !== number || !round.missing.delete(node)) return;
-    round.results.push(result);
-    if (result.kind !== "error" && round.missing.size > 0) return;
-    this.#round = null;
-    round.timer?.cancel();
-    round.done(result.kind === "error" ? result : round.results);
-  }
-
-  #checkLater(round: Round): void {
-    const { time, lanes, transport, identity, turns } = this.#node;
-    round.timer = time.after(CHECK_MS, () => {
-      const isLate = turns.isStopped || time.monotonicMs() > round.deadlineMs;
-      for (const [node, shards] of round.missing) {
-        const isThere = node === identity.nodeId || transport.connected(node);
-        if (isLate || !isThere || shards.some((shard) => lanes[shard]!.leader !== node))
-          return this.#answered(node, round.number, LEADER_MISSING);
-      }
-      this.#checkLater(round);
-    });
+  #leads(node: NodeId, shards: readonly number[]): boolean {
+    const { lanes, transport, identity } = this.#node;
+    const isThere = node === identity.nodeId || transport.connected(node);
+    return isThere && shards.every((shard) => lanes[shard]!.leader === node);
   }
 }

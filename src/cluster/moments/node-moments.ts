@@ -30,6 +30,7 @@ import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
+import { LeaderRounds } from "./leader-rounds.ts";
 
 /** A release that is not awaited waits so long for others, and one command carries at most so many. */
 const RELEASE_MS = 10;
@@ -56,7 +57,7 @@ export class NodeMoments implements Moments {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#routes = new PastRoutes(node, dispatcher);
-    const taker = new Taker(node, dispatcher, node.momentRounds);
+    const taker = new Taker(node, dispatcher, new LeaderRounds(node));
     node.calls.serve(CallType.takeMoment, ({ body, answer }) => {
       const holder = decodeWhole(HOLDER, body);
       if (holder === null) answer(NO_HOLDER);

@@ -1,9 +1,10 @@
 /** The commands about pins, and one result for those of several shards. Main thread only. */
 import { encodeWhole } from "../../core/bytes/whole-message.ts";
+import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";
 import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/system/pin-format.ts";
-import type { Result } from "../../record/result.ts";
+import { OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 import type { Done } from "./moments.ts";
@@ -17,19 +18,16 @@ export function renewCommand(renewals: readonly Renewal[], mustSync = false): Wr
 }
 
 export function logEverywhere(dispatcher: Dispatcher, write: Write, done: Done): void {
-  const one = worstOf(dispatcher.shardCount, done);
-  for (let shard = 0; shard < dispatcher.shardCount; shard++) dispatcher.submitOwn(shard, write, one);
+  gather<Result>(
+    dispatcher.shardCount,
+    (shard, answer) => dispatcher.submitOwn(shard, write, answer),
+    (results) => done(worstOf(results)),
+  );
 }
 
-/** Takes `count` results, then passes on an error among them, or else the largest integer. */
-export function worstOf(count: number, done: Done): Done {
-  let left = count;
-  let worst: Result | null = null;
-  return (result) => {
-    if (worst === null || badness(result) > badness(worst)) worst = result;
-    left -= 1;
-    if (left === 0) done(worst);
-  };
+/** An error among the results, or else the largest integer. */
+export function worstOf(results: readonly Result[]): Result {
+  return results.reduce((worst, one) => (badness(one) > badness(worst) ? one : worst), results[0] ?? OK);
 }
 
 function badness(result: Result): number {

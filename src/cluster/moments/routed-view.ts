@@ -3,11 +3,11 @@ import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read
 import { isAbove } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { decodeWhole } from "../../core/bytes/whole-message.ts";
-import { errorResult, integerResult, OK } from "../../record/result.ts";
+import { gather } from "../../core/waiting.ts";
+import { errorResult, errorAmong, integerResult, OK } from "../../record/result.ts";
 import { waiterBy } from "../routing/own-times.ts";
 import type { Done, NamedBucket, PastRange, PastScan, PastView, PastWaiter } from "./moments.ts";
 import type { Target } from "./past-routes.ts";
-import { worstOf } from "./pin-commands.ts";
 
 const NO_PAGE = errorResult("PROTOCOL", "a shard has answered a read of the past with something else");
 const BACKWARDS = errorResult("INVALID_ARGUMENT", "the first moment is after the second one");
@@ -55,18 +55,15 @@ export class RoutedView implements PastView {
   count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: PastWaiter, tag: number): void {
     const { stamp, isPinned, read } = this.#terms;
     let total = 0;
-    const ended = worstOf(this.shardCount, (result) =>
-      waiter.resolve(tag, result.kind === "error" ? result : integerResult(total)),
-    );
-    const step = (shard: number, from: PastRange["lower"]): void => {
+    const step = (shard: number, ended: Done, from = lower): void => {
       const taken = onPage(ended, ({ count, next }) => {
         total += count;
         if (next === null) ended(OK);
-        else step(shard, { key: next.slice(), isInclusive: false });
+        else step(shard, ended, { key: next.slice(), isInclusive: false });
       });
       read(name, shard, { kind: "count", stamp, isPinned, prefix, lower: from, upper }, taken);
     };
-    for (let shard = 0; shard < this.shardCount; shard++) step(shard, lower);
+    gather(this.shardCount, step, (results) => waiter.resolve(tag, errorAmong(results) ?? integerResult(total)));
   }
 }
 

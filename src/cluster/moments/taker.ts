@@ -159,8 +159,7 @@ export class Taker {
   #fail({ askers, others }: Attempt, failure: Result): void {
     const { time, turns, transport } = this.#node;
     this.#pauseMs = null;
-    for (const node of others.keys())
-      if (transport.connected(node)) this.#rounds.tell(node, { kind: "resume", round: 0 });
+    for (const node of others.keys()) if (transport.connected(node)) this.#rounds.resume(node);
     const isPassing =
       failure.kind === "error" && (failure.code === "UNAVAILABLE" || failure.code === "UNKNOWN_OUTCOME");
     const retryMs = isPassing && !turns.isStopped ? time.monotonicMs() + RETRY_MS : Number.POSITIVE_INFINITY;

@@ -1,22 +1,44 @@
 /**
- * Asks every member the same question, for reports about the whole cluster. Questions and answers are plain values. They need no
- * leader and no majority, and must not change anything durable: a member that is silent is reported as such. Main thread only.
+ * Asks members about a topic. Questions and answers are plain values, so a new topic needs no new frame or feature. They
+ * need no leader and no majority, and must not change anything durable. A silent member is reported as such.
+ * Main thread only.
  *
  *   question   MessagePack [id, topic, argument]
  *   answer     MessagePack [id, wall clock in ms, value]; the value is nil if the topic is unknown
  */
 import { encode } from "@msgpack/msgpack";
-import { EnvelopeError } from "../../core/errors.ts";
+import type { Field } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ClusterReport, MemberReport } from "../../core/reports/node-figures.ts";
+import { gather } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import { Feature, type Features } from "../api/features.ts";
 import type { Members } from "../members/members.ts";
+import type { PeerCall, PeerCalls } from "./peer-calls.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
 const ANSWER_MS_MAX = 1_000;
+
+type Message = readonly [id: number, unknown, unknown];
+
+const MESSAGE: Field<Message> = {
+  write: (message, into) => into.raw(encode(message)),
+  read(from) {
+    const fields = decodePack(from.raw(from.remaining), "a question or answer");
+    if (Array.isArray(fields) && fields.length >= 3 && typeof fields[0] === "number")
+      return [fields[0], fields[1], fields[2]];
+    throw from.invalid("fewer than three fields");
+  },
+};
+
+const TOPIC_CALL: PeerCall<Message, Message> = {
+  frames: [FrameType.question, FrameType.answer],
+  question: MESSAGE,
+  answer: MESSAGE,
+  pairs: ([asked], [id, timeMs]) => id === asked && typeof timeMs === "number",
+};
 
 interface QuestionHost {
   readonly environment: { readonly clock: Clock };
@@ -25,25 +47,23 @@ interface QuestionHost {
   readonly members: Members;
   readonly features: Features;
   readonly transport: PeerTransport;
+  readonly peerCalls: PeerCalls;
 }
 
 type Outcome = Omit<MemberReport<unknown>, "name" | "rack" | "state">;
 
-interface OpenQuestion {
-  readonly to: NodeId;
-  answered(timeMs: number, value: unknown): void;
-}
-
 export class NodeQuestions {
   readonly #node: QuestionHost;
   readonly #topics = new Map<string, (argument: unknown) => unknown>();
-  readonly #open = new Map<number, OpenQuestion>();
   #lastId: number;
 
   /** `session` is that of this process, so that an answer to an earlier process matches no question. */
   constructor(node: QuestionHost, session: number) {
     this.#node = node;
     this.#lastId = session;
+    node.peerCalls.serve(TOPIC_CALL, ([id, topic, argument], _, answer) =>
+      answer([id, node.environment.clock.wallMs(), typeof topic === "string" ? this.#answerTo(topic, argument) : null]),
+    );
   }
 
   /** `answer` must check its argument, and return a plain value other than null. */
@@ -55,66 +75,40 @@ export class NodeQuestions {
   askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void {
     const { members, identity, settings, environment } = this.#node;
     const asked = members.list();
-    const nodes: MemberReport<Report>[] = [];
     const head = { cluster: settings.clusterName, node: identity.nodeName, timeMs: environment.clock.wallMs() };
     // This node's own work comes first, or it would count in the round trips.
     const own = outcomeOf(this.#answerTo(topic, argument), 0, 0);
-    let waiting = asked.length;
-    for (const [place, { id, name, rack, state }] of asked.entries()) {
-      const note = (outcome: Outcome): void => {
-        nodes[place] = { name, rack, state, ...outcome } as MemberReport<Report>;
-        waiting -= 1;
-        if (waiting === 0) done({ ...head, nodes });
-      };
-      if (id === identity.nodeId) note(own);
-      else this.#ask(id, topic, argument, note);
-    }
+    gather<MemberReport<Report>>(
+      asked.length,
+      (place, answer) => {
+        const { id, name, rack, state } = asked[place]!;
+        const note = (outcome: Outcome): void => answer({ name, rack, state, ...outcome } as MemberReport<Report>);
+        if (id === identity.nodeId) note(own);
+        else this.ask(id, topic, argument, note);
+      },
+      (nodes) => done({ ...head, nodes }),
+    );
   }
 
-  /** A question of a peer. Throws PROTOCOL. */
-  asked(from: NodeId, body: Uint8Array): void {
-    const [id, topic, argument] = fieldsOf(body);
-    const timeMs = this.#node.environment.clock.wallMs();
-    const value = typeof topic === "string" ? this.#answerTo(topic, argument) : null;
-    this.#send(from, FrameType.answer, [id, timeMs, value]);
-  }
-
-  /** An answer of a peer. Throws PROTOCOL. */
-  answered(from: NodeId, body: Uint8Array): void {
-    const [id, timeMs, value] = fieldsOf(body);
-    const question = this.#open.get(id);
-    if (question?.to === from && typeof timeMs === "number") question.answered(timeMs, value);
+  /** Asks one other member. Calls `done` once, within a second. */
+  ask(node: NodeId, topic: string, argument: unknown, done: (outcome: Outcome) => void): void {
+    const { transport, features, environment, peerCalls } = this.#node;
+    const { clock } = environment;
+    if (!transport.connected(node)) return done(failure("unreachable"));
+    if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
+    const sentMs = clock.monotonicMs();
+    const question = [++this.#lastId, topic, argument] as const;
+    peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver: (ms) => ms > ANSWER_MS_MAX }, (answer) => {
+      if (answer === null) return done(failure("timeout"));
+      const roundTripMs = clock.monotonicMs() - sentMs;
+      done(outcomeOf(answer[2], roundTripMs, Math.round(Number(answer[1]) + roundTripMs / 2 - clock.wallMs())));
+    });
+    // Waiting for the next turn would count in the round trip.
+    transport.flush();
   }
 
   #answerTo(topic: string, argument: unknown): unknown {
     return this.#topics.get(topic)?.(argument) ?? null;
-  }
-
-  #ask(to: NodeId, topic: string, argument: unknown, done: (outcome: Outcome) => void): void {
-    const { transport, features, environment } = this.#node;
-    const { clock } = environment;
-    if (!transport.connected(to)) return done(failure("unreachable"));
-    if (!features.peerHas(to, Feature.questions)) return done(failure("outdated"));
-    const id = ++this.#lastId;
-    const sentMs = clock.monotonicMs();
-    const end = (outcome: Outcome): void => {
-      timer.cancel();
-      this.#open.delete(id);
-      done(outcome);
-    };
-    const timer = clock.after(ANSWER_MS_MAX, () => end(failure("timeout")));
-    const answered = (timeMs: number, value: unknown): void => {
-      const roundTripMs = clock.monotonicMs() - sentMs;
-      end(outcomeOf(value, roundTripMs, Math.round(timeMs + roundTripMs / 2 - clock.wallMs())));
-    };
-    this.#open.set(id, { to, answered });
-    this.#send(to, FrameType.question, [id, topic, argument]);
-  }
-
-  #send(to: NodeId, type: FrameType, fields: readonly unknown[]): void {
-    const { transport } = this.#node;
-    transport.frame(to, type, NO_SHARD, (writer) => writer.raw(encode(fields)));
-    transport.flush();
   }
 }
 
@@ -124,12 +118,4 @@ function outcomeOf(report: unknown, roundTripMs: number, clockAheadMs: number): 
 
 function failure(problem: Outcome["problem"]): Outcome {
   return { report: null, problem, roundTripMs: 0, clockAheadMs: 0 };
-}
-
-function fieldsOf(body: Uint8Array): readonly [number, unknown, unknown] {
-  const fields = decodePack(body, "a question or answer");
-  if (Array.isArray(fields) && fields.length >= 3 && typeof fields[0] === "number") {
-    return [fields[0], fields[1], fields[2]];
-  }
-  throw new EnvelopeError("PROTOCOL", "a question or answer without its three fields");
 }

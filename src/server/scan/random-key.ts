@@ -2,6 +2,7 @@
  * RANDOMKEY: chooses a shard in proportion to its number of keys, and asks it for a sample. The count is bounded, so all shards
  * with many keys have the same weight.
  */
+import { gather } from "../../core/waiting.ts";
 import type { Result } from "../../record/result.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { errorOf } from "../command/error-reply.ts";
@@ -38,14 +39,11 @@ export function randomKey(client: ConnectedClient): void {
 function weighShards({ coordinator, session, share }: ConnectedClient, done: (weights: number[]) => void): void {
   const { shardCount } = coordinator.status;
   const examineMax = Math.ceil(pagedKeys(share, COUNTED_KEYS_MAX) / shardCount);
-  const weights = new Array<number>(shardCount).fill(0);
-  let missing = shardCount;
-  const resolve = (shard: number, result: Result): void => {
-    if (result.kind === "page") weights[shard] = result.next === null ? result.matchCount : examineMax;
-    missing -= 1;
-    if (missing === 0) done(weights);
-  };
   const page = { after: null, examineMax, pattern: null, mode: "count" } as const;
-  for (let shard = 0; shard < shardCount; shard++)
-    coordinator.keysOf(session.bucket).page(session.bucket, shard, page, { resolve }, shard);
+  const weigh = (shard: number, answer: (weight: number) => void): void => {
+    const resolve = (_: number, result: Result): void =>
+      answer(result.kind !== "page" ? 0 : result.next === null ? result.matchCount : examineMax);
+    coordinator.keysOf(session.bucket).page(session.bucket, shard, page, { resolve }, 0);
+  };
+  gather(shardCount, weigh, done);
 }

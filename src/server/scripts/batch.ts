@@ -5,12 +5,12 @@
 import type { Ordering } from "../../cluster/api/request.ts";
 import type { BucketKey } from "../../cluster/interactive/host.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./byte-strings.ts";
-import type { Waiting } from "./host.ts";
 import { KeyView, keysReadBy, NO_MEMORY } from "./key-view.ts";
 import type { Scheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";

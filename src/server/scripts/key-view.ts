@@ -9,6 +9,7 @@ import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
@@ -23,7 +24,7 @@ import {
 } from "../../record/transaction-format.ts";
 import { KeyWalk } from "../scan/key-walk.ts";
 import { bytesOf } from "./byte-strings.ts";
-import type { ScriptHost, Waiting } from "./host.ts";
+import type { ScriptHost } from "./host.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;

@@ -5,12 +5,12 @@
  */
 import type { BucketWork, LockedWork } from "../../cluster/commit/job.ts";
 import { nameOf } from "../../cluster/interactive/host.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { type Batch, declaredKeys } from "./batch.ts";
-import { drive, type Waiting } from "./host.ts";
 import type { Job } from "./scripting.ts";
 
 export class LockedBatch implements LockedWork {
@@ -59,7 +59,7 @@ export class LockedBuckets implements BucketWork {
 
   prepare(done: (transaction: Transaction | null) => void): void {
     this.batch = this.#newBatch();
-    drive(this.#run(this.batch, done));
+    run(this.#run(this.batch, done));
   }
 
   *#run(batch: Batch, done: (transaction: Transaction | null) => void): Waiting {

@@ -2,6 +2,7 @@
 import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { Program, Task } from "../../lua/functions.ts";
 import { allocate, spend } from "../../lua/meter.ts";
 import { Table } from "../../lua/table.ts";
@@ -13,7 +14,6 @@ import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity } from "../command/texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorTable, luaString, statusTable } from "./conversions.ts";
-import type { Waiting } from "./host.ts";
 import type { ScriptProgram } from "./script-program.ts";
 
 /** The request is valid until the first yield. */

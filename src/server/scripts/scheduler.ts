@@ -4,10 +4,11 @@
  */
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
+import type { Wait } from "../../core/waiting.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import type { Principal } from "../access/principal.ts";
-import type { ScriptHost, Wait } from "./host.ts";
+import type { ScriptHost } from "./host.ts";
 
 /** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;

@@ -1,6 +1,6 @@
 /** A running script, as the functions of the library `redis` see it. Types only. */
+import type { Waiting } from "../../core/waiting.ts";
 import type { Program, Request } from "../../lua/functions.ts";
-import type { Waiting } from "./host.ts";
 import type { ScriptClient } from "./script-client.ts";
 import type { Caller } from "./scripting.ts";
 

@@ -1,5 +1,6 @@
 /** One run of a script over a view: its globals, and its reply. Main thread only. */
 import { text } from "../../core/bytes/bytes.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { newEnvironment, setGlobal } from "../../lua/environment.ts";
 import { Halt, LuaError } from "../../lua/errors.ts";
 import { Closure, calling, type Environment, type Request, type Task } from "../../lua/functions.ts";
@@ -11,7 +12,6 @@ import { StringBuilder, typeOf, type Value } from "../../lua/values.ts";
 import { NO_SCRIPT } from "../command/texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
-import type { Waiting } from "./host.ts";
 import type { KeyView } from "./key-view.ts";
 import { REDIS } from "./redis-library.ts";
 import type { Scheduler } from "./scheduler.ts";

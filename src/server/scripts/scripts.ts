@@ -4,10 +4,11 @@
  * keeps its order whatever keys they touch. Main thread only.
  */
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache } from "./cache.ts";
-import { drive, type ScriptHost, type Waiting } from "./host.ts";
+import type { ScriptHost } from "./host.ts";
 import { Lane, type LaneOwner } from "./job-queue.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
@@ -48,7 +49,7 @@ export class Scripts implements Scripting, LaneOwner {
 
   submit(job: Job): void {
     this.#stateOf(job.caller).byteCount += job.byteCount;
-    if (job.steps.some(lacksScript)) drive(this.#fetchScripts(job));
+    if (job.steps.some(lacksScript)) run(this.#fetchScripts(job));
     else this.#enqueue(job);
   }
 
@@ -110,7 +111,7 @@ export class Scripts implements Scripting, LaneOwner {
     if (lane === undefined) {
       lane = new Lane(name, this.#scheduler, this);
       this.#lanes.set(name, lane);
-      drive(lane.run());
+      run(lane.run());
     }
     return lane;
   }

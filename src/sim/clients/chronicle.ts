@@ -16,6 +16,7 @@ import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { firstStampAt, laterStamp, stampNumber } from "../../core/stamp-order.ts";
+import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
@@ -168,14 +169,16 @@ export class Chronicle {
   *#get(places: readonly number[], view: (node: Coordinator) => PastView, isKept: boolean): Task<number[] | null> {
     const counts: number[] = [];
     const outcome = yield (node, waiter) => {
-      const one = worstOf(places.length, (worst) => waiter.resolve(0, worst));
-      const resolve = (i: number, result: Result): void => {
-        if (isKept) this.#mustBeKept(result);
-        counts[i] = bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
-        one(result);
+      const get = (i: number, done: (result: Result) => void): void => {
+        const resolve = (_: number, result: Result): void => {
+          if (isKept) this.#mustBeKept(result);
+          counts[i] = bitCount(result.kind === "stamped" ? result.value : EMPTY_BYTES);
+          done(result);
+        };
+        const { bucket, key } = KEYS[places[i]!]!;
+        view(node).get(bucket, key, false, { resolve }, 0);
       };
-      for (const [i, place] of places.entries())
-        view(node).get(KEYS[place]!.bucket, KEYS[place]!.key, false, { resolve }, i);
+      gather(places.length, get, (results) => waiter.resolve(0, worstOf(results)));
     };
     return outcome.kind === "error" ? null : counts;
   }

@@ -6,6 +6,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Waiter } from "../../cluster/api/request.ts";
 import type { Random } from "../../core/random.ts";
+import { gather } from "../../core/waiting.ts";
 import type { Result } from "../../record/result.ts";
 import { drawn } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
@@ -93,17 +94,18 @@ export class FullDisks {
     const questions = this.#stage.nodes.flatMap((node) =>
       (node.coordinator?.status.shards() ?? []).map(({ shard }) => ({ node, shard })),
     );
-    let openCount = questions.length;
     const answered = (): void => {
-      openCount -= 1;
-      if (openCount > 0) return;
       this.#stage.trace.note("nemesis: reads go on, and there is room again");
       this.#isFull = false;
       for (const { disk } of this.#stage.nodes) disk.giveRoom();
       this.#fillLater(random);
     };
     const deadlineMs = this.#stage.scheduler.nowMs + PATIENCE_ELECTIONS * this.#stage.electionMs;
-    for (const { node, shard } of questions) this.#ask(node, shard, deadlineMs, answered);
+    gather(
+      questions.length,
+      (i, done) => this.#ask(questions[i]!.node, questions[i]!.shard, deadlineMs, done),
+      answered,
+    );
   }
 
   #ask(node: SimNode, shard: number, deadlineMs: number, answered: () => void): void {

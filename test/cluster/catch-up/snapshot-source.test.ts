@@ -24,7 +24,6 @@ class Leader {
       drop: (id) => this.events.push(`drop ${id}`),
       offer: (to, { id, index }) => this.events.push(`offer ${to} ${id} at ${index}`),
       failed: (to) => this.events.push(`failed ${to}`),
-      give: (to, { kind, snapshot }) => this.events.push(`give ${to} ${kind} of ${snapshot}`),
     });
   }
 
@@ -37,6 +36,10 @@ class Leader {
     }
     if (this.canRead) return { type: "snapshotPiece", requestId: 1, bytes: new Uint8Array(1) };
     return { type: "done", requestId: 1, result: { kind: "error", code: "CORRUPTION", message: "unreadable" } };
+  }
+
+  ask(from, question) {
+    this.source.asked(from, question, ({ kind, snapshot }) => this.events.push(`give ${from} ${kind} of ${snapshot}`));
   }
 
   take(): string[] {
@@ -53,10 +56,10 @@ test("one snapshot serves all whom it brings to where the log begins; a later on
   leader.flushedIndex = 20;
   source.wanted(B, logIndex(15));
   expect(leader.take()).toEqual(["drop 1", "offer 3 2 at 20"]);
-  source.asked(A, { snapshot: 1, piece: null });
+  leader.ask(A, { snapshot: 1, piece: null });
   expect(leader.take()).toEqual(["give 2 gone of 1", "failed 2"]);
   source.wanted(A, logIndex(15));
-  source.asked(A, { snapshot: 2, piece: { file: 0, offset: 0, byteCount: 1 } });
+  leader.ask(A, { snapshot: 2, piece: { file: 0, offset: 0, byteCount: 1 } });
   expect(leader.take()).toEqual(["offer 2 2 at 20", "give 2 piece of 2"]);
 });
 
@@ -65,7 +68,7 @@ test("one that cannot be read is dropped, and one that nobody asks for after a w
   const { source } = leader;
   source.wanted(A, logIndex(1));
   leader.canRead = false;
-  source.asked(A, { snapshot: 1, piece: { file: 0, offset: 0, byteCount: 1 } });
+  leader.ask(A, { snapshot: 1, piece: { file: 0, offset: 0, byteCount: 1 } });
   expect(leader.take()).toEqual(["offer 2 1 at 10", "drop 1", "give 2 gone of 1", "failed 2"]);
   source.wanted(A, logIndex(1));
   leader.nowMs += 60_000;

@@ -26,8 +26,8 @@ import {
 import { decodeReports, encodeReports } from "../../../src/cluster/health/node-report-format.ts";
 import { decodeHello, encodeHello } from "../../../src/cluster/members/peer-hello-format.ts";
 import { decodeRaftMessage, encodeRaftMessage } from "../../../src/cluster/peers/raft-message-format.ts";
-import { REPAIR_ASK, REPAIR_GIVEN } from "../../../src/cluster/catch-up/repair-frame-format.ts";
-import { SNAPSHOT_ASK, SNAPSHOT_GIVEN } from "../../../src/cluster/catch-up/snapshot-frame-format.ts";
+import { REPAIR_CALL } from "../../../src/cluster/catch-up/repair-frame-format.ts";
+import { SNAPSHOT_CALL } from "../../../src/cluster/catch-up/snapshot-frame-format.ts";
 import { CommandReader } from "../../../src/record/command-format.ts";
 import { decodeMemberList, encodeMemberList } from "../../../src/record/system/member-format.ts";
 import { FrameType } from "../../../src/wire/peer-frame-format.ts";
@@ -63,10 +63,10 @@ export const PEER_BODIES: readonly PeerBody[] = [
       written((writer) => encodeFarewell({ index: logIndex(anySize(random)), term: term(anySize(random)) }, writer)),
     take: (body) => decodeFarewell(readerOf(body)),
   },
-  { type: FrameType.snapshotAsk, make: anySnapshotAsk, take: (body) => SNAPSHOT_ASK.read(readerOf(body)) },
-  { type: FrameType.snapshotGiven, make: anySnapshotGiven, take: (body) => SNAPSHOT_GIVEN.read(readerOf(body)) },
-  { type: FrameType.repairAsk, make: anyRepairAsk, take: (body) => REPAIR_ASK.read(readerOf(body)) },
-  { type: FrameType.repairGiven, make: anyRepairGiven, take: (body) => REPAIR_GIVEN.read(readerOf(body)) },
+  { type: FrameType.snapshotAsk, make: anySnapshotAsk, take: (body) => SNAPSHOT_CALL.question.read(readerOf(body)) },
+  { type: FrameType.snapshotGiven, make: anySnapshotGiven, take: (body) => SNAPSHOT_CALL.answer.read(readerOf(body)) },
+  { type: FrameType.repairAsk, make: anyRepairAsk, take: (body) => REPAIR_CALL.question.read(readerOf(body)) },
+  { type: FrameType.repairGiven, make: anyRepairGiven, take: (body) => REPAIR_CALL.answer.read(readerOf(body)) },
   { type: FrameType.handOver, make: (random) => chanceBytes(2, random), take: (body) => readerOf(body).u16() },
 ];
 
@@ -232,7 +232,7 @@ function takeForwardReply(body: Uint8Array): void {
 function anySnapshotAsk(random: Random): Uint8Array {
   const piece = { file: random.u32(), offset: anySize(random), byteCount: random.u32() };
   return written((writer) =>
-    SNAPSHOT_ASK.write({ snapshot: anySize(random), piece: random.chance(0.5) ? null : piece }, writer),
+    SNAPSHOT_CALL.question.write({ snapshot: anySize(random), piece: random.chance(0.5) ? null : piece }, writer),
   );
 }
 
@@ -240,9 +240,14 @@ function anySnapshotGiven(random: Random): Uint8Array {
   const snapshot = anySize(random);
   const bytes = chanceBytes(random.below(40), random);
   return written((writer) => {
-    if (random.chance(0.3)) SNAPSHOT_GIVEN.write({ kind: "gone", snapshot }, writer);
-    else if (random.chance(0.5)) SNAPSHOT_GIVEN.write({ kind: "description", snapshot, description: bytes }, writer);
-    else SNAPSHOT_GIVEN.write({ kind: "piece", snapshot, file: random.u32(), offset: anySize(random), bytes }, writer);
+    if (random.chance(0.3)) SNAPSHOT_CALL.answer.write({ kind: "gone", snapshot }, writer);
+    else if (random.chance(0.5))
+      SNAPSHOT_CALL.answer.write({ kind: "description", snapshot, description: bytes }, writer);
+    else
+      SNAPSHOT_CALL.answer.write(
+        { kind: "piece", snapshot, file: random.u32(), offset: anySize(random), bytes },
+        writer,
+      );
   });
 }
 
@@ -251,15 +256,19 @@ function anyRepairAsk(random: Random): Uint8Array {
   const ranges = [{ smallest: chanceBytes(random.below(9), random), largest: chanceBytes(random.below(9), random) }];
   return written((writer) => {
     if (random.chance(0.5))
-      REPAIR_ASK.write({ kind: "open", number, minIndex: logIndex(anySize(random)), ranges }, writer);
-    else REPAIR_ASK.write({ kind: "read", number, id: random.u32(), ordinal: random.u32() }, writer);
+      REPAIR_CALL.question.write({ kind: "open", number, minIndex: logIndex(anySize(random)), ranges }, writer);
+    else REPAIR_CALL.question.write({ kind: "read", number, id: random.u32(), ordinal: random.u32() }, writer);
   });
 }
 
 function anyRepairGiven(random: Random): Uint8Array {
   const number = anySize(random);
   return written((writer) => {
-    if (random.chance(0.5)) REPAIR_GIVEN.write({ kind: "refused", number, why: "no" }, writer);
-    else REPAIR_GIVEN.write({ kind: "opened", number, id: 1, index: logIndex(anySize(random)), isWhole: true }, writer);
+    if (random.chance(0.5)) REPAIR_CALL.answer.write({ kind: "refused", number, why: "no" }, writer);
+    else
+      REPAIR_CALL.answer.write(
+        { kind: "opened", number, id: 1, index: logIndex(anySize(random)), isWhole: true },
+        writer,
+      );
   });
 }

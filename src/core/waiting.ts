@@ -1,0 +1,64 @@
+/**
+ * The ways to wait for work that answers through callbacks. Promises would not do, because the simulator and synchronous
+ * embedded reads run turns without the event loop. Any thread.
+ */
+
+/** Starts something and calls back when it has ended, possibly during the call. */
+export type Wait = (resume: () => void) => void;
+/** Work of several turns, written as a generator. `run` executes it. */
+export type Waiting<Outcome = void> = Generator<Wait, Outcome, unknown>;
+
+/**
+ * Executes a generator. `start` begins each request that it yields, and passes the answer back. An answer that comes
+ * during `start` continues in a loop, so any number of them need no deeper stack.
+ */
+export function drive<Request, Answer>(
+  work: Generator<Request, void, Answer>,
+  start: (request: Request, resume: (answer: Answer) => void) => void,
+  answer?: Answer,
+): void {
+  for (let isAnswered = true; isAnswered; ) {
+    const step = work.next(answer!);
+    if (step.done === true) return;
+    let hasReturned = false;
+    isAnswered = false;
+    start(step.value, (given) => {
+      if (hasReturned) return drive(work, start, given);
+      answer = given;
+      isAnswered = true;
+    });
+    hasReturned = true;
+  }
+}
+
+export function run(work: Waiting): void {
+  drive<Wait, void>(work, (wait, resume) => wait(resume));
+}
+
+/** Waits for the value of a callback. */
+export function* awaited<Value>(start: (done: (value: Value) => void) => void): Waiting<Value> {
+  let value: Value | undefined;
+  yield (resume) =>
+    start((given) => {
+      value = given;
+      resume();
+    });
+  return value!;
+}
+
+/** Starts `count` requests at once, and calls `done` with their values in order when all have answered. */
+export function gather<Value = void>(
+  count: number,
+  start: (place: number, answer: (value: Value) => void) => void,
+  done: (values: Value[]) => void,
+): void {
+  const values = new Array<Value>(count);
+  let missingCount = count;
+  if (count === 0) return done(values);
+  for (let place = 0; place < count; place++) {
+    start(place, (value) => {
+      values[place] = value;
+      if (--missingCount === 0) done(values);
+    });
+  }
+}
