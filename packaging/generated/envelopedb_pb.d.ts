@@ -935,6 +935,29 @@ export declare type BucketSettings = Message<"envelopedb.v1.BucketSettings"> & {
 export declare const BucketSettingsSchema: GenMessage<BucketSettings>;
 
 /**
+ * Any setting of a bucket, by the name that REST has for it.
+ *
+ * @generated from message envelopedb.v1.Setting
+ */
+export declare type Setting = Message<"envelopedb.v1.Setting"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string value = 2;
+   */
+  value: string;
+};
+
+/**
+ * Describes the message envelopedb.v1.Setting.
+ * Use `create(SettingSchema)` to create a new message.
+ */
+export declare const SettingSchema: GenMessage<Setting>;
+
+/**
  * @generated from message envelopedb.v1.Bucket
  */
 export declare type Bucket = Message<"envelopedb.v1.Bucket"> & {
@@ -969,6 +992,13 @@ export declare type Bucket = Message<"envelopedb.v1.Bucket"> & {
    * @generated from field: optional uint64 byte_count = 6;
    */
   byteCount?: bigint | undefined;
+
+  /**
+   * The settings that have no field of their own.
+   *
+   * @generated from field: repeated envelopedb.v1.Setting more = 7;
+   */
+  more: Setting[];
 };
 
 /**
@@ -1048,6 +1078,11 @@ export declare type CreateBucketRequest = Message<"envelopedb.v1.CreateBucketReq
    * @generated from field: string durability = 3;
    */
   durability: string;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.Setting more = 4;
+   */
+  more: Setting[];
 };
 
 /**
@@ -1071,6 +1106,11 @@ export declare type ChangeBucketRequest = Message<"envelopedb.v1.ChangeBucketReq
    * @generated from field: envelopedb.v1.BucketSettings settings = 2;
    */
   settings?: BucketSettings | undefined;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.Setting more = 3;
+   */
+  more: Setting[];
 };
 
 /**

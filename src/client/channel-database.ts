@@ -1,5 +1,18 @@
 /** A database over any kind of channel: sockets to a cluster, or calls inside the process. */
-import { invalidKeep, keepFields, parseKeep } from "../core/bucket-keeps.ts";
+import {
+  BUCKET_SETTINGS,
+  type BucketSetting,
+  type BucketSettings,
+  CHANGEABLE_SETTINGS,
+  type GivenSettings,
+  isLimit,
+  isSet,
+  parseSettings,
+  settingsWhere,
+  settingTexts,
+  showSettings,
+} from "../core/bucket-settings.ts";
+import { durabilityText } from "../core/durability.ts";
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
 import type { Caller, CallKind, ReplyOf } from "./transport/caller.ts";
@@ -85,30 +98,27 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
-    const { durability, ifAbsent, history, changes, ...options } = given;
-    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
-    // Older nodes know only `createBucket`.
-    const isPlain = !keeps.historyMs && !keeps.changesMs;
-    const bucket = checkedText(name);
-    const request = (deadlineMs: number): BinaryRequest => ({
-      ...(isPlain ? { type: "createBucket" } : { type: "configureBucket", ...keeps }),
-      deadlineMs,
-      bucket,
-      durability: checkedText(durability ?? ""),
-    });
+    // A default needs no word, so an older node accepts it. A limit of 0 lifts the limit of a dropped bucket.
+    const settings = settingsWhere(
+      settingsIn(given, BUCKET_SETTINGS),
+      (row, value) => isSet(row, value) || isLimit(row),
+    );
     try {
-      await ask(this.#caller, "admin", request, options, "done");
+      await this.#set(name, true, settings, given);
     } catch (cause) {
-      if (ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
+      if (given.ifAbsent !== true || !(cause instanceof BucketExistsError)) throw cause;
     }
   }
 
   async alter(name: string, given: AlterOptions): Promise<void> {
     checkOptions("buckets.alter", given);
-    const { history, changes, ...options } = given;
-    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
-    const request = { type: "configureBucket", bucket: checkedText(name), durability: null, ...keeps } as const;
-    await ask(this.#caller, "admin", (deadlineMs) => ({ ...request, deadlineMs }), options, "done");
+    await this.#set(name, false, settingsIn(given, CHANGEABLE_SETTINGS), given);
+  }
+
+  async #set(name: string, creates: boolean, settings: Partial<BucketSettings>, options: CallOptions): Promise<void> {
+    const bucket = checkedText(name);
+    const request = (deadlineMs: number) => settingRequest({ deadlineMs, bucket }, creates, settings);
+    await this.#caller.perform({ kind: "admin", byteCount: 0, leader: () => null, request }, options, ["done"]);
   }
 
   async drop(name: string, options: CallOptions = {}): Promise<void> {
@@ -124,11 +134,14 @@ class ChannelBuckets implements Buckets {
   async list(options: CallOptions = {}): Promise<readonly BucketInfo[]> {
     const request = (deadlineMs: number): BinaryRequest => ({ type: "listBuckets", deadlineMs });
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets.map(({ name, durability, historyMs, changesMs }) => ({
-      name,
-      durability,
-      ...keepFields(historyMs || null, changesMs || null),
-    }));
+    return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [] }) => {
+      // A newer node may have settings that this client does not know.
+      const known = more
+        .map((pair) => parseSettings(Object.fromEntries([pair])))
+        .filter((one) => typeof one !== "string");
+      const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
+      return { name, durability, ...showSettings(settings, "field") };
+    });
   }
 
   async count(name: string, options: CallOptions = {}): Promise<number> {
@@ -144,12 +157,26 @@ class ChannelBuckets implements Buckets {
   }
 }
 
-/** Null if the setting is not given. */
-function keptMs(setting: string, given: unknown): number | null {
-  if (given === undefined) return null;
-  const ms = parseKeep(given);
-  if (ms === null) throw new InvalidArgumentError(invalidKeep(setting));
-  return ms;
+/** The settings among the options of a call. */
+function settingsIn(options: CreateOptions, rows: readonly BucketSetting[]): Partial<BucketSettings> {
+  // An empty durability, such as that of an unset variable, means the node's setting.
+  const given: GivenSettings = { ...options, durability: options.durability || undefined };
+  const settings = parseSettings(Object.fromEntries(rows.map(({ name }) => [name, given[name]])));
+  if (typeof settings === "string") throw new InvalidArgumentError(settings);
+  return settings;
+}
+
+/** The oldest request that can carry these settings. An older node refuses a request that it does not know. */
+function settingRequest(
+  target: { readonly deadlineMs: number; readonly bucket: string },
+  creates: boolean,
+  settings: Partial<BucketSettings>,
+): BinaryRequest {
+  const { durability: level, historyMs = null, changesMs = null, ...more } = settings;
+  if (Object.keys(more).length > 0) return { type: "setBucket", ...target, creates, settings: settingTexts(settings) };
+  const durability = level === undefined ? "" : durabilityText(level);
+  if (creates && historyMs === null && changesMs === null) return { type: "createBucket", ...target, durability };
+  return { type: "configureBucket", ...target, durability: creates ? durability : null, historyMs, changesMs };
 }
 
 /** A call that any node can answer. */

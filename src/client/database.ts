@@ -8,6 +8,7 @@
  *
  * Length: it is the whole public interface, whose types refer to each other.
  */
+import type { SettingOptions, ShownSettings } from "../core/bucket-settings.ts";
 import type { Codec } from "./codec.ts";
 import type { StandardSchema } from "./standard-schema.ts";
 
@@ -347,28 +348,23 @@ export interface Difference<T> {
 
 export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
 
-export interface BucketInfo {
+/** A bucket with its settings. A setting that is not set is absent. */
+export interface BucketInfo extends Partial<ShownSettings<"field">> {
   readonly name: string;
   readonly durability: string;
-  /** How long it keeps history and changes; absent if it keeps none. */
-  readonly historyMs?: number;
-  readonly changesMs?: number;
 }
 
 /** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */
 export type Duration = number | string;
 
-/** What a bucket keeps besides its present values. `true` is a day; `false` and 0 turn it off. */
-export interface AlterOptions extends CallOptions {
-  /** How long replaced and deleted values stay readable. */
-  readonly history?: Duration | boolean;
-  /** How long events are kept for watches. */
-  readonly changes?: Duration | boolean;
-}
+/**
+ * The settings of a bucket that can be changed. A duration may be `true` (a day), and `false` or 0 turn it off. A size is
+ * a number of bytes, or a text such as "100MiB". A limit of 0 is no limit.
+ */
+export interface AlterOptions extends CallOptions, SettingOptions<true> {}
 
-export interface CreateOptions extends AlterOptions {
-  /** When a write is acknowledged; default: the cluster's setting. */
-  readonly durability?: "sync" | "os" | `interval:${number}`;
+/** Also has the settings that are fixed when a bucket is created. */
+export interface CreateOptions extends AlterOptions, SettingOptions<false> {
   /** An existing bucket is left unchanged, without an error. */
   readonly ifAbsent?: boolean;
 }

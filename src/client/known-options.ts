@@ -2,14 +2,13 @@
  * The options of each call. An unknown option is ignored, for compatibility, but named in a warning, once. So a program with `{
  * ttl: 5 }` learns about `ttlMs`. The tables follow the types: a new option breaks the compile here.
  */
+import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS } from "../core/bucket-settings.ts";
 import type {
-  AlterOptions,
   BucketOptions,
   CallOptions,
   CommitOptions,
   Condition,
   CountOptions,
-  CreateOptions,
   DifferenceOptions,
   Expiry,
   LockOptions,
@@ -31,7 +30,7 @@ const READ: Names<ReadOptions> = { ...CALL, read: true };
 const PUT: Names<PutOptions<unknown>> = { ...CALL, ...CONDITION, ...EXPIRY };
 const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
 const SCAN: Names<ScanOptions> = { ...CALL, ...RANGE, versions: true };
-const ALTER: Names<AlterOptions> = { ...CALL, history: true, changes: true };
+const namesOf = (rows: readonly BucketSetting[]) => Object.fromEntries(rows.map(({ name }) => [name, true]));
 const TLS: Names<TlsOptions> = { ca: true, cert: true, key: true, serverName: true };
 const CONNECT: Names<ConnectOptions> = {
   nodes: true,
@@ -79,8 +78,8 @@ const OPTIONS = {
   lock: { bucket: true, shared: true } satisfies Names<LockOptions>,
   commit: { ...CALL, atomic: true } satisfies Names<CommitOptions>,
   bucket: { codec: true, schema: true, read: true } satisfies Names<BucketOptions<unknown>>,
-  "buckets.alter": ALTER,
-  "buckets.create": { ...ALTER, durability: true, ifAbsent: true } satisfies Names<CreateOptions>,
+  "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
+  "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   connect: CONNECT,
   tls: TLS,
 };

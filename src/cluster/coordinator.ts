@@ -4,23 +4,15 @@
  * Main thread only.
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
-import type { BucketKeeps } from "../core/bucket-keeps.ts";
+import type { BucketSettings } from "../core/bucket-settings.ts";
+import type { Profile } from "../record/system/catalog-format.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
 import type { Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import type { Transaction } from "../record/transaction-format.ts";
 import type { Features } from "./api/features.ts";
-import type {
-  BucketChanges,
-  BucketInfo,
-  BucketRef,
-  Ordering,
-  ReadMode,
-  ShardPage,
-  ShardScan,
-  Waiter,
-} from "./api/request.ts";
+import type { BucketRef, Ordering, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
 import type { Write, WriteOptions } from "./api/write.ts";
 import type { BackupAdmin } from "./catalog/backup-admin.ts";
 import type { Publication } from "./changes/changes-frame-format.ts";
@@ -106,15 +98,15 @@ export interface Buckets {
   /** Never fails: an unknown name gives a ref with id 0. */
   ref(name: string): BucketRef;
   /** The live buckets that this node knows, sorted by name. */
-  list(): readonly BucketInfo[];
+  list(): readonly BucketRef[];
   /** Looks up one name, linearizably: ok once `ref(name)` is up to date, or NO_BUCKET. */
   lookUp(name: string, waiter: Waiter, tag: number): void;
   /** Reads the whole catalog, linearizably: ok once `list()` is up to date. */
   refresh(waiter: Waiter, tag: number): void;
-  /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. `durability` null: the node's default. */
-  create(name: string, durability: number | null, waiter: Waiter, tag: number, keeps?: Partial<BucketKeeps>): void;
+  /** Creates a bucket whose name the caller has checked; ok, or BUCKET_EXISTS. */
+  create(name: string, settings: Partial<BucketSettings>, waiter: Waiter, tag: number): void;
   /** Changes the given settings of a bucket; ok, or NO_BUCKET. */
-  alter(name: string, changes: BucketChanges, waiter: Waiter, tag: number): void;
+  alter(name: string, changes: Profile, waiter: Waiter, tag: number): void;
   /** Drops a bucket; ok, or NO_BUCKET. */
   drop(name: string, waiter: Waiter, tag: number, terms?: Retirement): void;
   /** Empties a bucket (FLUSHDB); ok once no node sees its old keys. */

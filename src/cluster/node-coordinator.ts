@@ -1,7 +1,7 @@
 /** The coordinator of a real node. Each of its parts passes requests on to the code that serves them. Main thread only. */
-import type { BucketKeeps } from "../core/bucket-keeps.ts";
+import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
 import { gather } from "../core/waiting.ts";
-import { errorAmong, OK, type Result } from "../record/result.ts";
+import { errorAmong, errorResult, OK, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import type { ConnectionOrdering } from "./api/operation.ts";
@@ -69,8 +69,15 @@ export class NodeCoordinator implements Coordinator {
 const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.resolve(tag, result);
 
 function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): Buckets {
-  const isTooNew = ({ historyMs, changesMs }: Partial<BucketKeeps>): boolean =>
-    (historyMs ?? changesMs) !== undefined && !features.isAgreed(Feature.moments);
+  const refusalOf = (settings: Partial<BucketSettings>): Result | null => {
+    const early = BUCKET_SETTINGS.find(
+      ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(Feature[feature]),
+    );
+    if (early === undefined) return null;
+    return early.feature === "moments"
+      ? NOT_UPGRADED
+      : errorResult("UNAVAILABLE", `${early.name} needs a newer build on every member`);
+  };
   // Replicas of older builds would ignore the terms. Until they are gone, only the caller's check protects a bucket.
   const agreed = (terms: Retirement = {}): Retirement => (features.isAgreed(Feature.tenantShares) ? terms : {});
   return {
@@ -78,13 +85,15 @@ function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): B
     list: () => catalog.list(),
     lookUp: (name, waiter, tag) => buckets.lookUp(name, resolving(waiter, tag)),
     refresh: (waiter, tag) => buckets.refresh(resolving(waiter, tag)),
-    create(name, durability, waiter, tag, keeps = {}) {
-      if (isTooNew(keeps)) waiter.resolve(tag, NOT_UPGRADED);
-      else buckets.create(name, durability, resolving(waiter, tag), keeps);
+    create(name, settings, waiter, tag) {
+      const refusal = refusalOf(settingsWhere(settings, (row, value) => row.isChangeable || isSet(row, value)));
+      if (refusal === null) buckets.create(name, settings, resolving(waiter, tag));
+      else waiter.resolve(tag, refusal);
     },
     alter(name, changes, waiter, tag) {
-      if (isTooNew(changes)) waiter.resolve(tag, NOT_UPGRADED);
-      else buckets.alter(name, changes, resolving(waiter, tag));
+      const refusal = refusalOf(changes);
+      if (refusal === null) buckets.alter(name, changes, resolving(waiter, tag));
+      else waiter.resolve(tag, refusal);
     },
     drop: (name, waiter, tag, terms) => buckets.drop(name, resolving(waiter, tag), agreed(terms)),
     renew: (name, waiter, tag, terms) => buckets.renew(name, resolving(waiter, tag), agreed(terms)),
@@ -134,7 +143,7 @@ function statusOf(node: NodeParts, { dispatcher, commits, keyUse }: Router): Sta
           (shard, answer) => lanes[shard]!.group.maintain(what, answer),
           (results) => waiter.resolve(tag, errorAmong(results) ?? OK),
         );
-      dispatcher.buckets.settings.advance(what === "compact" ? node.catalog.withKeeps() : [], begin);
+      dispatcher.buckets.settings.advance(what === "compact" ? node.catalog.withShardSettings() : [], begin);
     },
   };
 }

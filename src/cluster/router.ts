@@ -60,7 +60,7 @@ export class Router implements Keys {
     if (aheadMs !== 0) write.expiryMs = expiryBy(write.expiryMs, aheadMs);
     write.bucket = bucket.id;
     // A retry relies on the session's record, so that is always synced.
-    write.durability = write.once === undefined ? bucket.durability : SYNC;
+    write.durability = write.once === undefined ? bucket.settings.durability : SYNC;
     const lane = this.#laneOf(bucket, write.key);
     const { shard, locks } = lane.group;
     const admission = bucket.id === 0 || this.dispatcher.lookUps.any ? null : lane.admissionFor(ordering);

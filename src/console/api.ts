@@ -1,4 +1,5 @@
 /** Requests of the console to the REST interface of the node that served it. */
+import type { ShownSettings } from "../core/bucket-settings.ts";
 
 const TIMEOUT_MS = 30_000;
 
@@ -83,16 +84,8 @@ export function bucketPath(bucket: string): string {
   return `buckets/${encodeURIComponent(bucket)}`;
 }
 
-export interface Bucket {
+export interface Bucket extends ShownSettings<"name"> {
   readonly name: string;
-  readonly durability: string;
-  /** 0: no limit. */
-  readonly quotaBytes: number;
-  readonly quotaKeys: number;
-  readonly rate: number;
-  /** In milliseconds; 0: off. */
-  readonly history: number;
-  readonly changes: number;
 }
 
 /** Buckets 1 to 15 exist for SELECT of Redis clients, and are mostly unused. */

@@ -3,7 +3,7 @@
  * of them. Writes of one key are counted by a hash of the key; a collision only makes a read slower. Main thread.
  */
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { actOf, isWrite } from "../server/binary/rights.ts";
+import { isWrite, mayWrite } from "../server/binary/rights.ts";
 import type { BinaryRequest } from "../wire/binary-messages.ts";
 
 const KEY_SLOTS = 4096;
@@ -49,8 +49,7 @@ function slotOf(request: BinaryRequest): number {
     const { operation } = request;
     return isWrite(operation) ? keySlot(operation.key, operation.key.length) : NO_WRITE;
   }
-  const writes = request.type === "batch" ? request.operations.some(isWrite) : actOf(request) !== null;
-  return writes ? ANY_KEY : NO_WRITE;
+  return mayWrite(request) ? ANY_KEY : NO_WRITE;
 }
 
 function keySlot(key: Uint8Array, keyEnd: number): number {

@@ -234,7 +234,7 @@ export class ClientPort implements BinaryPort, RespPort {
   #rateOf(tenant: string): number {
     const { kind, name } = parseTenant(tenant);
     const ofUser = kind === "user" ? this.access.content.users.get(name)?.rate : undefined;
-    const own = kind === "user" ? (ofUser ?? 0) : this.coordinator.buckets.ref(name).quota.rate;
+    const own = kind === "user" ? (ofUser ?? 0) : this.coordinator.buckets.ref(name).settings.rate;
     return own === 0 ? this.settings.requestsPerSecond : own;
   }
 

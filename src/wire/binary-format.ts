@@ -76,6 +76,7 @@ export const RequestType = {
   countAt: 31,
   versions: 32,
   trace: 39,
+  setBucket: 42,
 } as const;
 
 export const ReplyType = {

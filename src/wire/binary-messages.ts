@@ -299,6 +299,14 @@ export type BinaryRequest =
       readonly historyMs: number | null;
       readonly changesMs: number | null;
     }
+  /** `done`. Creates or changes a bucket with any settings. Clients use the two requests above where those suffice. */
+  | {
+      readonly type: "setBucket";
+      readonly deadlineMs: number;
+      readonly bucket: string;
+      readonly creates: boolean;
+      readonly settings: SettingTexts;
+    }
   /** `ifId`: CONFLICT unless the bucket has this id. It is not part of a frame; only REST sets it. */
   | { readonly type: "dropBucket"; readonly deadlineMs: number; readonly bucket: string; readonly ifId?: number }
   | { readonly type: "emptyBucket"; readonly deadlineMs: number; readonly bucket: string; readonly ifId?: number }
@@ -352,6 +360,9 @@ export interface Topology {
   readonly leaders: readonly number[];
 }
 
+/** Settings of a bucket (core/bucket-settings.ts): the name of each, and its value as text. */
+export type SettingTexts = readonly (readonly [name: string, text: string])[];
+
 export interface BucketDescription {
   readonly name: string;
   readonly id: number;
@@ -363,6 +374,8 @@ export interface BucketDescription {
   /** Absent if neither was ever set. */
   readonly historyMs?: number;
   readonly changesMs?: number;
+  /** The other settings that are set; absent if there are none. */
+  readonly more?: SettingTexts;
 }
 
 export interface ScanReplyEntry {

@@ -15,7 +15,8 @@
  *   entries    [isCut bool, [entry…]]
  *   versions   as page
  *   snapshot   [version uint, id, node str]
- *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?]
+ *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?]
+ *              more: [[name str, value str]…], the other settings that are set
  *   session    [session]
  *   topology   [version, shardCount, pointsPerShard, [member…], [leader…]]
  *              member: [name str, clientAddress str, rack str, isLeaving bool, isConnected bool]
@@ -29,11 +30,11 @@
 import { unreachable } from "../core/assert.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { isErrorCode, type Retry, retryOf } from "../core/errors.ts";
+import { decodeBucket, encodeBuckets } from "./binary-bucket-format.ts";
 import { ReplyType } from "./binary-format.ts";
 import type {
   BinaryLimits,
   BinaryReply,
-  BucketDescription,
   ErrorReply,
   OperationReply,
   ScanReplyEntry,
@@ -317,34 +318,6 @@ function decodeEntry(from: PackReader): ScanReplyEntry {
   const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
   closeFields(from, past === null ? extra : extra - 2);
   return past === null ? entry : { ...entry, ...past };
-}
-
-function encodeBuckets(buckets: readonly BucketDescription[], into: ByteWriter): void {
-  packArray(into, 1);
-  packArray(into, buckets.length);
-  for (const { name, id, seed, durability, keyCount, historyMs, changesMs = 0 } of buckets) {
-    packArray(into, historyMs === undefined ? 5 : 7);
-    packText(into, name);
-    packInteger(into, id);
-    packInteger(into, seed);
-    packText(into, durability);
-    packInteger(into, keyCount);
-    if (historyMs === undefined) continue;
-    packInteger(into, historyMs);
-    packInteger(into, changesMs);
-  }
-}
-
-function decodeBucket(from: PackReader): BucketDescription {
-  const extra = openFields(from, 5);
-  const name = from.text(TEXT_BYTES_MAX);
-  const id = from.count(U32_MAX);
-  const seed = from.count(U32_MAX);
-  const durability = from.text(TEXT_BYTES_MAX);
-  const keyCount = from.integer();
-  const keeps = extra >= 2 ? { historyMs: from.count(), changesMs: from.count() } : null;
-  closeFields(from, keeps === null ? extra : extra - 2);
-  return { name, id, seed, durability, keyCount, ...keeps };
 }
 
 function encodeTopology(topology: Topology, into: ByteWriter): void {

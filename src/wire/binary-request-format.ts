@@ -15,6 +15,7 @@
  *   trace           [target request id, traceparent str, tracestate str]
  *   createBucket    [deadlineMs, bucket str, durability str]
  *   configureBucket [deadlineMs, bucket str, durability str or nil, historyMs or nil, changesMs or nil]
+ *   setBucket       [deadlineMs, bucket str, creates bool, [[name str, value str]…]]
  *   dropBucket      [deadlineMs, bucket str]
  *   emptyBucket     [deadlineMs, bucket str]
  *   listBuckets     [deadlineMs]
@@ -25,6 +26,7 @@
  *   status          [deadlineMs]
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { decodeBucketRequest, encodeBucketRequest } from "./binary-bucket-format.ts";
 import { RequestType } from "./binary-format.ts";
 import type {
   BatchRequest,
@@ -112,7 +114,7 @@ export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
       packIntegers(into, request.deadlineMs, request.session);
       return;
     case "configureBucket":
-      return encodeConfigure(request, into);
+    case "setBucket":
     case "createBucket":
     case "dropBucket":
     case "emptyBucket":
@@ -156,6 +158,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [RequestType.trace, 3],
   [RequestType.createBucket, 3],
   [RequestType.configureBucket, 5],
+  [RequestType.setBucket, 4],
   [RequestType.dropBucket, 2],
   [RequestType.emptyBucket, 2],
   [RequestType.listBuckets, 1],
@@ -206,20 +209,12 @@ function decodeTimed(type: number, deadlineMs: number, from: PackReader, operati
     case RequestType.scan:
       return decodeScan(deadlineMs, from);
     case RequestType.createBucket:
-      return {
-        type: "createBucket",
-        deadlineMs,
-        bucket: from.text(NAME_BYTES_MAX),
-        durability: from.text(NAME_BYTES_MAX),
-      };
     case RequestType.configureBucket:
-      return decodeConfigure(deadlineMs, from);
+    case RequestType.setBucket:
     case RequestType.dropBucket:
-      return { type: "dropBucket", deadlineMs, bucket: from.text(NAME_BYTES_MAX) };
     case RequestType.emptyBucket:
-      return { type: "emptyBucket", deadlineMs, bucket: from.text(NAME_BYTES_MAX) };
     case RequestType.describeBucket:
-      return { type: "describeBucket", deadlineMs, bucket: from.text(NAME_BYTES_MAX), countKeys: from.boolean() };
+      return decodeBucketRequest(type, { deadlineMs, bucket: from.text(NAME_BYTES_MAX) }, from);
     case RequestType.openSession:
       return { type: "openSession", deadlineMs, ttlMs: from.count(U32_MAX) };
     case RequestType.closeSession:
@@ -351,40 +346,6 @@ function decodeScan(deadlineMs: number, from: PackReader): ScanRequest {
     pageEntries: from.count(U32_MAX),
     credits: from.count(U32_MAX),
   };
-}
-
-type BucketRequest = Extract<
-  BinaryRequest,
-  { readonly type: "createBucket" | "dropBucket" | "emptyBucket" | "describeBucket" }
->;
-
-function encodeBucketRequest(request: BucketRequest, into: ByteWriter): void {
-  const hasMore = request.type === "createBucket" || request.type === "describeBucket";
-  packArray(into, hasMore ? 3 : 2);
-  packInteger(into, request.deadlineMs);
-  packText(into, request.bucket);
-  if (request.type === "createBucket") packText(into, request.durability);
-  if (request.type === "describeBucket") packBoolean(into, request.countKeys);
-}
-
-type ConfigureRequest = Extract<BinaryRequest, { readonly type: "configureBucket" }>;
-
-function encodeConfigure(request: ConfigureRequest, into: ByteWriter): void {
-  packArray(into, 5);
-  packInteger(into, request.deadlineMs);
-  for (const field of [request.bucket, request.durability, request.historyMs, request.changesMs]) {
-    if (field === null) packNil(into);
-    else if (typeof field === "string") packText(into, field);
-    else packInteger(into, field);
-  }
-}
-
-function decodeConfigure(deadlineMs: number, from: PackReader): ConfigureRequest {
-  const bucket = from.text(NAME_BYTES_MAX);
-  const durability = from.nil() ? null : from.text(NAME_BYTES_MAX);
-  const historyMs = from.nil() ? null : from.count();
-  const changesMs = from.nil() ? null : from.count();
-  return { type: "configureBucket", deadlineMs, bucket, durability, historyMs, changesMs };
 }
 
 function packIntegers(into: ByteWriter, ...values: number[]): void {

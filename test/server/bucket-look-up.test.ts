@@ -1,4 +1,5 @@
 /** What a command about one bucket asks of the catalog. */
+import { OWN_PROCESS } from "../../src/server/binary/guard.ts";
 import { expect, test } from "bun:test";
 import type { BinaryReply } from "../../src/wire/binary-messages.ts";
 import { bucketRequest } from "../../src/server/binary/bucket-requests.ts";
@@ -20,12 +21,8 @@ test("so does the description of a bucket in the binary protocol", () => {
   const replies: BinaryReply[] = [];
   for (const bucket of ["3", "nowhere"]) {
     const request = { type: "describeBucket", deadlineMs: 0, bucket, countKeys: false } as const;
-    bucketRequest(
-      coordinator,
-      request,
-      () => true,
-      (reply) => replies.push(reply),
-    );
+    const answer = (reply: BinaryReply) => replies.push(reply);
+    bucketRequest({ coordinator, guard: OWN_PROCESS, isAnswered: () => false, answer }, request);
   }
   expect(replies).toMatchObject([
     { type: "buckets", buckets: [{ name: "3", id: 4 }] },

@@ -5,16 +5,8 @@
  */
 import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
 import { ALL_FEATURES } from "../../src/cluster/api/features.ts";
-import type {
-  BucketChanges,
-  BucketQuota,
-  BucketRef,
-  Ordering,
-  ReadMode,
-  ShardScan,
-  Waiter,
-} from "../../src/cluster/api/request.ts";
-import { NO_QUOTA } from "../../src/cluster/catalog/bucket-quota.ts";
+import type { BucketRef, Ordering, ReadMode, ShardScan, Waiter } from "../../src/cluster/api/request.ts";
+import { UNSET } from "../../src/core/bucket-settings.ts";
 import type { Coordinator } from "../../src/cluster/coordinator.ts";
 import type { MemberStatus, ShardStatus } from "../../src/cluster/health/status.ts";
 import { compareBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
@@ -39,8 +31,7 @@ type Entry = StampedResult;
 
 interface FakeBucket extends BucketRef {
   id: number;
-  durability: number;
-  quota: BucketQuota;
+  settings: BucketRef["settings"];
   selects?: string | undefined;
   keys: Map<string, Entry>;
 }
@@ -90,8 +81,7 @@ export class FakeCoordinator implements Coordinator {
         name: String(i),
         id: i + 1,
         seed: i + 1,
-        durability: 0,
-        quota: NO_QUOTA,
+        settings: { ...UNSET, durability: 0 },
         keys: new Map(),
       });
   }
@@ -148,7 +138,7 @@ export class FakeCoordinator implements Coordinator {
     ref: (name: string) => {
       let found = this.#buckets.get(name);
       if (found === undefined) {
-        found = { name, id: 0, seed: 0, durability: 0, quota: NO_QUOTA, keys: new Map() };
+        found = { name, id: 0, seed: 0, settings: { ...UNSET, durability: 0 }, keys: new Map() };
         this.#buckets.set(name, found);
       }
       return found;
@@ -169,14 +159,14 @@ export class FakeCoordinator implements Coordinator {
       this.#answer(waiter, tag, OK);
     },
 
-    create: (name: string, durability: number | null, waiter: Waiter, tag: number) => {
+    create: (name: string, settings: object, waiter: Waiter, tag: number) => {
       const bucket = this.#of(this.buckets.ref(name));
       if (bucket.id !== 0) {
         this.#answer(waiter, tag, errorResult("BUCKET_EXISTS", `bucket '${name}' exists`));
         return;
       }
       bucket.id = this.#nextId++;
-      bucket.durability = durability ?? 0;
+      bucket.settings = { ...UNSET, durability: 0, ...settings };
       this.#answer(waiter, tag, OK);
     },
 
@@ -199,9 +189,9 @@ export class FakeCoordinator implements Coordinator {
       this.#answer(waiter, tag, OK);
     },
 
-    alter: (name: string, { selects, ...quota }: BucketChanges, waiter: Waiter, tag: number) => {
+    alter: (name: string, { selects, ...changes }, waiter: Waiter, tag: number) => {
       const bucket = this.#of(this.buckets.ref(name));
-      bucket.quota = { ...bucket.quota, ...quota };
+      bucket.settings = { ...bucket.settings, ...changes };
       if (selects !== undefined) bucket.selects = selects;
       this.#answer(waiter, tag, bucket.id === 0 ? errorResult("NO_BUCKET", `no bucket '${name}'`) : OK);
     },

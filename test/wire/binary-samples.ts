@@ -145,6 +145,16 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   },
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
   ...PAST_REQUESTS,
+  {
+    type: "setBucket",
+    deadlineMs: 0,
+    bucket: "orders",
+    creates: true,
+    settings: [
+      ["quotaKeys", "100"],
+      ["history", "1h"],
+    ],
+  },
   { type: "dropBucket", deadlineMs: 0, bucket: "orders" },
   { type: "emptyBucket", deadlineMs: 0, bucket: "orders" },
   { type: "listBuckets", deadlineMs: 0 },
@@ -253,6 +263,21 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   },
   { type: "page", isLast: true, entries: [] },
   { type: "buckets", buckets: [{ name: "0", id: 1, seed: 1, durability: "sync", keyCount: -1 }] },
+  {
+    type: "buckets",
+    buckets: [
+      {
+        name: "b",
+        id: 64,
+        seed: 64,
+        durability: "os",
+        keyCount: 3,
+        historyMs: 0,
+        changesMs: 0,
+        more: [["rate", "50"]],
+      },
+    ],
+  },
   ...PAST_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },
   { type: "topology", topology: TOPOLOGY },

@@ -8,13 +8,13 @@ import { Progress } from "../progress.ts";
 import { shownKey } from "../export/escaped-bytes.ts";
 import { KeyLink } from "../import/sources/key-link.ts";
 import { Rounds } from "../import/sources/rounds.ts";
-import { applySettings, hasKeys, makeEmpty } from "./bucket-setup.ts";
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { LINK_TIMES, textsOf } from "../resp/cluster-link.ts";
 import { joinRows } from "./parts.ts";
 import type { PointWish, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, isNumbered, type SavedBucket } from "./saved-catalog.ts";
+import { applySettings, bucketOfRow, bucketsIn, hasKeys, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
 
 const WINDOW = 2_048;
 
@@ -50,7 +50,7 @@ export async function restore(run: Run, point: RestorePoint, wish: RestoreWish):
   await run.end();
   const accessRows = isWhole && wish.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
   const access = await explained(restoreUsers(run, accessRows, wish), "All buckets are restored, but not all users");
-  const shown = buckets.filter(({ name, id }) => !isNumbered(name) || point.fileCount(id) > 0);
+  const shown = buckets.filter(({ name, id }) => !NUMBERED_BUCKETS.includes(name) || point.fileCount(id) > 0);
   return { buckets: shown.map(({ name }) => name), access, accessSkipped: accessRows.length - access.length };
 }
 

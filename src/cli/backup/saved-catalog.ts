@@ -1,46 +1,88 @@
-/** The buckets, users and roles among the rows of the system bucket (shard/apply/apply-catalog.ts, record/system/access-format.ts). */
-import { decode } from "@msgpack/msgpack";
-import { z } from "zod";
-import type { Row } from "../../core/reports/backup-row-format.ts";
+/** The buckets among the rows of a backup's catalog, and their setup in a restore. */
+import {
+  type BucketSettings,
+  infoName,
+  isLimit,
+  isSet,
+  settingsWhere,
+  showSettings,
+  UNSET,
+} from "../../core/bucket-settings.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
+import {
+  BUCKET_PREFIX,
+  type BucketEntry,
+  decodeBucketEntry,
+  NUMBERED_BUCKETS,
+} from "../../record/system/catalog-format.ts";
+import { type ClusterLink, textsOf } from "../resp/cluster-link.ts";
 
-const BUCKET_PREFIX = "bucket/";
-const NUMBERED = Array.from({ length: 16 }, (_, number) => String(number));
-
-const LIMIT = z.number().default(0);
-const PROFILE = z.object({
-  durability: z.number().optional(),
-  quotaBytes: LIMIT,
-  quotaKeys: LIMIT,
-  rate: LIMIT,
-  historyMs: LIMIT,
-  changesMs: LIMIT,
-  selects: z.string().optional(),
-});
-const ENTRY = z.object({ id: z.int(), profile: PROFILE.prefault({}) });
-
-export interface SavedBucket extends z.infer<typeof ENTRY> {
+export interface SavedBucket extends BucketEntry {
   readonly name: string;
 }
 
-export function isNumbered(name: string): boolean {
-  return NUMBERED.includes(name);
+function savedBucket(name: string, value: Uint8Array | null): SavedBucket {
+  return { name, ...decodeBucketEntry(name, value)! };
 }
 
 /** Null if the row is no bucket's entry. */
 export function bucketOfRow({ key, value }: Row): SavedBucket | null {
   const name = text(key);
-  if (value === null || !name.startsWith(BUCKET_PREFIX)) return null;
-  return { name: name.slice(BUCKET_PREFIX.length), ...ENTRY.parse(decode(value)) };
+  return value === null || !name.startsWith(BUCKET_PREFIX)
+    ? null
+    : savedBucket(name.slice(BUCKET_PREFIX.length), value);
 }
 
 /** The buckets with these names; all if there are none. Throws NO_BUCKET, which says that `where` lacks one. */
 export function bucketsIn(catalog: readonly Row[], names: readonly string[] = [], where = ""): SavedBucket[] {
-  const numbered = NUMBERED.map((name, number) => ({ name, ...ENTRY.parse({ id: number + 1 }) }));
+  const numbered = NUMBERED_BUCKETS.map((name) => savedBucket(name, null));
   const entered = catalog.flatMap((row) => bucketOfRow(row) ?? []);
   const buckets = new Map([...numbered, ...entered].map((bucket) => [bucket.name, bucket]));
   const missing = names.find((name) => !buckets.has(name));
   if (missing !== undefined) throw new EnvelopeError("NO_BUCKET", `${where} has no bucket ${missing}`);
   return [...buckets.values()].filter(({ name }) => names.length === 0 || names.includes(name));
+}
+
+/** The bucket must exist. */
+export async function hasKeys(link: ClusterLink, name: string): Promise<boolean> {
+  return (await link.commandIn(name, "RANDOMKEY")).kind !== "null";
+}
+
+/** A named bucket is created again with its fixed settings. The others follow after the load, which they could hinder. */
+export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
+  if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);
+  const exists = async (): Promise<boolean> => textsOf(await link.command("BUCKET", "LIST")).includes(name);
+  if (await exists()) await link.change(null, ["BUCKET", "DROP", name], async () => !(await exists()));
+  const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
+  await link.change(null, ["BUCKET", "CREATE", name, ...optionWords(fixed)], exists);
+}
+
+export function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
+  return alter(link, name, settingsWhere(profile, isSet));
+}
+
+async function resetNumbered(link: ClusterLink, name: string): Promise<void> {
+  if (await hasKeys(link, name)) await link.change(name, ["FLUSHDB"], async () => !(await hasKeys(link, name)));
+  const info = textsOf(await link.command("BUCKET", "INFO", name));
+  const differing = settingsWhere(UNSET, ({ field, type }, unset) => {
+    const at = info.indexOf(infoName(field));
+    return at >= 0 && type.parse(info[at + 1]!) !== unset;
+  });
+  await alter(link, name, differing);
+}
+
+/** Sets those of the settings that are changeable. */
+async function alter(link: ClusterLink, name: string, settings: Partial<BucketSettings>): Promise<void> {
+  for (const action of ["ALTER", "QUOTA"]) {
+    const words = optionWords(
+      settingsWhere(settings, (row) => row.isChangeable && isLimit(row) === (action === "QUOTA")),
+    );
+    if (words.length > 0) await link.change(null, ["BUCKET", action, name, ...words]);
+  }
+}
+
+function optionWords(settings: Partial<BucketSettings>): string[] {
+  return Object.entries(showSettings(settings, "word")).flatMap(([word, shown]) => [word.toUpperCase(), String(shown)]);
 }

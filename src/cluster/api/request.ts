@@ -1,15 +1,13 @@
 /** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
-import type { BucketKeeps } from "../../core/bucket-keeps.ts";
+import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { Result } from "../../record/result.ts";
 
-/** What a bucket may hold and how fast it may be used; 0: without a limit. */
+/** What a bucket may hold; 0: without a limit. */
 export interface BucketQuota {
-  /** Of keys and values. */
+  /** The bytes of keys and values. */
   readonly bytes: number;
   readonly keys: number;
-  /** Commands per second, for clients without a login. */
-  readonly rate: number;
 }
 
 /** A bucket by name; the id behind the name may change (FLUSHDB), so connections hold this and never the id. */
@@ -19,19 +17,13 @@ export interface BucketRef {
   readonly id: number;
   /** Decides in which shard a key is (core/token-table.ts); it stays when the bucket is emptied. */
   readonly seed: number;
-  /** The durability of its writes (core/durability.ts), if the shard has a single voter. */
-  readonly durability: number;
-  readonly quota: BucketQuota;
-  /** With the revision of the catalog's entry; undefined if they were never set. */
-  readonly keeps?: (BucketKeeps & { readonly revision: number }) | undefined;
-  /** Of a numbered bucket: the one that SELECT of the number chooses in its place. */
-  readonly selects?: string | undefined;
-}
-
-/** What may be changed of a bucket. */
-export interface BucketChanges extends Partial<BucketQuota>, Partial<BucketKeeps> {
-  /** Of a numbered bucket; its own name: itself. */
-  readonly selects?: string;
+  readonly settings: BucketSettings;
+  /** Counts the changes of the settings. */
+  readonly revision: number;
+  /** Whether a setting that is copied to the shards was ever set. */
+  readonly hasShardSettings: boolean;
+  /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */
+  readonly selects: string | undefined;
 }
 
 /** Gets the result of the operation it tagged. Views in the result are valid only during the call. */
@@ -65,11 +57,6 @@ export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
 
 /** One page of a walk over keys, see ReadRequest. */
 export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax">;
-
-export interface BucketInfo {
-  readonly name: string;
-  readonly id: number;
-}
 
 /** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */
 export type Proof = "round" | "lease" | "index";

@@ -4,15 +4,14 @@
  * leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
 import { encode } from "@msgpack/msgpack";
-import { type BucketKeeps, keepFields } from "../../core/bucket-keeps.ts";
+import { BUCKET_SETTINGS, type BucketSettings } from "../../core/bucket-settings.ts";
+import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
-import { quotaFields } from "./bucket-quota.ts";
-import type { BucketChanges } from "../api/request.ts";
-import { BUCKET_PREFIX, bucketKey, type Catalog, PENDING_PREFIX } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
 import { SharedRun } from "./shared-run.ts";
@@ -65,13 +64,8 @@ export class BucketAdmin {
     );
   }
 
-  create(
-    name: string,
-    durability: number | null,
-    done: (result: Result) => void,
-    keeps: Partial<BucketKeeps> = {},
-  ): void {
-    const profile = { consistency: "raft", ...(durability === null ? {} : { durability }), ...keeps };
+  create(name: string, settings: Partial<BucketSettings>, done: (result: Result) => void): void {
+    const profile = { consistency: "raft", ...settings };
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
       if (result.kind === "integer") {
         this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
@@ -88,15 +82,13 @@ export class BucketAdmin {
     });
   }
 
-  alter(name: string, changes: BucketChanges, done: (result: Result) => void): void {
-    const { selects } = changes;
-    const keeps = keepFields(changes.historyMs, changes.changesMs);
-    const fields = encode({ ...quotaFields(changes), ...keeps, ...(selects === undefined ? {} : { selects }) });
-    this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), fields, (result) => {
+  alter(name: string, changes: Profile, done: (result: Result) => void): void {
+    const concernsShards = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in changes);
+    this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), encode(changes), (result) => {
       if (result.kind !== "integer") return done(result);
       // Shard 0 has decided; the next caller here must see the result.
       this.lookUp(name, (found) => {
-        if (found.kind === "error" || Object.keys(keeps).length === 0) done(found);
+        if (found.kind === "error" || !concernsShards) done(found);
         else this.settings.ensure(this.#catalog.ref(name), done);
       });
     });
@@ -131,7 +123,7 @@ export class BucketAdmin {
 
   /** Updates the whole view: all names of shard 0, and no others. */
   refresh(done: (result: Result) => void): void {
-    const known = this.#catalog.list();
+    const known = this.#catalog.list().map(({ name, id }) => ({ name, id }));
     this.#list(BUCKET_PREFIX, null, [], (names) => {
       if (!isList(names)) return done(names);
       const found = new Set(names);
@@ -181,7 +173,7 @@ export class BucketAdmin {
 
   /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */
   resume(): void {
-    for (const bucket of this.#catalog.withKeeps()) this.settings.ensure(bucket);
+    for (const bucket of this.#catalog.withShardSettings()) this.settings.ensure(bucket);
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 

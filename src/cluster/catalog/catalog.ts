@@ -1,57 +1,29 @@
 /**
- * This node's view of the buckets: names and ids, from the system bucket of shard 0 as it is applied here. The view may be old;
- * callers that need certainty read shard 0 linearizably and pass on the result. Ids are never reused and the larger id of a name
- * is the newer one, so updates may arrive in any order. Main thread only.
+ * This node's view of the buckets, from the system bucket of shard 0 as it is applied here. The view may be old, so
+ * callers that need certainty read shard 0 linearizably and pass on the result. Ids are never reused, and the larger id
+ * of a name is the newer one. Therefore updates may arrive in any order.
  *
- * The sixteen numbered databases ("0" to "15") always exist, initially with the ids 1 to 16. They can be emptied but not dropped.
- *
- * All users of a name share one ref, which is updated when the bucket changes. Clients can ask for any name, so a ref without a
- * bucket is kept only while it is referenced.
+ * All users of a name share one ref, which is updated when the bucket changes. Clients can ask for any name, so a ref
+ * without a bucket is kept only while it is referenced. Main thread only.
  */
-import { decode } from "@msgpack/msgpack";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
-import { text, utf8 } from "../../core/bytes/bytes.ts";
-import { NO_QUOTA, quotaOf } from "./bucket-quota.ts";
-import type { BucketInfo, BucketQuota, BucketRef } from "../api/request.ts";
+import { BUCKET_SETTINGS, type BucketSettings, settingsWhere, UNSET } from "../../core/bucket-settings.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import {
+  BUCKET_PREFIX,
+  type BucketEntry,
+  decodeBucketEntry,
+  NUMBERED_BUCKETS,
+  PENDING_PREFIX,
+} from "../../record/system/catalog-format.ts";
+import type { BucketQuota, BucketRef } from "../api/request.ts";
 
-export const BUCKET_PREFIX = "bucket/";
-export const PENDING_PREFIX = "pending/";
-const NUMBERED_BUCKETS = 16;
-
-interface MutableRef extends BucketRef {
-  id: number;
-  seed: number;
-  durability: number;
-  quota: BucketQuota;
-  selects?: string | undefined;
-  keeps?: BucketRef["keeps"];
-  revision: number;
-}
-
-/** A bucket in the catalog, with its profile. */
-interface BucketEntry {
-  readonly id: number;
-  /** Absent: the id. */
-  readonly seed?: number;
-  readonly profile?: Profile;
-  /** Number of changes of the profile. */
-  readonly revision?: number;
-}
-
-interface Profile {
-  readonly durability?: number;
-  readonly quotaBytes?: number;
-  readonly quotaKeys?: number;
-  readonly rate?: number;
-  readonly historyMs?: number;
-  readonly changesMs?: number;
-  readonly selects?: string;
-}
+type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
 
 export class Catalog {
-  /** Of live buckets. */
+  /** The refs of live buckets. */
   readonly #live = new Map<string, MutableRef>();
-  /** Of all names. */
+  /** The refs of all names that are in use. */
   readonly #refs = new Map<string, WeakRef<MutableRef>>();
   readonly #unheld = new FinalizationRegistry<string>((name) => {
     if (this.#refs.get(name)?.deref() === undefined) this.#refs.delete(name);
@@ -60,17 +32,17 @@ export class Catalog {
   readonly #quotas = new Map<number, BucketQuota>();
   /** Dropped or emptied buckets whose fence may not be everywhere: id → name. */
   readonly #pending = new Map<number, string>();
-  /** The same by name. */
+  /** The same ids, by name. */
   readonly #pendingOf = new Map<string, Set<number>>();
 
-  readonly #defaultDurability: number;
+  readonly #defaults: BucketSettings;
   /** Called with every new id of a name. */
   onNewId: (bucket: BucketRef) => void = () => undefined;
 
   /** `defaultDurability` applies to buckets that were created without one. */
   constructor(defaultDurability: number) {
-    this.#defaultDurability = defaultDurability;
-    for (let number = 0; number < NUMBERED_BUCKETS; number++) this.#set(String(number), number + 1, number + 1, {}, 0);
+    this.#defaults = { ...UNSET, durability: defaultDurability };
+    for (const name of NUMBERED_BUCKETS) this.#set(name, decodeBucketEntry(name, null)!);
   }
 
   /** The one ref of a name; its id is 0 while no bucket of that name is known. */
@@ -83,13 +55,12 @@ export class Catalog {
     return this.#live.has(name);
   }
 
-  list(): readonly BucketInfo[] {
-    return [...this.#live.values()].map(({ name, id }) => ({ name, id })).sort((a, b) => (a.name < b.name ? -1 : 1));
+  list(): readonly BucketRef[] {
+    return [...this.#live.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** The buckets whose `history` or `changes` have been set. */
-  withKeeps(): readonly BucketRef[] {
-    return [...this.#live.values()].filter(({ keeps }) => keeps !== undefined);
+  withShardSettings(): readonly BucketRef[] {
+    return [...this.#live.values()].filter(({ hasShardSettings }) => hasShardSettings);
   }
 
   /** Ids with an unfinished fence. */
@@ -132,10 +103,11 @@ export class Catalog {
 
   /** Takes the catalog's entry for a name, as read from shard 0. */
   learnEntry(name: string, value: Uint8Array): void {
-    const { id, seed = id, profile = {}, revision = 0 } = decode(value) as BucketEntry;
+    const entry = decodeBucketEntry(name, value)!;
+    const { id, revision } = entry;
     const known = this.#live.get(name);
     const isNewer = known === undefined || id > known.id || (id === known.id && revision > known.revision);
-    if (isNewer) this.#set(name, id, seed, profile, revision);
+    if (isNewer) this.#set(name, entry);
   }
 
   get hasQuotas(): boolean {
@@ -155,11 +127,11 @@ export class Catalog {
   /** The name's bucket with this id is gone. A newer one is not affected, because such news may arrive late. */
   forget(name: string, id: number): void {
     const ref = this.#live.get(name);
-    if (ref === undefined || isNumbered(name) || ref.id > id) return;
+    if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;
     this.#live.delete(name);
     this.#quotas.delete(ref.id);
     ref.id = 0;
-    ref.quota = NO_QUOTA;
+    ref.settings = { ...this.#defaults, durability: ref.settings.durability };
   }
 
   #retired(id: number, name: string): void {
@@ -169,48 +141,33 @@ export class Catalog {
     else ids.add(id);
   }
 
-  #set(name: string, id: number, seed: number, profile: Profile, revision: number): void {
+  #set(name: string, { id, seed, profile, revision }: BucketEntry): void {
     const ref = this.#ref(name);
     this.#live.set(name, ref);
     const isNew = ref.id !== id;
     this.#quotas.delete(ref.id);
-    ref.id = id;
-    ref.seed = seed;
-    ref.durability = profile.durability ?? this.#defaultDurability;
-    ref.quota = quotaOf(profile);
-    ref.selects = profile.selects;
-    const { historyMs, changesMs } = profile;
-    const hasKeeps = historyMs !== undefined || changesMs !== undefined;
-    ref.keeps = hasKeeps ? { historyMs: historyMs ?? 0, changesMs: changesMs ?? 0, revision } : undefined;
-    ref.revision = revision;
-    if (ref.quota.bytes > 0 || ref.quota.keys > 0) this.#quotas.set(id, ref.quota);
+    const settings = { ...this.#defaults, ...settingsWhere(profile, () => true) };
+    const hasShardSettings = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
+    Object.assign(ref, { id, seed, settings, revision, hasShardSettings, selects: profile.selects });
+    const { quotaBytes: bytes, quotaKeys: keys } = settings;
+    if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys });
     if (isNew) this.onNewId(ref);
   }
 
   #ref(name: string): MutableRef {
     const known = this.#live.get(name) ?? this.#refs.get(name)?.deref();
     if (known !== undefined) return known;
-    const ref = { name, id: 0, seed: 0, durability: this.#defaultDurability, quota: NO_QUOTA, revision: 0 };
+    const ref = {
+      name,
+      id: 0,
+      seed: 0,
+      settings: this.#defaults,
+      revision: 0,
+      hasShardSettings: false,
+      selects: undefined,
+    };
     this.#refs.set(name, new WeakRef(ref));
     this.#unheld.register(ref, name);
     return ref;
   }
-}
-
-/** The key of a bucket's entry in the system bucket of shard 0. */
-export function bucketKey(name: string): Uint8Array {
-  return utf8(BUCKET_PREFIX + name);
-}
-
-export type BucketPlace = Pick<BucketRef, "id" | "seed">;
-
-/** The bucket that a name means, given its entry in the catalog or null; null if there is no such bucket. */
-export function placeOf(name: string, entry: Uint8Array | null): BucketPlace | null {
-  if (entry === null) return isNumbered(name) ? { id: Number(name) + 1, seed: Number(name) + 1 } : null;
-  const { id, seed = id } = decode(entry) as BucketEntry;
-  return { id, seed };
-}
-
-function isNumbered(name: string): boolean {
-  return /^(?:[0-9]|1[0-5])$/.test(name);
 }

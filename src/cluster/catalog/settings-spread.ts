@@ -1,9 +1,9 @@
 /**
- * Copies the settings `history` and `changes` of a bucket from the catalog into the log of every shard. The node that changes them
- * does this before it answers. If it crashes, the leader of shard 0 completes the work. The command is idempotent. Main thread only.
+ * Copies the settings that influence how commands are applied from the catalog into the log of every shard. The node
+ * that changes them does this before it answers. If it crashes, the leader of shard 0 completes the work. The command is
+ * idempotent. Main thread only.
  */
-import { encodeWhole } from "../../core/bytes/whole-message.ts";
-import { SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
+import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
@@ -37,32 +37,33 @@ export class SettingsSpread {
 
   /** Calls `done` when every shard has the settings that this node knows. */
   ensure(bucket: BucketRef, done?: Done): void {
-    const { id, keeps } = bucket;
-    if (keeps === undefined || id === 0) return done?.(OK);
+    const { id, revision } = bucket;
+    if (!bucket.hasShardSettings || id === 0) return done?.(OK);
     const known = this.#latest.get(bucket);
-    if (known?.id === id && known.revision === keeps.revision) {
+    if (known?.id === id && known.revision === revision) {
       if (known.waiting === null) done?.(OK);
       else if (done !== undefined) known.waiting.push(done);
       return;
     }
     const waiting = done === undefined ? [] : [done];
-    const spreading: Spreading = { id, revision: keeps.revision, waiting };
+    const spreading: Spreading = { id, revision, waiting };
     this.#latest.set(bucket, spreading);
-    this.#send(id, encodeWhole(SET_BUCKET, { bucket: id, ...keeps }), (result) => {
+    this.#send(bucket, (result) => {
       spreading.waiting = null;
       if (result.kind === "error" && this.#latest.get(bucket) === spreading) this.#latest.delete(bucket);
       for (const caller of waiting) caller(result);
     });
   }
 
-  /** History ends by the time of the last flushed write. So before a compaction, this gives idle shards a write of the present. */
+  /** A history is cut by the time of the last flushed write. So idle shards get a new write before a compaction. */
   advance(buckets: readonly BucketRef[], done: () => void): void {
-    const bucket = buckets.find(({ keeps }) => (keeps?.historyMs ?? 0) > 0);
-    if (bucket?.keeps === undefined) done();
-    else this.#send(bucket.id, encodeWhole(SET_BUCKET, { bucket: bucket.id, ...bucket.keeps }), done);
+    const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
+    if (bucket === undefined) done();
+    else this.#send(bucket, done);
   }
 
-  #send(id: number, value: Uint8Array, done: Done): void {
+  #send({ id, revision, settings }: BucketRef, done: Done): void {
+    const value = encodeSetBucket(id, revision, settings);
     const { shardCount } = this.#shards;
     let left = shardCount;
     let outcome = OK;

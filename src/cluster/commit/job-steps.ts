@@ -105,7 +105,7 @@ function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
   for (const { keys, writes, found } of parts) {
     for (const { position, value } of writes) {
       const { ref, key, addedBytes } = keys[position]!;
-      if (ref.quota.bytes === 0 || value === null) continue;
+      if (ref.settings.quotaBytes === 0 || value === null) continue;
       const before = found[position];
       const byteCount =
         value.length + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);

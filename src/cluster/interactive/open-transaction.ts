@@ -221,7 +221,9 @@ export class OpenTransaction implements InteractiveTransaction {
     }
     this.#timer.cancel();
     this.#end(COMMITTED);
-    return writes.length === 0 || once !== undefined ? OK : okAt(coordinator.buckets.ref(writes[0]!.bucket).durability);
+    return writes.length === 0 || once !== undefined
+      ? OK
+      : okAt(coordinator.buckets.ref(writes[0]!.bucket).settings.durability);
   }
 
   /** Throws if it has ended, or takes too much memory. */

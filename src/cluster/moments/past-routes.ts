@@ -8,13 +8,14 @@
  *
  * Main thread only.
  */
+import type { BucketRef } from "../api/request.ts";
+import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import type { PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, laterStamp, stampMs, stampOf } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { bucketKey, type BucketPlace, placeOf } from "../catalog/catalog.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { ConnectionOrdering } from "../api/operation.ts";
@@ -35,6 +36,7 @@ const FUTURE = errorResult("INVALID_ARGUMENT", "that moment is in the future");
 
 /** A shard, or the key whose shard it is. */
 export type Target = number | Uint8Array;
+type BucketPlace = Pick<BucketRef, "id" | "seed">;
 type Resolved = (place: BucketPlace | Result) => void;
 
 export class PastRoutes {
@@ -104,7 +106,8 @@ export class PastRoutes {
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
     this.#names.set(label, callers);
     this.catalogEntry(bucketKey(name), stamp, (result) => {
-      const found = result.kind === "error" ? result : placeOf(name, result.kind === "stamped" ? result.value : null);
+      const found =
+        result.kind === "error" ? result : decodeBucketEntry(name, result.kind === "stamped" ? result.value : null);
       const place = found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`);
       if ("kind" in place) this.#names.delete(label);
       else this.#names.set(label, place);

@@ -1,8 +1,8 @@
 /** Buckets and their settings. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { parseByteSize } from "../../core/text/byte-size.ts";
-import { showBytes, showCount, showMs, showRate } from "../../core/text/quantities.ts";
+import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS, isLimit } from "../../core/bucket-settings.ts";
+import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { link } from "../address.ts";
 import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
@@ -11,9 +11,19 @@ import { Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
-type Settings = Omit<Bucket, "name" | "durability">;
+/** The settings of a bucket as REST shows them, by name. */
+type Shown = Readonly<Record<string, unknown>>;
 
-const UNSET: Settings = { quotaBytes: 0, quotaKeys: 0, rate: 0, history: 0, changes: 0 };
+/** All limits share one column. */
+const SETTING_COLUMNS = Array.from(
+  Map.groupBy(BUCKET_SETTINGS, (row) => (isLimit(row) ? "Limits" : row.label)),
+  ([label, rows]): Column<Bucket> => [
+    label,
+    rows.length > 1 ? 11 : 6.5,
+    (bucket) => summary(rows, { ...bucket }),
+    "wrap",
+  ],
+);
 const BYTE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 };
 const TIME_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const COUNT_TIMEOUT_MS = 600_000;
@@ -24,11 +34,7 @@ export function BucketsPage(): VNode {
   const buckets = useLoaded("buckets", listBuckets, { revision });
   const [showsSpare, setShowsSpare] = useState(false);
   const create = (form: FormData): Promise<void> =>
-    send("POST", "buckets", {
-      name: textOf(form, "name"),
-      durability: textOf(form, "durability") || undefined,
-      ...changesIn(form, UNSET),
-    }).then(reload);
+    send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
     [
       "Bucket",
@@ -40,10 +46,7 @@ export function BucketsPage(): VNode {
       ),
     ],
     ["Content", 13, ({ name }) => <Content key={revision} name={name} />, "wrap"],
-    ["Durability", 7, ({ durability }) => durability],
-    ["Limits", 12, limitsOf, "wrap"],
-    ["History", 5, ({ history }) => (history > 0 ? showMs(history) : "off")],
-    ["Changes", 5.5, ({ changes }) => (changes > 0 ? showMs(changes) : "off")],
+    ...SETTING_COLUMNS,
     ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
   const aside = (
@@ -51,13 +54,7 @@ export function BucketsPage(): VNode {
       <Button onClick={() => setShowsSpare(!showsSpare)}>{showsSpare ? "Hide" : "Show"} buckets 1 to 15</Button>
       <DialogButton label="New bucket" title="New bucket" action="Create" tone="primary" submit={create}>
         <Field label="Name" name="name" required />
-        <Field
-          label="Durability"
-          name="durability"
-          placeholder="as the node has it"
-          hint="sync, os or interval:100. It cannot be changed later."
-        />
-        <SettingFields {...UNSET} />
+        <SettingFields rows={BUCKET_SETTINGS} shown={{}} />
       </DialogButton>
     </>
   );
@@ -76,12 +73,9 @@ export function BucketsPage(): VNode {
   );
 }
 
-function limitsOf({ quotaBytes, quotaKeys, rate }: Bucket): string {
-  return (
-    [quotaBytes && showBytes(quotaBytes), quotaKeys && showCount(quotaKeys, "key"), rate && showRate(rate)]
-      .filter(Boolean)
-      .join(" · ") || "none"
-  );
+function summary(rows: readonly BucketSetting[], shown: Shown): string {
+  const texts = rows.flatMap(({ name, type }) => (shown[name] ? type.display(shown[name] as number | string) : []));
+  return texts.join(" · ") || rows[0]!.type.unsetText;
 }
 
 /** Counting walks over all keys, so it waits for a click. */
@@ -128,9 +122,9 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
         label="Settings"
         title={`Settings of ${name}`}
         action="Save"
-        submit={(form) => send("PATCH", path, changesIn(form, bucket)).then(onChange)}
+        submit={(form) => send("PATCH", path, changesIn(form, CHANGEABLE_SETTINGS, { ...bucket })).then(onChange)}
       >
-        <SettingFields {...bucket} />
+        <SettingFields rows={CHANGEABLE_SETTINGS} shown={{ ...bucket }} />
       </DialogButton>
       {removal("Empty", () => send("POST", `${path}/empty`))}
       {name !== "0" && !isSpareBucket(name) && removal("Drop", () => send("DELETE", path))}
@@ -138,62 +132,38 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
   );
 }
 
-/** In the largest unit that is exact. */
-function typed(value: number, units: Readonly<Record<string, number>> = {}): string {
-  const [unit, size] = Object.entries(units).find((entry) => value % entry[1] === 0) ?? ["", 1];
-  return value > 0 ? `${value / size}${unit}` : "";
+/** The content of a setting's field: a number has the largest unit that is exact. */
+function typed({ form }: BucketSetting["type"], value: unknown): string {
+  if (typeof value !== "number" || value === 0) return String(value || "");
+  const units = form === "size" ? BYTE_UNITS : form === "duration" ? TIME_UNITS : {};
+  const [unit, size] = Object.entries<number>(units).find((entry) => value % entry[1] === 0) ?? ["", 1];
+  return `${value / size}${unit}`;
 }
 
-function SettingFields({ quotaBytes, quotaKeys, rate, history, changes }: Settings): VNode {
+function SettingFields({ rows, shown }: { readonly rows: readonly BucketSetting[]; readonly shown: Shown }): VNode {
   return (
     <div class="pair">
-      <Field
-        label="History"
-        name="history"
-        defaultValue={typed(history, TIME_UNITS)}
-        placeholder="off"
-        hint="How long versions are kept, like 1h"
-      />
-      <Field
-        label="Changes"
-        name="changes"
-        defaultValue={typed(changes, TIME_UNITS)}
-        placeholder="off"
-        hint="How long watchers can resume"
-      />
-      <Field
-        label="Size limit"
-        name="quotaBytes"
-        defaultValue={typed(quotaBytes, BYTE_UNITS)}
-        placeholder="none"
-        hint="In bytes, or like 100MiB"
-      />
-      <Field
-        label="Key limit"
-        name="quotaKeys"
-        defaultValue={typed(quotaKeys)}
-        placeholder="none"
-        hint="Number of keys"
-      />
-      <Field
-        label="Rate limit"
-        name="rate"
-        defaultValue={typed(rate)}
-        placeholder="none"
-        hint="In ops/s, for clients without a login"
-      />
+      {rows.map(({ name, label, description, type, isChangeable }) => (
+        <Field
+          key={name}
+          label={label}
+          name={name}
+          defaultValue={typed(type, shown[name])}
+          placeholder={type.unsetText}
+          hint={`${description} It is ${type.syntax}.${isChangeable ? "" : " It cannot be changed later."}`}
+        />
+      ))}
     </div>
   );
 }
 
-/** Only what differs, because limits need another right than the rest. */
-function changesIn(form: FormData, before: Settings): Partial<Settings> {
-  const after: Settings = {
-    quotaBytes: numberOf(form, "quotaBytes", parseByteSize, "a size like 4096 or 100MiB"),
-    quotaKeys: numberOf(form, "quotaKeys"),
-    rate: numberOf(form, "rate"),
-    history: millisecondsOf(form, "history"),
-    changes: millisecondsOf(form, "changes"),
+/** Only the fields that were edited, because limits need another right than the other settings. */
+function changesIn(form: FormData, rows: readonly BucketSetting[], before: Shown): Shown {
+  const edited = rows.filter(({ name, type }) => textOf(form, name).trim() !== typed(type, before[name]));
+  const entered = ({ name, type }: BucketSetting): unknown => {
+    if (type.form === "text") return textOf(form, name).trim() || type.show(type.unset);
+    if (type.form === "duration") return millisecondsOf(form, name);
+    return numberOf(form, name, (text) => type.parse(text) as number | null, type.syntax);
   };
-  return Object.fromEntries(Object.entries(after).filter(([name, value]) => value !== before[name as keyof Settings]));
+  return Object.fromEntries(edited.map((row) => [row.name, entered(row)]));
 }

@@ -1,40 +1,53 @@
 /**
- * The settings of a bucket that influence how commands are applied. Applying must not read the catalog, so every shard has them in
- * its own log and system bucket.
+ * The settings of a bucket that influence how commands are applied. Applying must not read the catalog, so every shard
+ * has them in its own log and system bucket.
  *
- *   command setBucket    u32 bucket id, u32 revision of its catalog entry, u64 history ms, u64 changes ms
- *   key settings/<id>    the same, then two stamps (u32 high, u32 low): since when history, and changes, are complete
+ *   command setBucket    u32 bucket id, u32 revision of its catalog entry, u64 history ms, u64 changes ms, more
+ *   key settings/<id>    the same, with two stamps (u32 high, u32 low) before `more`: since when the history, and the
+ *                        changes, are complete
  *
- * Any thread.
+ * `more` is a MessagePack map of the other settings that are copied to shards and set. It has no bytes if there are
+ * none, so builds without those settings can read the rest. Any thread.
  */
+import { encode } from "@msgpack/msgpack";
+import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { hasPrefix } from "../../core/prefix-index.ts";
+import { type Field, record, rest, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
-import { record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { hasPrefix } from "../../core/prefix-index.ts";
 import { stampField } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { decodePack } from "../decode-pack.ts";
 
 const PREFIX = "settings/";
 const PREFIX_BYTES = utf8(PREFIX);
-const CHOSEN = { bucket: u32, revision: u32, historyMs: u64, changesMs: u64 };
-const STORED = record({ ...CHOSEN, historySince: stampField, changesSince: stampField });
+const FIXED = { bucket: u32, revision: u32, historyMs: u64, changesMs: u64 };
+const more: Field<Partial<BucketSettings>> = {
+  write: (settings, into) => (Object.keys(settings).length === 0 ? undefined : rest.write(encode(settings), into)),
+  read: (from) => (from.remaining === 0 ? {} : { ...(decodePack(rest.read(from), "a bucket's settings") as object) }),
+};
+const STORED = record({ ...FIXED, historySince: stampField, changesSince: stampField, more });
 
-export const SET_BUCKET = record(CHOSEN);
+export const SET_BUCKET = record({ ...FIXED, more });
 
-export interface BucketSettings extends ValueOf<typeof SET_BUCKET> {
-  readonly historySince: Stamp;
-  readonly changesSince: Stamp;
+export type ShardSettings = ValueOf<typeof STORED>;
+
+export function encodeSetBucket(bucket: number, revision: number, settings: BucketSettings): Uint8Array {
+  const others = settingsWhere(
+    settings,
+    (row, value) => row.isCopiedToShards && !(row.field in FIXED) && isSet(row, value),
+  );
+  return encodeWhole(SET_BUCKET, { ...settings, bucket, revision, more: others });
 }
 
 export function settingsKey(bucket: number): Uint8Array {
   return utf8(`${PREFIX}${bucket}`);
 }
 
-export function encodeSettings(settings: BucketSettings): Uint8Array {
+export function encodeSettings(settings: ShardSettings): Uint8Array {
   return encodeWhole(STORED, settings);
 }
 
 /** The settings in an entry of the system bucket; null for any other entry. */
-export function settingsIn(key: Uint8Array, value: Uint8Array | null): BucketSettings | null {
+export function settingsIn(key: Uint8Array, value: Uint8Array | null): ShardSettings | null {
   return value !== null && hasPrefix(key, PREFIX_BYTES) ? decodeWhole(STORED, value) : null;
 }

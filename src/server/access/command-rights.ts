@@ -5,6 +5,7 @@
  *
  * Length: its table has a row for each command.
  */
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { globPrefix } from "../../core/text/glob.ts";
@@ -12,7 +13,6 @@ import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { type CommandInfo, scriptKeys } from "../command/command-info.ts";
-import { NUMBERED_BUCKETS } from "../admin/bucket-steps.ts";
 import { maySubscribe } from "./channel-rights.ts";
 import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
 import type { Principal } from "./principal.ts";

@@ -4,7 +4,7 @@
  * old bucket existed: at the snapshot's moment, or by entries of the catalog that are older than the bucket's end.
  * Main thread only.
  */
-import { bucketKey, PENDING_PREFIX, placeOf } from "../../cluster/catalog/catalog.ts";
+import { bucketKey, decodeBucketEntry, PENDING_PREFIX } from "../../record/system/catalog-format.ts";
 import { FENCE_PREFIX } from "../../cluster/catalog/fence-set.ts";
 import type { Done, Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
@@ -84,7 +84,7 @@ export class FormerRights implements PastGuard {
     // These rights open every snapshot through BACKUP READ too.
     if (this.#access.principalNamed(user)?.mayEverywhere(Right.cluster | Right.read) === true) return ANYBODY;
     const present = await this.#entry(bucketKey(name), null);
-    if (placeOf(name, present?.value ?? null)?.id === id) {
+    if (decodeBucketEntry(name, present?.value ?? null)?.id === id) {
       if (this.#access.content.version === version) this.#outliving.add(id);
       return ANYBODY;
     }

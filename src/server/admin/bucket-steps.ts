@@ -3,13 +3,10 @@ import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { PageResult, Result } from "../../record/result.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
+import type { Pace } from "../port/turn-shares.ts";
 import { errorReply } from "../command/error-reply.ts";
 import { KeyWalk } from "../scan/key-walk.ts";
 import type { Done } from "../command/replies.ts";
-
-/** Redis's databases are the buckets 0 to 15. */
-export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_, number) => String(number));
 
 /** The bucket that SELECT of this number chooses, as far as this node knows. */
 export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {
@@ -26,9 +23,13 @@ export function whenDone(done: Done, accepted: ErrorCode | null = null): Waiter 
   };
 }
 
-type Counted = (error: string | null, keyCount: number, byteCount: number) => void;
+type Counted = (error: string | null, keyCount: number, byteCount: number, cause: Result | null) => void;
 
-export function countBucket(client: ConnectedClient, bucket: BucketRef, done: Counted): void {
+export function countBucket(
+  client: { readonly coordinator: Coordinator; readonly share: Pace | null },
+  bucket: BucketRef,
+  done: Counted,
+): void {
   let keyCount = 0;
   let byteCount = 0;
   const onPage = (page: PageResult): boolean => {
@@ -36,7 +37,7 @@ export function countBucket(client: ConnectedClient, bucket: BucketRef, done: Co
     byteCount += page.byteCount;
     return true;
   };
-  const onEnd: Done = (error) => done(error, keyCount, byteCount);
+  const onEnd = (error: string | null, cause: Result | null): void => done(error, keyCount, byteCount, cause);
   new KeyWalk(client.coordinator, bucket, null, "count", { onPage, onEnd }, client.share).start();
 }
 

@@ -27,15 +27,13 @@ import { PastRequests } from "./past-requests.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import type { Guard } from "./guard.ts";
 import { type PendingRequest, PendingRequests } from "./pending-requests.ts";
+import { mayWrite } from "./rights.ts";
 import { failure, readRetry } from "./replies.ts";
-import { actOf } from "./rights.ts";
 import type { TopologyWatch } from "./topology-watch.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
 const SHOWN_LENGTH_MAX = 128;
-const NOT_RECORDED = failure("IO", "the audit log cannot be written, so this is not done", "never");
-const NOT_IN_TIME = failure("CANCELLED", "it was not done: the client had gone or had been answered", "safe");
 const GREETED_TWICE = failure("PROTOCOL", "a connection has one hello");
 
 /** Shared by all sessions of a node. */
@@ -238,6 +236,7 @@ export class BinarySession {
       }
       case "createBucket":
       case "configureBucket":
+      case "setBucket":
       case "dropBucket":
       case "emptyBucket":
       case "listBuckets":
@@ -249,25 +248,10 @@ export class BinarySession {
   }
 
   #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
-    const act = actOf(request);
-    const pending = this.#pending.beginOther(id, deadlineMs, act !== null);
+    const pending = this.#pending.beginOther(id, deadlineMs, mayWrite(request));
     const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
-    if (act === null || request.type === "listBuckets")
-      return bucketRequest(this.#coordinator, request, this.#guard, answer);
-    this.#guard.record(act, request.bucket, (recorded) => {
-      if (recorded === null) return answer(NOT_RECORDED);
-      const end = (reply: BinaryReply): void => {
-        recorded.end(reply.type === "error" ? `${reply.code} ${reply.message}` : null);
-        answer(reply);
-      };
-      // A client that has disconnected, or was answered meanwhile, knows that the act may have been executed; it is not.
-      if (pending.isAnswered) return end(NOT_IN_TIME);
-      recorded.begin();
-      // The rights may have changed while the line was written.
-      const objection = this.#guard.objection(request);
-      if (objection === null) bucketRequest(this.#coordinator, request, this.#guard, end);
-      else end(objection);
-    });
+    const isAnswered = (): boolean => pending.isAnswered;
+    bucketRequest({ coordinator: this.#coordinator, guard: this.#guard, isAnswered, answer }, request);
   }
 
   #status(): BinaryReply {

@@ -1,113 +1,134 @@
-/** Requests about buckets as a whole. Each gets one reply. Main thread only. */
+/** Passes the requests about whole buckets to server/admin/buckets.ts. Each gets one reply. Main thread only. */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { invalidKeep, KEEP_MS_MAX, keepFields } from "../../core/bucket-keeps.ts";
-import { durabilityText, parseDurability } from "../../core/durability.ts";
-import type { PageResult, Result } from "../../record/result.ts";
-import type { BinaryReply, BinaryRequest, BucketDescription } from "../../wire/binary-messages.ts";
+import { unreachable } from "../../core/assert.ts";
+import { type GivenSettings, isSet, settingsWhere, settingTexts } from "../../core/bucket-settings.ts";
+import { durabilityText } from "../../core/durability.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { BinaryReply, BinaryRequest, BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
+import type { Actor, Done, Task } from "../admin/actor.ts";
 import { isBucketName } from "../admin/bucket-name.ts";
-import { KeyWalk } from "../scan/key-walk.ts";
+import {
+  alterBucket,
+  createBucket,
+  describeBucket,
+  dropBucket,
+  emptyBucket,
+  INVALID_NAME,
+  listBuckets,
+  measureBucket,
+} from "../admin/buckets.ts";
 import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
 
-export type BucketRequest = Extract<
-  BinaryRequest,
-  {
-    readonly type: "createBucket" | "configureBucket" | "dropBucket" | "emptyBucket" | "listBuckets" | "describeBucket";
-  }
->;
+export type BucketRequest = Extract<BinaryRequest, { readonly type: `${string}Bucket` | "listBuckets" }>;
 
-type Answer = (reply: BinaryReply) => void;
+/** One request under way. */
+export interface BucketCall {
+  readonly coordinator: Coordinator;
+  readonly guard: Guard;
+  /** Whether the client has disconnected, or has been told that the deadline has passed. */
+  isAnswered(): boolean;
+  answer(reply: BinaryReply): void;
+}
 
 const NOT_COUNTED = -1;
-const DONE: BinaryReply = { type: "done", durability: "sync" };
-const TOO_LONG = failure("INVALID_ARGUMENT", invalidKeep("history or changes"));
-const INVALID_NAME = failure(
+const NOT_RECORDED = failure("IO", "the audit log cannot be written, so this is not done", "never");
+const NOT_IN_TIME = failure("CANCELLED", "it was not done: the client had gone or had been answered", "safe");
+const NAME_RULES = failure(
   "INVALID_ARGUMENT",
   "invalid bucket name: 1 to 255 bytes of UTF-8 in normal form C, without slashes and control characters",
 );
 
 /** The reason why a name is invalid, or null. */
 export function bucketNameProblem(name: string): BinaryReply | null {
-  return isBucketName(name) ? null : INVALID_NAME;
+  return isBucketName(name) ? null : NAME_RULES;
 }
 
-export function bucketRequest(coordinator: Coordinator, request: BucketRequest, guard: Guard, answer: Answer): void {
-  if (request.type === "listBuckets") {
-    const resolve = (_: number, result: Result): void =>
-      answer(failed(result) ?? { type: "buckets", buckets: described(coordinator, guard) });
-    coordinator.buckets.refresh({ resolve }, 0);
-    return;
+export function bucketRequest(call: BucketCall, request: BucketRequest): void {
+  const actor = actorOf(call, request);
+  const reply =
+    <Value>(shape: (value: Value) => BinaryReply): Done<Value> =>
+    (outcome) =>
+      call.answer(outcome instanceof EnvelopeError ? errorReply(outcome) : shape(outcome));
+  const done = reply<null>(() => ({ type: "done", durability: "sync" }));
+  const set = (creates: boolean, bucket: string, given: GivenSettings): void =>
+    (creates ? createBucket : alterBucket)(actor, bucket, given, done);
+  switch (request.type) {
+    case "createBucket":
+      return set(true, request.bucket, { durability: request.durability || undefined });
+    case "configureBucket": {
+      const { durability, historyMs, changesMs } = request;
+      const given = {
+        durability: durability || undefined,
+        history: historyMs ?? undefined,
+        changes: changesMs ?? undefined,
+      };
+      return set(durability !== null, request.bucket, given);
+    }
+    case "setBucket":
+      return set(request.creates, request.bucket, Object.fromEntries(request.settings));
+    case "dropBucket":
+      return dropBucket(actor, request.bucket, done, request.ifId);
+    case "emptyBucket":
+      return emptyBucket(actor, request.bucket, done, request.ifId);
+    case "listBuckets":
+      return listBuckets(
+        actor,
+        reply((buckets) => described(buckets)),
+      );
+    case "describeBucket":
+      if (!request.countKeys)
+        return describeBucket(
+          actor,
+          request.bucket,
+          reply((bucket) => described([bucket])),
+        );
+      return measureBucket(
+        actor,
+        request.bucket,
+        reply(({ bucket, keys }) => described([bucket], keys)),
+      );
+    default:
+      unreachable(request);
   }
-  const problem = bucketNameProblem(request.bucket);
-  if (problem !== null) answer(problem);
-  else if (request.type === "describeBucket") describe(coordinator, request.bucket, request.countKeys, answer);
-  else change(coordinator, request, guard, answer);
 }
 
-type Change = Extract<
-  BucketRequest,
-  { readonly type: "createBucket" | "configureBucket" | "dropBucket" | "emptyBucket" }
->;
-
-function change(coordinator: Coordinator, request: Change, guard: Guard, answer: Answer): void {
-  const waiter = { resolve: (_: number, result: Result) => answer(failed(result) ?? DONE) };
-  if (request.type === "dropBucket")
-    coordinator.buckets.drop(request.bucket, waiter, 0, { keepsQuota: !guard.isOperator, ifId: request.ifId });
-  else if (request.type === "emptyBucket") coordinator.buckets.renew(request.bucket, waiter, 0, { ifId: request.ifId });
-  else {
-    const keeps = request.type === "createBucket" ? {} : keepFields(request.historyMs, request.changesMs);
-    if (Object.values(keeps).some((ms) => ms > KEEP_MS_MAX)) return answer(TOO_LONG);
-    if (request.durability === null) return coordinator.buckets.alter(request.bucket, keeps, waiter, 0);
-    const durability = request.durability === "" ? null : parseDurability(request.durability);
-    if (durability === null && request.durability !== "") {
-      answer(failure("INVALID_ARGUMENT", "the durability is sync, os or interval:<milliseconds up to 60000>"));
-    } else coordinator.buckets.create(request.bucket, durability, waiter, 0, keeps);
-  }
-}
-
-function describe(coordinator: Coordinator, name: string, countKeys: boolean, answer: Answer): void {
-  const resolve = (_: number, result: Result): void => {
-    const bucket = coordinator.buckets.ref(name);
-    if (result.kind === "error" && result.code !== "NO_BUCKET") answer(failure(result.code, result.message));
-    else if (bucket.id === 0) answer(failure("NO_BUCKET", `no such bucket '${name}'`));
-    else if (!countKeys) answer({ type: "buckets", buckets: [description(bucket, NOT_COUNTED)] });
-    else count(coordinator, bucket, answer);
-  };
-  coordinator.buckets.lookUp(name, { resolve }, 0);
-}
-
-function count(coordinator: Coordinator, bucket: BucketRef, answer: Answer): void {
-  let keyCount = 0;
-  const visitor = {
-    onPage(page: PageResult): boolean {
-      keyCount += page.matchCount;
-      return true;
-    },
-    onEnd(_text: string | null, error: Result | null): void {
-      const problem = error === null ? null : failed(error);
-      answer(problem ?? { type: "buckets", buckets: [description(bucket, keyCount)] });
-    },
-  };
-  new KeyWalk(coordinator, bucket, null, "count", visitor, null).start();
-}
-
-function described(coordinator: Coordinator, guard: Guard): readonly BucketDescription[] {
-  const buckets = coordinator.buckets.list().filter(({ name }) => guard.sees(name));
-  return buckets.map(({ name }) => description(coordinator.buckets.ref(name), NOT_COUNTED));
-}
-
-function description({ name, id, seed, durability, keeps }: BucketRef, keyCount: number): BucketDescription {
+/** The audit log names an act as it does for RESP, and any other request by its type. */
+function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request: BucketRequest): Actor {
+  const bucket = "bucket" in request ? request.bucket : "";
+  const actName = ({ command, target }: Task): string => (target === undefined ? command : `${command} ${target}`);
+  const textOf = ({ code, message }: ErrorReply): string => `${code} ${message}`;
   return {
-    name,
-    id,
-    seed,
-    durability: durabilityText(durability),
-    keyCount,
-    ...keepFields(keeps?.historyMs, keeps?.changesMs),
+    coordinator,
+    get principal() {
+      return guard.principal;
+    },
+    pace: null,
+    refuse(task) {
+      const { code, message } = guard.refuse(task.isAct ? actName(task) : request.type, bucket);
+      return new EnvelopeError(code, message);
+    },
+    record: (task, next) =>
+      guard.record(actName(task), bucket, (act) => {
+        if (act !== null && !isAnswered()) return next(act);
+        act?.end(textOf(NOT_IN_TIME));
+        answer(act === null ? NOT_RECORDED : NOT_IN_TIME);
+      }),
+    outcomeOf: (error) => textOf(errorReply(error)),
   };
 }
 
-function failed(result: Result): BinaryReply | null {
-  return result.kind === "error" ? failure(result.code, result.message) : null;
+function errorReply(error: EnvelopeError): ErrorReply {
+  return error === INVALID_NAME ? NAME_RULES : failure(error.code, error.message);
+}
+
+function described(buckets: readonly BucketRef[], keyCount = NOT_COUNTED): BinaryReply {
+  const description = ({ name, id, seed, settings, hasShardSettings }: BucketRef): BucketDescription => {
+    const { durability, historyMs, changesMs, ...others } = settings;
+    const more = settingTexts(settingsWhere(others, isSet));
+    const later = { ...(hasShardSettings && { historyMs, changesMs }), ...(more.length > 0 && { more }) };
+    return { name, id, seed, durability: durabilityText(durability), keyCount, ...later };
+  };
+  return { type: "buckets", buckets: buckets.map(description) };
 }

@@ -2,11 +2,10 @@
  * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread only.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { Right } from "../../record/system/access-format.ts";
 import type { BinaryRequest, Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
-import { ANYBODY } from "../access/principal.ts";
+import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
 import { type RecordedAct, UNRECORDED } from "../access/recorded-act.ts";
 import { WholeRange } from "./key-commands.ts";
@@ -18,10 +17,10 @@ export interface Guard {
   admit(credentials: Credentials | null, done: (problem: ErrorReply | null) => void): void;
   /** Null if the request is permitted. */
   objection(request: BinaryRequest): ErrorReply | null;
-  sees(bucket: string): boolean;
+  /** Writes the refusal of a request to the audit log, and returns its reply. */
+  refuse(name: string, bucket: string): ErrorReply;
+  readonly principal: Principal;
   mayLock(bucket: string, key: Uint8Array): boolean;
-  /** Whether the user has the right `cluster`. */
-  readonly isOperator: boolean;
   /** `done` gets the act when it is in the audit log; null if that failed, and then it must not be executed. */
   record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void;
   /** The client has used a session that does not exist, has ended, or belongs to another user. */
@@ -34,9 +33,9 @@ export interface Guard {
 export const OWN_PROCESS: Guard = {
   admit: (_credentials, done) => done(null),
   objection: () => null,
-  sees: () => true,
+  refuse: () => FORBIDDEN,
+  principal: ANYBODY,
   mayLock: () => true,
-  isOperator: true,
   record: (_act, _bucket, done) => done(UNRECORDED),
   missedSession: () => undefined,
   sessionOwner: "",
@@ -62,8 +61,8 @@ export class LoginGuard implements Guard {
     return this.#login.sessionOwner;
   }
 
-  get isOperator(): boolean {
-    return this.#login.principal.mayEverywhere(Right.cluster);
+  get principal(): Principal {
+    return this.#login.principal;
   }
 
   /** On an open node a client is the user `default`, as in Redis without passwords, unless it logs in as another one. */
@@ -86,12 +85,12 @@ export class LoginGuard implements Guard {
   objection(request: BinaryRequest): ErrorReply | null {
     const login = this.#login;
     if (login.principal === ANYBODY || (!login.isStranger && needs(request, this.#has))) return null;
-    login.refused(nameOf(request), "bucket" in request ? request.bucket : "", "key");
-    return login.isStranger ? LOGIN_NEEDED : FORBIDDEN;
+    return this.refuse(nameOf(request), "bucket" in request ? request.bucket : "");
   }
 
-  sees(bucket: string): boolean {
-    return this.#login.principal.sees(bucket);
+  refuse(name: string, bucket: string): ErrorReply {
+    this.#login.refused(name, bucket, "key");
+    return this.#login.isStranger ? LOGIN_NEEDED : FORBIDDEN;
   }
 
   record(act: string, bucket: string, done: (act: RecordedAct | null) => void): void {

@@ -37,13 +37,6 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "countAt":
     case "scan":
       return ask(bucketRights("scan"), request.bucket, request.prefix);
-    case "createBucket":
-    case "configureBucket":
-    case "dropBucket":
-    case "emptyBucket":
-      return ask(bucketRights(request.type), request.bucket, null);
-    case "describeBucket":
-      return ask(request.countKeys ? bucketRights("countKeys") : ANY, request.bucket, null);
     case "openSession":
     case "takeSnapshot":
     case "renewSnapshot":
@@ -59,9 +52,17 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "credit":
     case "cancel":
     case "trace":
-    case "listBuckets":
     case "topology":
     case "status":
+      return true;
+    // The functions of server/admin/buckets.ts check these.
+    case "createBucket":
+    case "configureBucket":
+    case "setBucket":
+    case "dropBucket":
+    case "emptyBucket":
+    case "listBuckets":
+    case "describeBucket":
       return true;
     default:
       return unreachable(request);
@@ -74,26 +75,16 @@ function rightsOf(operation: KeyOperation): number {
   return keyRights(operation.type, mayTell && (operation.returnOld || operation.condition.kind === "value"));
 }
 
-/** The request's name in the audit log: for an act the same as in the other protocol, with its target. */
+/** The request's name in the audit log. */
 export function nameOf(request: BinaryRequest): string {
-  if (request.type === "operation") return request.operation.type;
-  return actOf(request) ?? request.type;
+  return request.type === "operation" ? request.operation.type : request.type;
 }
 
-/** The act that must be recorded before its execution; null if the request changes only the content of a bucket. */
-export function actOf(request: BinaryRequest): string | null {
-  switch (request.type) {
-    case "createBucket":
-      return `bucket|create ${request.bucket}`;
-    case "configureBucket":
-      return `bucket|${request.durability === null ? "alter" : "create"} ${request.bucket}`;
-    case "dropBucket":
-      return `bucket|drop ${request.bucket}`;
-    case "emptyBucket":
-      return "flushdb";
-    default:
-      return null;
-  }
+/** Whether the request may change keys or buckets outside of a transaction. */
+export function mayWrite(request: BinaryRequest): boolean {
+  if (request.type === "operation") return isWrite(request.operation);
+  if (request.type === "batch") return request.operations.some(isWrite);
+  return request.type.endsWith("Bucket") && request.type !== "describeBucket";
 }
 
 export function isWrite(operation: KeyOperation): boolean {

@@ -3,12 +3,12 @@ import {
   createContextKey,
   type HandlerContext,
   type MessageInitShape,
-  type proto,
+  proto,
   type ServiceImpl,
 } from "../../../lib/vendor/connect.js";
+import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import {
-  type BucketSettings,
   type BucketState,
   changeBucket,
   createBucket,
@@ -75,12 +75,11 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
   getBucket: async ({ bucket, count }, context) =>
     bucketMessage(await describeBucket(callerOf(context), bucket, count)),
-  createBucket: ({ bucket, settings, durability }, context) =>
-    createBucket(callerOf(context), bucket, { ...settingsOf(settings), durability: durability || undefined }).then(
-      done,
-    ),
-  changeBucket: ({ bucket, settings }, context) =>
-    changeBucket(callerOf(context), bucket, settingsOf(settings)).then(done),
+  createBucket: (request, context) => {
+    const settings = { durability: request.durability || undefined, ...settingsOf(request) };
+    return createBucket(callerOf(context), request.bucket, settings).then(done);
+  },
+  changeBucket: (request, context) => changeBucket(callerOf(context), request.bucket, settingsOf(request)).then(done),
   emptyBucket: ({ bucket }, context) =>
     callerOf(context).ask({ type: "emptyBucket", deadlineMs: 0, bucket }).then(done),
   dropBucket: ({ bucket }, context) => callerOf(context).ask({ type: "dropBucket", deadlineMs: 0, bucket }).then(done),
@@ -112,23 +111,25 @@ async function several(
   return { results: (await operateAll(callerOf(context), { ...manner, buckets, operations })).map(resultMessage) };
 }
 
-function settingsOf(message: Partial<proto.BucketSettings> = {}): BucketSettings {
-  const given = [message.quotaBytes, message.quotaKeys, message.historyMs, message.changesMs];
-  const [quotaBytes, quotaKeys, history, changes] = given.map((long) =>
-    long === undefined ? undefined : Number(long),
-  );
-  return { quotaBytes, quotaKeys, history, changes, rate: message.rate };
+/** The settings that have a field in the message BucketSettings. The others are in `more`. */
+const TYPED = BUCKET_SETTINGS.filter(({ field }) => field in proto.BucketSettingsSchema.field);
+const UNTYPED = BUCKET_SETTINGS.filter((row) => row.field !== "durability" && !TYPED.includes(row));
+
+function settingsOf({ settings, more = [] }: proto.CreateBucketRequest | proto.ChangeBucketRequest): GivenSettings {
+  const fields: GivenSettings = { ...settings };
+  const typed = TYPED.map(({ name, field }) => [name, fields[field]]);
+  return Object.fromEntries([...typed, ...more.map(({ name, value }) => [name, value])]);
 }
 
 function bucketMessage(state: BucketState): MessageInitShape<typeof proto.BucketSchema> {
-  const { name, id, durability, rate, keys, bytes = 0 } = state;
-  const limits = { quotaBytes: BigInt(state.quotaBytes), quotaKeys: BigInt(state.quotaKeys), rate };
-  const settings = { ...limits, historyMs: BigInt(state.history), changesMs: BigInt(state.changes) };
+  const { name, id, durability, keys, bytes = 0 } = state;
   return {
     name,
     id,
-    durability,
-    settings,
+    durability: String(durability),
+    // The encoder takes a number for a field of 64 bits too.
+    settings: Object.fromEntries(TYPED.map((row) => [row.field, state[row.name]])),
+    more: UNTYPED.map((row) => ({ name: row.name, value: String(state[row.name]) })),
     ...(keys === undefined ? {} : { keyCount: BigInt(keys), byteCount: BigInt(bytes) }),
   };
 }

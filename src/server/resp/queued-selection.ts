@@ -2,10 +2,11 @@
  * SELECT and USE between MULTI and EXEC. EXEC runs all handlers at once, so the bucket is looked up when the command is queued.
  * Main thread only.
  */
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { bucketName } from "../admin/bucket-name.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
-import { NUMBERED_BUCKETS, numberedBucket, whenDone } from "../admin/bucket-steps.ts";
+import { numberedBucket, whenDone } from "../admin/bucket-steps.ts";
 import { type Done, replyLater, status } from "../command/replies.ts";
 import { noPermission } from "../command/texts.ts";
 import type { CommandQueue } from "./command-queue.ts";

@@ -1,4 +1,5 @@
 /** The commands without keys that a script may call. Their usual handlers need a connection, or would act before the commit. */
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { Random } from "../../core/random.ts";
@@ -8,7 +9,7 @@ import { allocate, spend } from "../../lua/meter.ts";
 import { Table } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { NUMBERED_BUCKETS, numberedBucket } from "../admin/bucket-steps.ts";
+import { numberedBucket } from "../admin/bucket-steps.ts";
 import { lengthProblem } from "../commands/connection/pubsub.ts";
 import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity } from "../command/texts.ts";

@@ -1,37 +1,32 @@
 /**
- * Fences, on every shard, and the catalog, on shard 0: names of buckets and their ids, in the system bucket.
+ * Applies fences on every shard, and the commands of the catalog (record/system/catalog-format.ts) on shard 0. A fence
+ * is the empty key `fence/<id>` in the system bucket. It says that the bucket with this id is gone.
  *
- *   fence/<id>       empty                          the bucket with this id is gone
- *   bucket/<name>    MessagePack {id, seed, profile, revision}  a bucket that was created, renewed or altered; without a seed
- *                                                  it is the id; the revision counts alterations, absent: none
- *   next-bucket      u32                            the first id never given out; 64 when absent
- *   pending/<id>     name                           dropped or renewed, and not yet fenced in every shard
- *   quota/<name>     MessagePack map                the limits of a dropped bucket, which the next one of the name gets
- *
- * The seed decides in which shard a key is (core/token-table.ts). A bucket that is renewed keeps it: a command of a session
- * that is retried afterwards must reach the shard that has its result.
- *
- * The numbered databases "0" to "15" are buckets 1 to 16 from the start, without an entry until they are renewed.
  * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
 import { decode, encode } from "@msgpack/msgpack";
+import { BUCKET_SETTINGS, isLimit } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp-order.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import {
+  type BucketEntry,
+  bucketKey,
+  decodeBucketEntry,
+  NUMBERED_BUCKETS,
+  PENDING_PREFIX,
+} from "../../record/system/catalog-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 
 export const FENCE_PREFIX = "fence/";
-const BUCKET_PREFIX = "bucket/";
-const PENDING_PREFIX = "pending/";
 const QUOTA_PREFIX = "quota/";
-const QUOTA_FIELDS = ["quotaBytes", "quotaKeys", "rate"];
+const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
 const NEXT_BUCKET = utf8("next-bucket");
 const FIRST_FREE_BUCKET = 64;
-const NUMBERED_BUCKETS = 16;
 
 /** Room for the fixed parts of what one catalog command writes. */
 const FIXED_BYTES = 256;
@@ -80,7 +75,7 @@ export function applyCreateBucket(context: CommandContext): Result | null {
 export function applyDropBucket(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
-  if (numberedId(name) !== null)
+  if (NUMBERED_BUCKETS.includes(name))
     return errorResult("INVALID_ARGUMENT", `the numbered bucket ${name} cannot be dropped`);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
@@ -92,7 +87,7 @@ export function applyDropBucket(context: CommandContext): Result | null {
   );
   if (keepsQuota && limits.length > 0)
     context.setSystem(utf8(`${QUOTA_PREFIX}${name}`), encode(Object.fromEntries(limits)));
-  context.setSystem(utf8(`${BUCKET_PREFIX}${name}`), null);
+  context.setSystem(bucketKey(name), null);
   context.setSystem(utf8(`${PENDING_PREFIX}${known.id}`), utf8(name));
   return integerResult(known.id);
 }
@@ -122,7 +117,7 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   if (entry.length > PROFILE_BYTES_MAX) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
-  context.setSystem(utf8(`${BUCKET_PREFIX}${name}`), entry);
+  context.setSystem(bucketKey(name), entry);
   return integerResult(id);
 }
 
@@ -130,36 +125,13 @@ function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return value !== null && typeof value === "object" && !Array.isArray(value) && !(value instanceof Uint8Array);
 }
 
-interface KnownBucket {
-  readonly id: number;
-  readonly seed: number;
-  readonly profile: unknown;
-  /** Counts alterations. */
-  readonly revision: number;
-  readonly entryBytes: number;
+function knownBucket(context: CommandContext, name: string): (BucketEntry & { readonly entryBytes: number }) | null {
+  const value = context.systemValue(bucketKey(name));
+  const entry = decodeBucketEntry(name, value);
+  return entry === null ? null : { ...entry, entryBytes: value?.length ?? 0 };
 }
 
-function knownBucket(context: CommandContext, name: string): KnownBucket | null {
-  const entry = context.systemValue(utf8(`${BUCKET_PREFIX}${name}`));
-  if (entry === null) {
-    const id = numberedId(name);
-    return id === null ? null : { id, seed: id, profile: {}, revision: 0, entryBytes: 0 };
-  }
-  const {
-    id,
-    seed = id,
-    profile,
-    revision = 0,
-  } = decode(entry) as {
-    id: number;
-    seed?: number;
-    profile: unknown;
-    revision?: number;
-  };
-  return { id, seed, profile, revision, entryBytes: entry.length };
-}
-
-/** Gives the name the next free id, which no bucket has had before. `seed`: of the bucket that had the name; null: none had. */
+/** Gives the name the next free id, which no bucket has had before. `seed` is null for a new bucket. */
 function giveId(
   context: CommandContext,
   name: string,
@@ -171,7 +143,7 @@ function giveId(
   const id = stored === null ? FIRST_FREE_BUCKET : viewOf(stored).getUint32(0, true);
   const next = new Uint8Array(4);
   viewOf(next).setUint32(0, id + 1, true);
-  context.setSystem(utf8(`${BUCKET_PREFIX}${name}`), bucketEntry(id, seed, profile, revision));
+  context.setSystem(bucketKey(name), bucketEntry(id, seed, profile, revision));
   context.setSystem(NEXT_BUCKET, next);
   return id;
 }
@@ -181,13 +153,7 @@ function bucketEntry(id: number, seed: number | null, profile: unknown, revision
   return encode(seed === null ? { id, profile } : { id, seed, profile });
 }
 
-function numberedId(name: string): number | null {
-  if (!/^(?:[0-9]|1[0-5])$/.test(name)) return null;
-  const id = Number(name) + 1;
-  return id <= NUMBERED_BUCKETS ? id : null;
-}
-
-/** The profile as a value; null when the bytes are none. No bytes stand for the default profile. */
+/** Null if the bytes are not MessagePack. An empty value stands for the default profile. */
 function decodeProfile(bytes: Uint8Array): { value: unknown } | null {
   if (bytes.length === 0) return { value: {} };
   try {

@@ -4,7 +4,8 @@ import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/buc
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
 
-const ROOM_BYTES = 64;
+/** Room for the key and the stamps. */
+const ROOM_BYTES = 40;
 
 export function applySetBucket(context: CommandContext): Result | null {
   const { command, store } = context;
@@ -12,7 +13,7 @@ export function applySetBucket(context: CommandContext): Result | null {
   if (chosen === null) return errorResult("INVALID_ARGUMENT", "these are no settings of a bucket");
   const before = store.settings.of(chosen.bucket);
   if (context.fences.has(chosen.bucket) || chosen.revision < (before?.revision ?? 0)) return OK;
-  if (!context.hasRoom(ROOM_BYTES, 1)) return null;
+  if (!context.hasRoom(ROOM_BYTES + command.valueEnd - command.valueStart, 1)) return null;
   const now = { high: command.stampHigh, low: command.stampLow };
   const settings = {
     ...chosen,

@@ -20,7 +20,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { feedBucket } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, stampMilliseconds } from "../../core/stamp.ts";
-import type { BucketSettings } from "../../record/system/bucket-settings-format.ts";
+import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isAtLocks } from "../../record/system/commit-format.ts";
 import {
@@ -58,7 +58,7 @@ interface TouchedKey {
 
 export class FeedWriter {
   readonly #context: CommandContext;
-  readonly #settings: ReadonlyMap<number, BucketSettings>;
+  readonly #settings: ReadonlyMap<number, ShardSettings>;
   readonly #tap: Tap;
   readonly #timers: DueTimers;
   readonly #onDamage: (bucket: number, cause: EnvelopeError) => void;
@@ -69,7 +69,7 @@ export class FeedWriter {
   /** `onDamage`: this replica cannot tell what the command has changed in the bucket. It may throw to end the shard. */
   constructor(
     context: CommandContext,
-    settings: ReadonlyMap<number, BucketSettings>,
+    settings: ReadonlyMap<number, ShardSettings>,
     tap: Tap,
     timers: DueTimers,
     onDamage: (bucket: number, cause: EnvelopeError) => void,
@@ -128,7 +128,7 @@ export class FeedWriter {
     }
   }
 
-  *#writeChanges(bucket: number, setting: BucketSettings, head: number, keys: readonly TouchedKey[]): Steps {
+  *#writeChanges(bucket: number, setting: ShardSettings, head: number, keys: readonly TouchedKey[]): Steps {
     const endMs = this.#context.nowMs + setting.changesMs;
     const bytes = this.#bytes;
     let sequence = head;
@@ -168,7 +168,7 @@ export class FeedWriter {
   }
 
   /** The expiry of the key's last value, if that is not recorded yet, and the write itself. */
-  #changesOf(bucket: number, setting: BucketSettings, touched: TouchedKey): Change[] {
+  #changesOf(bucket: number, setting: ShardSettings, touched: TouchedKey): Change[] {
     const { store, command, nowMs } = this.#context;
     const { key, version } = touched;
     const { stampHigh, stampLow } = version ?? command;
@@ -193,7 +193,7 @@ export class FeedWriter {
   /** The key's last value, if it has expired and its timer still keeps it. */
   #expiredValue(
     bucket: number,
-    { changesSince: since }: BucketSettings,
+    { changesSince: since }: ShardSettings,
     touched: TouchedKey,
   ): Pick<Change, "expiryMs" | "previous"> | null {
     const { store, nowMs } = this.#context;

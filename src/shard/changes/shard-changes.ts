@@ -2,7 +2,7 @@
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { feedBucket } from "../../core/ids.ts";
-import type { BucketSettings } from "../../record/system/bucket-settings-format.ts";
+import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { FEED_END, HEAD_KEY } from "../../record/feed-format.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -25,7 +25,7 @@ export class ShardChanges {
   readonly #damage: DamageRecords;
   readonly #timers: DueTimers;
   /** The buckets with a feed. The one that was swept last is at the end. */
-  readonly #feeds = new Map<number, BucketSettings>();
+  readonly #feeds = new Map<number, ShardSettings>();
 
   constructor(context: CommandContext, damage: DamageRecords) {
     this.#context = context;

@@ -1,16 +1,16 @@
 /** The settings of buckets as of the applied log: a copy in memory of the system bucket's `settings/` keys. Shard thread. */
 import { firstStampAt, laterStamp } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import type { BucketSettings } from "../../record/system/bucket-settings-format.ts";
+import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 
-type Listener = (bucket: number, settings: BucketSettings) => void;
+type Listener = (bucket: number, settings: ShardSettings) => void;
 
 export class AppliedSettings {
   readonly withHistory = new Set<number>();
-  readonly #buckets = new Map<number, BucketSettings>();
+  readonly #buckets = new Map<number, ShardSettings>();
   readonly #listeners: Listener[] = [];
 
-  of(bucket: number): BucketSettings | undefined {
+  of(bucket: number): ShardSettings | undefined {
     return this.#buckets.get(bucket);
   }
 
@@ -19,7 +19,7 @@ export class AppliedSettings {
     this.#listeners.push(listener);
   }
 
-  set(settings: BucketSettings): void {
+  set(settings: ShardSettings): void {
     this.#buckets.set(settings.bucket, settings);
     if (settings.historyMs > 0) this.withHistory.add(settings.bucket);
     else this.withHistory.delete(settings.bucket);

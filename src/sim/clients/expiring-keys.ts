@@ -43,8 +43,8 @@ export class ExpiringKeys {
   }
 
   *#hold(holder: number): Task {
-    const keeps = { historyMs: KEPT_MS, changesMs: KEPT_MS };
-    while ((yield (node, waiter) => node.buckets.alter(BUCKET.name, keeps, waiter, 0)).kind === "error");
+    const settings = { historyMs: KEPT_MS, changesMs: KEPT_MS };
+    while ((yield (node, waiter) => node.buckets.alter(BUCKET.name, settings, waiter, 0)).kind === "error");
     if (holder === 0) yield (node, waiter) => this.#watch(node, waiter);
     const { random } = this.#tasks;
     while (!this.#tasks.isClosing) {

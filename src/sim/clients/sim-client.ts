@@ -353,7 +353,7 @@ export class SimClient implements SessionHost<Connection> {
     const answered = (result: Result): void => {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
-    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, null, this, tag));
+    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, {}, this, tag));
   }
 
   send(connection: Connection, expectation: Expectation, submit: (tag: number) => void): void {

@@ -50,7 +50,7 @@ function outcome(act: (done: (result: Result) => void) => void): string {
 
 test("whoever hears that a bucket is there already knows it then", () => {
   const { admin, catalog } = setUp(() => false);
-  expect(outcome((done) => admin.create("news", null, done))).toBe("BUCKET_EXISTS");
+  expect(outcome((done) => admin.create("news", {}, done))).toBe("BUCKET_EXISTS");
   expect(catalog.ref("news").id).toBe(65);
 });
 

@@ -1,7 +1,6 @@
 import { encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
 import { heapStats } from "bun:jsc";
-import { NO_QUOTA } from "../../../src/cluster/catalog/bucket-quota.ts";
 import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
 
 test("of two alterations of a bucket the later one counts, in whatever order they are heard of", () => {
@@ -11,10 +10,10 @@ test("of two alterations of a bucket the later one counts, in whatever order the
   const second = encode({ id: 64, seed: 64, profile: { quotaBytes: 5, rate: 9 }, revision: 1 });
   const third = encode({ id: 64, seed: 64, profile: { quotaBytes: 0, quotaKeys: 7 }, revision: 2 });
   for (const entry of [second, first]) catalog.learnEntry("a", entry);
-  expect(bucket.quota).toEqual({ bytes: 5, keys: 0, rate: 9 });
-  expect(catalog.quotaOf(64)).toEqual(bucket.quota);
+  expect(bucket.settings).toMatchObject({ quotaBytes: 5, quotaKeys: 0, rate: 9 });
+  expect(catalog.quotaOf(64)).toEqual({ bytes: 5, keys: 0 });
   for (const entry of [third, second]) catalog.learnEntry("a", entry);
-  expect(bucket.quota).toEqual({ bytes: 0, keys: 7, rate: 0 });
+  expect(bucket.settings).toMatchObject({ quotaBytes: 0, quotaKeys: 7, rate: 0 });
 });
 
 test("a quota goes over to the new id of an emptied bucket, and goes with a dropped one", () => {
@@ -22,10 +21,10 @@ test("a quota goes over to the new id of an emptied bucket, and goes with a drop
   catalog.learnEntry("a", encode({ id: 64, seed: 64, profile: { quotaBytes: 5 }, revision: 1 }));
   catalog.learnEntry("a", encode({ id: 70, seed: 64, profile: { quotaBytes: 5 }, revision: 1 }));
   expect(catalog.quotaOf(64)).toBeNull();
-  expect(catalog.quotaOf(70)).toEqual({ bytes: 5, keys: 0, rate: 0 });
+  expect(catalog.quotaOf(70)).toEqual({ bytes: 5, keys: 0 });
   catalog.forget("a", 70);
   expect(catalog.hasQuotas).toBe(false);
-  expect(catalog.ref("a").quota).toEqual(NO_QUOTA);
+  expect(catalog.ref("a").settings.quotaBytes).toBe(0);
 });
 
 test("a name has one ref for everybody who holds it, also before there is a bucket and after it has gone", () => {

@@ -1,7 +1,6 @@
 /** While it is in question which id a bucket has, its operations wait, and they leave in the order in which they came. */
 import { expect, test } from "bun:test";
 import { BucketLookUps } from "../../../src/cluster/routing/bucket-look-ups.ts";
-import { NO_QUOTA } from "../../../src/cluster/catalog/bucket-quota.ts";
 import { ConnectionOrdering, type Operation } from "../../../src/cluster/api/operation.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { errorResult, OK, type Result } from "../../../src/record/result.ts";
@@ -96,7 +95,7 @@ test("what waits is dropped when its connection has ended", () => {
 
 /** The router's part: what may go under way does, everything else waits. */
 function setUp(id: number) {
-  const bucket = { name: "news", id, seed: id, durability: 0, quota: NO_QUOTA };
+  const bucket = { name: "news", id, seed: id };
   const ordering = new ConnectionOrdering(1, 1);
   const said: string[] = [];
   const sent: number[] = [];

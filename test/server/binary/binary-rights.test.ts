@@ -51,21 +51,16 @@ test("every key of a batch stands for itself, and the first refusal is the last 
   expect(asked(batch, "write")).toEqual(["read b 1", "write b 2"]);
 });
 
-test("buckets are made and unmade by those who may, and scanned under their prefix", () => {
+test("a scan needs a right to its prefix, and a session or a snapshot any right", () => {
   const wanted: Readonly<Record<string, string[]>> = {
     scan: ["read users user:"],
     step: ["read users user:1"],
     range: ["read users user:"],
     lock: ["write users user:1"],
-    createBucket: ["admin orders *"],
-    configureBucket: ["admin b *"],
     readAt: ["read b k"],
     scanAt: ["read b k"],
     countAt: ["read b k"],
     versions: ["read b k"],
-    dropBucket: ["admin orders *"],
-    emptyBucket: ["admin orders *"],
-    describeBucket: ["read orders *"],
     openSession: ["any null *"],
     takeSnapshot: ["any null *"],
     renewSnapshot: ["any null *"],

@@ -456,8 +456,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/catalog/catalog.ts",
-        text: "this.#set(name, id, seed, profile, revision);",
-        replacement: "this.#set(name, id, id + 0 * seed, profile, revision);",
+        text: "this.#set(name, entry);",
+        replacement: "this.#set(name, { ...entry, seed: id });",
       },
     ],
     seedCount: 100,

@@ -1,17 +1,44 @@
 /** Commands on buckets: choose, list, create, drop, empty; and maintenance of the node. */
-import { stricterLimits } from "../../../cluster/catalog/bucket-quota.ts";
+import {
+  BUCKET_SETTINGS,
+  type BucketSetting,
+  CHANGEABLE_SETTINGS,
+  infoName,
+  isLimit,
+  showSettings,
+} from "../../../core/bucket-settings.ts";
+import type { EnvelopeError } from "../../../core/errors.ts";
+import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
+import { visibleJson } from "../../../core/text/visible-text.ts";
+import { type Actor, type Done as Outcome, waiterFor } from "../../admin/actor.ts";
+import {
+  alterBucket,
+  type CountedBucket,
+  createBucket,
+  dropBucket,
+  emptyBucket,
+  hotKeys,
+  listBuckets,
+  measureBucket,
+  noSuchBucket,
+} from "../../admin/buckets.ts";
+import { LoginActor } from "../../admin/login-actor.ts";
+import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
-import { durabilityText } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bucketName } from "../../admin/bucket-name.ts";
-import { alterOptions, type BucketOptions, createOptions, durationProblem, quotaOptions } from "./bucket-options.ts";
-import { countBucket, emptyBuckets, NUMBERED_BUCKETS, numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
+import { emptyBuckets, numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { bucketCommand, type CommandEntry, type CommandHandler } from "../../command/command-table.ts";
-import { hotKeys } from "./hot-keys.ts";
 import { containerCommand, subcommand } from "../../command/subcommands.ts";
-import { ACT_NOT_RECORDED, INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../../command/texts.ts";
-import { type Done, replyLater, replyWhenDone } from "../../command/replies.ts";
+import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../../command/texts.ts";
+import { type Done, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+
+const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
+const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
+/** Released builds answer an invalid value of these options with a plain syntax error. */
+const TERSE: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
 
 export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   bucketCommand("select", 2, "Chooses a numbered bucket, 0 to 15", select, ["fast"]),
@@ -19,13 +46,31 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
   bucketCommand("list", -2, "LIST BUCKETS: the names of all buckets", list),
   {
     ...containerCommand("bucket", "Buckets as a whole", [
-      subcommand("list", 2, "", "The names of all buckets.", listBuckets),
-      subcommand("info", 3, "<name>", "What the bucket holds, and its limits.", bucket),
-      subcommand("hotkeys", 3, "<name>", "The keys that are used most, as JSON.", hotKeys),
-      subcommand("create", -3, "<name> [<option> <value> ...]", "Create a bucket.", bucket),
-      subcommand("alter", -5, "<name> HISTORY|CHANGES <duration> ...", "Change what the bucket keeps.", bucket),
-      subcommand("drop", 3, "<name>", "Remove a bucket with all its keys.", bucket),
-      subcommand("quota", -4, "<name> <limit> ...", "Limit bytes, keys or commands a second.", bucket),
+      subcommand("list", 2, "", "The names of all buckets.", listNames),
+      subcommand("info", 3, "<name>", "What the bucket holds, and its settings.", onNamed(measureBucket, infoOf)),
+      subcommand("hotkeys", 3, "<name>", "The keys that are used most, as JSON.", onNamed(hotKeys, reportText)),
+      subcommand(
+        "create",
+        -3,
+        `<name> [${usageOf(BUCKET_SETTINGS)}]`,
+        "Create a bucket.",
+        withOptions(BUCKET_SETTINGS, createBucket),
+      ),
+      subcommand(
+        "alter",
+        -5,
+        `<name> ${usageOf(ALTERABLE)}`,
+        "Change settings of the bucket.",
+        withOptions(ALTERABLE, alterBucket),
+      ),
+      subcommand("drop", 3, "<name>", "Remove a bucket with all its keys.", onNamed(dropBucket)),
+      subcommand(
+        "quota",
+        -4,
+        `<name> [<bytes>] [${usageOf(LIMITS)}]`,
+        "Limit bytes, keys or commands a second.",
+        withOptions(LIMITS, alterBucket),
+      ),
       subcommand("number", 4, "<name> <1-15>", "Let SELECT of the number choose the bucket.", numberBucket),
     ]),
     exclusive: true,
@@ -102,103 +147,80 @@ function use(client: ConnectedClient, request: RequestArguments): void {
     client.replyOk();
     return;
   }
-  const done = replyWhenDone(client);
-  const choose: Done = (error) => {
+  const done = replyOutcome(client);
+  const choose = (error: EnvelopeError | null): void => {
     const found = coordinator.buckets.ref(name);
-    if (error === null && found.id !== 0) client.useBucket(found);
-    done(error ?? (found.id === 0 ? noSuchBucket(name) : null));
+    if (error !== null && error.code !== "BUCKET_EXISTS") return done(error);
+    if (found.id !== 0) client.useBucket(found);
+    done(found.id === 0 ? noSuchBucket(name) : null);
   };
-  const mayCreate = client.login.principal.may(Right.admin, name, null);
-  if (!client.port.settings.bucketsCreateByUse || !mayCreate)
-    return coordinator.buckets.lookUp(name, whenDone(choose, "NO_BUCKET"), 0);
-  // Recorded like any other creation of a bucket.
-  client.login.record(`bucket|create ${name}`, client.session.bucket.name, (act) => {
-    if (act === null) return done(ACT_NOT_RECORDED);
-    act.begin();
-    const created: Done = (error) => {
-      act.end(error);
-      choose(error);
-    };
-    coordinator.buckets.create(name, null, whenDone(created, "BUCKET_EXISTS"), 0);
-  });
-}
-
-function noSuchBucket(name: string): string {
-  return `ERR no such bucket '${name}'`;
+  // USE is no act by its row, so the creation needs an actor that writes the record.
+  if (client.port.settings.bucketsCreateByUse && client.login.principal.may(Right.admin, name, null))
+    createBucket(new LoginActor(client, client.session.bucket.name), name, {}, choose);
+  else coordinator.buckets.lookUp(name, waiterFor(choose, "NO_BUCKET"), 0);
 }
 
 function list(client: ConnectedClient, request: RequestArguments): void {
   if (request.count !== 2 || request.word(1) !== "buckets") client.replyError("ERR syntax error, try LIST BUCKETS");
-  else listBuckets(client);
+  else listNames(client);
 }
 
-function listBuckets(client: ConnectedClient): void {
-  const { coordinator, login } = client;
-  const answer = replyLater(client);
-  const done: Done = (error) => {
-    const names = coordinator.buckets.list().map(({ name }) => name);
-    const visible = names.filter((name) => login.principal.sees(name));
-    answer(error, visible);
+function listNames(client: ConnectedClient): void {
+  listBuckets(
+    actorOf(client),
+    replyOutcome(client, (buckets) => buckets.map(({ name }) => name)),
+  );
+}
+
+function usageOf(rows: readonly BucketSetting[]): string {
+  return `${rows.map(({ word }) => word.toUpperCase()).join("|")} <value> ...`;
+}
+
+/** CREATE, ALTER or QUOTA: pairs of an option and a value. QUOTA may leave out the option before its first value. */
+function withOptions(rows: readonly BucketSetting[], run: typeof alterBucket): CommandHandler {
+  return (client, request) => {
+    const words = Array.from({ length: request.count - 3 }, (_, i) => request.text(3 + i));
+    if (rows === LIMITS && words.length % 2 === 1) words.unshift("quota");
+    const name = bucketName(request.view(2));
+    const given: Record<string, string> = {};
+    for (let i = 0; i < words.length; i += 2) {
+      const row = rows.find(({ word }) => word === words[i]!.toLowerCase());
+      const text = words[i + 1];
+      if (row === undefined || text === undefined) return client.replyError(SYNTAX);
+      if (row.type.parse(text) === null)
+        return client.replyError(TERSE.has(row.word) ? SYNTAX : `ERR ${row.word} is ${row.type.syntax}`);
+      given[row.name] = text;
+    }
+    if (name === null) client.replyError(INVALID_BUCKET_NAME);
+    else run(actorOf(client), name, given, replyOutcome(client));
   };
-  coordinator.buckets.refresh(whenDone(done), 0);
 }
 
-function bucket(client: ConnectedClient, request: RequestArguments): void {
-  const action = request.word(1);
-  const parse = action === "quota" ? quotaOptions : action === "alter" ? alterOptions : createOptions;
-  const options = parse(request);
-  const name = bucketName(request.view(2));
-  if (options === null) client.replyError(durationProblem(request) ?? SYNTAX);
-  else if (name === null) client.replyError(INVALID_BUCKET_NAME);
-  else if (action === "info") bucketInfo(client, name);
-  else if (action === "create") createBucket(client, name, options);
-  else if (action === "quota")
-    client.coordinator.buckets.alter(name, options.quota, whenDone(replyWhenDone(client)), 0);
-  else if (action === "alter")
-    client.coordinator.buckets.alter(name, options.keeps, whenDone(replyWhenDone(client)), 0);
-  else client.coordinator.buckets.drop(name, whenDone(replyWhenDone(client)), 0, { keepsQuota: !isOperator(client) });
-}
-
-function isOperator({ login }: ConnectedClient): boolean {
-  return login.principal.mayEverywhere(Right.cluster);
-}
-
-/**
- * A user who may create the bucket may set its first limits. They apply when the answer arrives. Only an operator may
- * raise those that an earlier bucket of the name has left.
- */
-function createBucket(client: ConnectedClient, name: string, { durability, quota, keeps }: BucketOptions): void {
-  const { coordinator } = client;
-  const done = replyWhenDone(client);
-  const created: Done = (error) => {
-    const limits = isOperator(client) ? quota : stricterLimits(quota, coordinator.buckets.ref(name).quota);
-    if (error !== null || Object.keys(limits).length === 0) done(error);
-    else coordinator.buckets.alter(name, limits, whenDone(done), 0);
+/** A subcommand whose only argument is the name of a bucket. */
+function onNamed<Value>(
+  run: (actor: Actor, name: string, done: Outcome<Value>) => void,
+  shape?: (value: Value) => ReplyValue,
+): CommandHandler {
+  return (client, request) => {
+    const name = bucketName(request.view(2));
+    if (name === null) client.replyError(INVALID_BUCKET_NAME);
+    else run(actorOf(client), name, replyOutcome(client, shape));
   };
-  coordinator.buckets.create(name, durability, whenDone(created), 0, keeps);
 }
 
-function bucketInfo(client: ConnectedClient, name: string): void {
-  const { coordinator } = client;
-  const answer = replyLater(client);
-  const finish = (error: string | null, keys = 0, bytes = 0): void => {
-    const { id, durability, quota, keeps } = coordinator.buckets.ref(name);
-    const limits = { "quota-bytes": quota.bytes, "quota-keys": quota.keys, rate: quota.rate };
-    const kept = { "history-ms": keeps?.historyMs ?? 0, "changes-ms": keeps?.changesMs ?? 0 };
-    const info = { name, id, durability: durabilityText(durability), keys, bytes, ...limits, ...kept };
-    answer(error ?? (id === 0 ? noSuchBucket(name) : null), info);
-  };
-  const count: Done = (error) => {
-    const found = coordinator.buckets.ref(name);
-    if (error !== null || found.id === 0) finish(error);
-    else countBucket(client, found, finish);
-  };
-  coordinator.buckets.lookUp(name, whenDone(count, "NO_BUCKET"), 0);
+function infoOf({ bucket: { name, id, settings }, keys, bytes }: CountedBucket): ReplyValue {
+  const shown = Object.entries(showSettings(settings, "field")).map(([field, value]) => [infoName(field), value]);
+  const { durability, ...others } = Object.fromEntries(shown);
+  return { name, id, durability, keys, bytes, ...others };
+}
+
+function reportText(report: KeyUseReport): string {
+  return visibleJson(JSON.stringify(report));
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
   if (!isFlushOption(request)) client.replyError(SYNTAX);
-  else client.coordinator.buckets.renew(client.session.bucket.name, whenDone(replyWhenDone(client)), 0);
+  else emptyBucket(actorOf(client), client.session.bucket.name, replyOutcome(client));
 }
 
 function flushall(client: ConnectedClient, request: RequestArguments): void {

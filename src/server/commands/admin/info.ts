@@ -2,6 +2,7 @@
  * INFO: Redis's sections, as far as they mean something here, and two of our own. Many clients ask for it at every
  * connect, so keys are counted (section keyspace) and shards asked (section shards) only if the request names the section.
  */
+import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { ShardStats } from "../../../cluster/coordinator.ts";
@@ -11,7 +12,7 @@ import type { CommandPort, ConnectedClient } from "../../command/command-client.
 import { type CommandEntry, sessionCommand } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";
 import { portOf } from "./live-settings.ts";
-import { countBucket, NUMBERED_BUCKETS, numberedBucket } from "../../admin/bucket-steps.ts";
+import { countBucket, numberedBucket } from "../../admin/bucket-steps.ts";
 import { reply, verbatim } from "../../command/replies.ts";
 
 export const INFO_COMMANDS: readonly CommandEntry[] = [

@@ -64,7 +64,7 @@ function waitaof(client: ConnectedClient, request: RequestArguments): void {
   if (problem !== null) return client.replyError(problem);
   const replicas = certainReplicas(client);
   // A single node may answer before the data is on disk; with other members it never does.
-  const isOnDisk = replicas > 0 || client.session.bucket.durability === SYNC;
+  const isOnDisk = replicas > 0 || client.session.bucket.settings.durability === SYNC;
   reply(client, [isOnDisk ? 1 : 0, replicas]);
 }
 

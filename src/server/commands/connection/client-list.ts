@@ -2,10 +2,11 @@
  * Connections as CLIENT LIST shows them: one line each, `field=value`. Libraries fail on a missing field, so all of Redis's are
  * present, in its order. Fields without a meaning here have the values of an idle Redis.
  */
+import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { CommandPort, ListedClient } from "../../command/command-client.ts";
 import { echo, SYNTAX } from "../../command/texts.ts";
-import { NUMBERED_BUCKETS, numberedBucket } from "../../admin/bucket-steps.ts";
+import { numberedBucket } from "../../admin/bucket-steps.ts";
 
 /** A connection is "normal" or "pubsub". The other types are valid filters that match nothing. */
 export const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);

@@ -2,6 +2,7 @@
  * SWAPDB: one transaction reads all keys of two buckets and writes each to the other. Watches, histories and rights stay with the
  * buckets, and the limits of a transaction apply. Main thread only.
  */
+import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
@@ -12,7 +13,7 @@ import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
-import { NUMBERED_BUCKETS, numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
+import { numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
 import { type Done, replyWhenDone } from "../../command/replies.ts";
 
 /** Each key is written in both buckets, and a transaction writes 10,000. */

@@ -12,7 +12,7 @@ import { BinarySession } from "../../binary/binary-session.ts";
 import { LoginGuard } from "../../binary/guard.ts";
 import { bytesIn, failure, formOf } from "../../binary/replies.ts";
 import type { ReplySink } from "../../binary/reply-sink.ts";
-import { actOf, isWrite } from "../../binary/rights.ts";
+import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 import type { PortClient } from "../../port/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
@@ -222,11 +222,6 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     this.#replies.push(reply);
     this.#wake?.();
   }
-}
-
-function mayWrite(request: BinaryRequest): boolean {
-  if (request.type === "operation") return isWrite(request.operation);
-  return request.type === "batch" ? request.operations.some(isWrite) : actOf(request) !== null;
 }
 
 function bringsValues(request: BinaryRequest): boolean {

@@ -1,11 +1,11 @@
 /** Routes for buckets as a whole. */
+import type { GivenSettings } from "../../../core/bucket-settings.ts";
 import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import {
   BUCKET,
   BUCKET_CHANGES,
-  BUCKET_SETTINGS,
-  type BucketSettings,
+  BUCKET_CREATION,
   changeBucket,
   createBucket,
   describeBucket,
@@ -40,10 +40,10 @@ export const BUCKET_ROUTES: readonly Route[] = [
     path: "/v1/buckets",
     summary: "Creates a bucket",
     access: "login",
-    body: BUCKET_SETTINGS.extend({ name: z.string() }),
+    body: BUCKET_CREATION.extend({ name: z.string() }),
     status: 201,
     reply: CREATED,
-    handle: ({ body, caller }) => create(caller, body.name, body),
+    handle: ({ body: { name, ...settings }, caller }) => create(caller, String(name), settings),
   }),
   route({
     id: "putBucket",
@@ -51,7 +51,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
     path: "/v1/buckets/{bucket}",
     summary: "Creates the bucket of this path",
     access: "login",
-    body: BUCKET_SETTINGS,
+    body: BUCKET_CREATION,
     status: 201,
     reply: CREATED,
     handle: ({ params, body, caller }) => create(caller, params.bucket, body),
@@ -103,7 +103,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
   }),
 ];
 
-async function create(caller: Caller, name: string, settings: BucketSettings): Promise<HttpReply> {
+async function create(caller: Caller, name: string, settings: GivenSettings): Promise<HttpReply> {
   await createBucket(caller, name, settings);
   return jsonReply(201, { name }, { location: `/v1/buckets/${encodeURIComponent(name)}` });
 }

@@ -1,0 +1,235 @@
+/**
+ * The settings of a bucket, one row each. The catalog, the shards' logs, every protocol, the client, the console and
+ * restores derive their lists from this table. Any thread, and the portable client.
+ */
+import { durabilityText, parseDurability } from "./durability.ts";
+import { parseByteSize } from "./text/byte-size.ts";
+import { parseDuration } from "./text/duration.ts";
+import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
+
+/** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
+interface SettingType<Value, Shown = Value, Given = Shown> {
+  /** Decides the JSON schema, and the units in the console. */
+  readonly form: "size" | "count" | "duration" | "text";
+  /** The largest number that REST accepts. */
+  readonly max?: number;
+  /** The value of a setting that was never set, and the console's word for that. */
+  readonly unset: Value;
+  readonly unsetText: string;
+  /** Completes the sentence "The setting is …". */
+  readonly syntax: string;
+  /** Null if the text is invalid. Every port turns numbers and booleans into text first. */
+  parse(text: string): Value | null;
+  /** `parse` accepts the result. */
+  show(value: Value): Shown;
+  /** For people, with a unit. */
+  display(shown: Shown): string;
+  /** Never set: it only declares the type. */
+  readonly given?: Given;
+}
+
+export interface BucketSetting<Field extends string = keyof BucketSettings> {
+  /** The key in the catalog, so it never changes. `buckets.list()` uses it too, and BUCKET INFO writes it with dashes. */
+  readonly field: Field;
+  /** The name in REST, in gRPC, in the binary protocol and in the options of the client. */
+  readonly name: string;
+  /** The option of BUCKET CREATE, ALTER and QUOTA. */
+  readonly word: string;
+  readonly label: string;
+  readonly description: string;
+  readonly type: SettingType<number | string, number | string, unknown>;
+  /**
+   * The right that changes it. A setting with the right `cluster` is a limit that operators put on a tenant: it is a
+   * number, 0 means no limit, and the next bucket of the name inherits it if the tenant drops the bucket.
+   */
+  readonly right: "admin" | "cluster";
+  /** The feature (cluster/api/features.ts) that all members must have announced before it is set. */
+  readonly feature: string | null;
+  /** False if only the creation of a bucket can set it. */
+  readonly isChangeable: boolean;
+  /** True if it influences how commands are applied. Then every shard has it in its own log. */
+  readonly isCopiedToShards: boolean;
+}
+
+const DAY_MS = 86_400_000;
+const RETENTION_MS_MAX = 36_500 * DAY_MS;
+const COUNT_MAX = 10 ** 15 - 1;
+
+function limit(max: number, display: (count: number) => string): SettingType<number> {
+  const parse = (text: string) => (/^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null);
+  const syntax = `a whole number up to ${max}; 0 is no limit`;
+  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
+}
+
+const BYTE_LIMIT: SettingType<number, number, number | string> = {
+  ...limit(COUNT_MAX, showBytes),
+  form: "size",
+  syntax: "a size like 4096 or 100MiB; 0 is no limit",
+  parse: parseByteSize,
+};
+
+const RETENTION: SettingType<number, number, number | string | boolean> = {
+  form: "duration",
+  unset: 0,
+  unsetText: "off",
+  syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
+  parse(text) {
+    if (/^(on|true|yes)$/i.test(text)) return DAY_MS;
+    const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
+    return ms === null || ms > RETENTION_MS_MAX ? null : ms;
+  },
+  show: Number,
+  display: showMs,
+};
+
+const DURABILITY: SettingType<number, string, "sync" | "os" | `interval:${number}`> = {
+  form: "text",
+  // The catalog replaces it by the node's setting.
+  unset: -1,
+  unsetText: "as the node has it",
+  syntax: "sync, os or interval:<milliseconds up to 60000>",
+  parse: (text) => parseDurability(text.toLowerCase()),
+  show: durabilityText,
+  display: String,
+};
+
+const TABLE = [
+  {
+    field: "durability",
+    name: "durability",
+    word: "durability",
+    label: "Durability",
+    description: "When a write is acknowledged.",
+    type: DURABILITY,
+    right: "admin",
+    feature: null,
+    isChangeable: false,
+    isCopiedToShards: false,
+  },
+  {
+    field: "quotaBytes",
+    name: "quotaBytes",
+    word: "quota",
+    label: "Size limit",
+    description: "The bytes of all keys and values.",
+    type: BYTE_LIMIT,
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "quotaKeys",
+    name: "quotaKeys",
+    word: "keys",
+    label: "Key limit",
+    description: "The number of keys.",
+    type: limit(COUNT_MAX, (count) => showCount(count, "key")),
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "rate",
+    name: "rate",
+    word: "rate",
+    label: "Rate limit",
+    description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
+    type: limit(10_000_000, showRate),
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "historyMs",
+    name: "history",
+    word: "history",
+    label: "History",
+    description: "How long replaced and deleted values stay readable.",
+    type: RETENTION,
+    right: "admin",
+    feature: "moments",
+    isChangeable: true,
+    isCopiedToShards: true,
+  },
+  {
+    field: "changesMs",
+    name: "changes",
+    word: "changes",
+    label: "Changes",
+    description: "How long changes are kept for watches.",
+    type: RETENTION,
+    right: "admin",
+    feature: "moments",
+    isChangeable: true,
+    isCopiedToShards: true,
+  },
+] as const satisfies readonly BucketSetting<string>[];
+
+type Row = (typeof TABLE)[number];
+
+/** The settings as the catalog stores them, by field. */
+export type BucketSettings = { readonly [Of in Row as Of["field"]]: Of["type"]["unset"] };
+/** The settings as replies show them, by field or by name. */
+export type ShownSettings<Key extends "field" | "name"> = {
+  readonly [Of in Row as Of[Key]]: ReturnType<Of["type"]["show"]>;
+};
+/** The options of the client for the settings that are changeable, or for those that are not. */
+export type SettingOptions<IsChangeable extends boolean> = {
+  readonly [Of in Extract<Row, { isChangeable: IsChangeable }> as Of["name"]]?: Required<Of["type"]>["given"];
+};
+/** Unchecked settings from a client, by name. An undefined value counts as absent. */
+export type GivenSettings = Readonly<Record<string, unknown>>;
+
+export const BUCKET_SETTINGS: readonly (BucketSetting & Pick<Row, "feature">)[] = TABLE;
+export const CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
+export const UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset])) as BucketSettings;
+
+export function isLimit({ right }: BucketSetting): boolean {
+  return right === "cluster";
+}
+
+/** The settings, or the reason why one of them is invalid. */
+export function parseSettings(given: GivenSettings): Partial<BucketSettings> | string {
+  const settings: Record<string, number | string> = {};
+  for (const [name, text] of Object.entries(given)) {
+    if (text === undefined) continue;
+    const row = BUCKET_SETTINGS.find((known) => known.name === name);
+    if (row === undefined) return `this build has no bucket setting ${JSON.stringify(name)}`;
+    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    if (value === null) return `${name} is ${row.type.syntax}`;
+    settings[row.field] = value;
+  }
+  return settings;
+}
+
+/** The settings that are present and whose row passes the test. */
+export function settingsWhere(
+  settings: Partial<BucketSettings>,
+  test: (row: BucketSetting, value: number | string) => boolean,
+): Partial<BucketSettings> {
+  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]!));
+  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
+}
+
+export function isSet({ type }: BucketSetting, value: number | string): boolean {
+  return value !== type.unset;
+}
+
+/** The present settings as replies show them, under the field, name or word of their rows. */
+export function showSettings(settings: Partial<BucketSettings>, key: "field" | "name" | "word") {
+  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
+  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field]!)]));
+}
+
+/** The name and the text of each present setting. `parseSettings` is the way back. */
+export function settingTexts(settings: Partial<BucketSettings>): [name: string, text: string][] {
+  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
+}
+
+/** The name of a setting in the reply of BUCKET INFO. */
+export function infoName(field: string): string {
+  return field.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}

@@ -1,0 +1,49 @@
+/**
+ * The catalog of buckets, in the system bucket of shard 0.
+ *
+ *   bucket/<name>    MessagePack {id, seed, profile, revision}  a bucket that was created, emptied or altered
+ *   next-bucket      u32                the first id that was never given out; 64 when absent
+ *   pending/<id>     name               dropped or emptied, and not yet fenced in every shard
+ *   quota/<name>     MessagePack map    the limits of a dropped bucket, which the next one of the name gets
+ *
+ * An absent seed is the id, and an absent revision is 0. The numbered databases "0" to "15" are the buckets 1 to 16 from
+ * the start. They have no entry until they are emptied or altered. Any thread.
+ */
+import { decode } from "@msgpack/msgpack";
+import type { BucketSettings } from "../../core/bucket-settings.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+
+export const BUCKET_PREFIX = "bucket/";
+export const PENDING_PREFIX = "pending/";
+/** Redis's databases. They can be emptied, but not dropped. */
+export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_, number) => String(number));
+
+/** The settings that were set for a bucket. */
+export interface Profile extends Partial<BucketSettings> {
+  /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */
+  readonly selects?: string;
+}
+
+export interface BucketEntry {
+  readonly id: number;
+  /**
+   * The bucket's first id, which decides the shard of each key (core/token-table.ts). It stays when the bucket is
+   * emptied, because a command of a session that is retried afterwards must reach the shard that has its result.
+   */
+  readonly seed: number;
+  readonly profile: Profile;
+  /** Counts the changes of the profile. */
+  readonly revision: number;
+}
+
+export function bucketKey(name: string): Uint8Array {
+  return utf8(BUCKET_PREFIX + name);
+}
+
+/** The bucket with this name, given the value of its key or null. Null if there is no such bucket. */
+export function decodeBucketEntry(name: string, value: Uint8Array | null): BucketEntry | null {
+  if (value === null && !NUMBERED_BUCKETS.includes(name)) return null;
+  const stored = value === null ? { id: Number(name) + 1 } : decode(value);
+  const { id, seed = id, profile = {}, revision = 0 } = stored as BucketEntry;
+  return { id, seed, profile, revision };
+}

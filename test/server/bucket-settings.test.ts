@@ -1,0 +1,106 @@
+/** Every port sets and shows every row of the table of bucket settings. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { connect, type Database } from "../../src/client.ts";
+import { BUCKET_SETTINGS, type BucketSetting, infoName, UNSET } from "../../src/core/bucket-settings.ts";
+import { decodeWhole } from "../../src/core/bytes/whole-message.ts";
+import { encodeSetBucket, SET_BUCKET } from "../../src/record/system/bucket-settings-format.ts";
+import { RespPeer } from "../cluster/changes/resp-peer.ts";
+import { type Served, serve } from "./http/served.ts";
+
+/** A valid value of each setting that is a text. */
+const TEXTS = { durability: "interval:250" };
+
+let served: Served;
+let resp: RespPeer;
+let client: Database;
+
+beforeAll(async () => {
+  served = await serve();
+  resp = new RespPeer(Number(served.client.split(":")[1]));
+  client = await connect({ nodes: [served.client] });
+});
+afterAll(async () => {
+  resp[Symbol.dispose]();
+  await client.close();
+  await served.database.close();
+});
+
+const grpc = (method: string, message: object) => served.ask(`POST /envelopedb.v1.Database/${method}`, message);
+
+interface Port {
+  set(bucket: string, row: BucketSetting, value: unknown, creates: boolean): Promise<unknown>;
+  get(bucket: string, row: BucketSetting): Promise<unknown>;
+}
+
+function libraryPort(database: () => Database): Port {
+  return {
+    set: (bucket, { name }, value, creates) =>
+      database().buckets[creates ? "create" : "alter"](bucket, { [name]: value }),
+    get: async (bucket, { field }) => (await database().buckets.list()).find(({ name }) => name === bucket)[field],
+  };
+}
+
+const PORTS: Record<string, Port> = {
+  resp: {
+    set: (bucket, { word, right }, value, creates) =>
+      resp.ask(`BUCKET ${creates ? "CREATE" : right === "cluster" ? "QUOTA" : "ALTER"} ${bucket} ${word} ${value}`),
+    get: async (bucket, { field }) =>
+      new RegExp(` ${infoName(field)} (\\S+)`).exec(await resp.ask(`BUCKET INFO ${bucket}`))[1],
+  },
+  client: libraryPort(() => client),
+  embedded: libraryPort(() => served.database),
+  rest: {
+    set: (bucket, { name }, value, creates) =>
+      served.ask(`${creates ? "PUT" : "PATCH"} /v1/buckets/${bucket}`, { [name]: value }),
+    get: async (bucket, { name }) => (await served.ask(`GET /v1/buckets/${bucket}`)).json[name],
+  },
+  grpc: {
+    async set(bucket, { name, field }, value, creates) {
+      const isTyped = field in (await grpc("GetBucket", { bucket: "0" })).json.settings;
+      const setting = isTyped ? { settings: { [field]: value } } : { more: [{ name, value: String(value) }] };
+      return grpc(creates ? "CreateBucket" : "ChangeBucket", {
+        bucket,
+        ...(name === "durability" ? { durability: value } : setting),
+      });
+    },
+    async get(bucket, { name, field }) {
+      const { json } = await grpc("GetBucket", { bucket });
+      return json[field] ?? json.settings[field] ?? json.more?.find((one) => one.name === name).value;
+    },
+  },
+};
+
+async function expectEverywhere(bucket: string, row: BucketSetting, value: unknown): Promise<void> {
+  for (const [port, { get }] of Object.entries(PORTS))
+    expect(`${port} ${bucket} ${await get(bucket, row)}`).toBe(`${port} ${bucket} ${value}`);
+}
+
+test.each(Object.keys(PORTS))("what %s sets, every port shows", async (port) => {
+  for (const row of BUCKET_SETTINGS) {
+    const bucket = `${port}-${row.name}`;
+    const value = TEXTS[row.name] ?? 70_000;
+    await PORTS[port].set(bucket, row, value, true);
+    await expectEverywhere(bucket, row, value);
+    if (!row.isChangeable) continue;
+    await PORTS[port].set(bucket, row, 80_000, false);
+    await expectEverywhere(bucket, row, 80_000);
+  }
+});
+
+test("an invalid value changes nothing, and the error names the setting", async () => {
+  await client.buckets.create("kept", { quotaBytes: "1MiB" });
+  await expect(client.buckets.alter("kept", { quotaBytes: 5, rate: -1 })).rejects.toThrow("rate is a whole number");
+  const patched = await served.ask("PATCH /v1/buckets/kept", { quotaBytes: 5, history: "soon" });
+  expect([patched.outcome, patched.json.error.message]).toEqual([
+    "400 INVALID_ARGUMENT",
+    expect.stringMatching(/^history is/),
+  ]);
+  expect(await resp.ask("BUCKET ALTER kept DURABILITY os")).toContain("syntax error");
+  expect(await client.buckets.list()).toContainEqual({ name: "kept", durability: "sync", quotaBytes: 1 << 20 });
+});
+
+test("the command that gives a shard history and changes has the bytes that releases read", () => {
+  const bytes = encodeSetBucket(64, 2, { ...UNSET, quotaKeys: 9, historyMs: 1000, changesMs: 1 });
+  expect(bytes.toHex()).toBe("40000000" + "02000000" + "e803000000000000" + "0100000000000000");
+  expect(decodeWhole(SET_BUCKET, bytes)).toEqual({ bucket: 64, revision: 2, historyMs: 1000, changesMs: 1, more: {} });
+});
