@@ -16,7 +16,7 @@ import type { FoundVersion } from "../record/version.ts";
 /** Most keys of a request: enough to use all outstanding loads of a core several times. */
 export const GETS_MAX = 64;
 
-type Wish = Pick<WantedKey, "bucket" | "metadataOnly" | "isStamped"> & { readonly key: ByteRange };
+type KeyQuery = Pick<WantedKey, "bucket" | "metadataOnly" | "isStamped"> & { readonly key: ByteRange };
 
 /** One key of a request, at [start, end) of its bytes. Reused. */
 export class WantedKey {
@@ -27,7 +27,7 @@ export class WantedKey {
   start = 0;
   end = 0;
 
-  static encode(hash: number, { bucket, metadataOnly, isStamped, key }: Wish, into: ByteWriter): void {
+  static encode(hash: number, { bucket, metadataOnly, isStamped, key }: KeyQuery, into: ByteWriter): void {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);

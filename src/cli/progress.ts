@@ -6,7 +6,7 @@ const PLAIN_EVERY_MS = 5_000;
 const RETRY_NOTE_EVERY_MS = 1_000;
 const BAR_CELLS = 24;
 
-export class Progress {
+export class ProgressLine {
   readonly #label: string;
   readonly #noun: string;
   readonly #out: NodeJS.WriteStream;

@@ -1,7 +1,7 @@
 /** Implements `Bucket` (database.ts): converts arguments to operations of the protocol, and replies to values. */
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
-import type { ReplyOf } from "./transport/caller.ts";
+import type { ReplyOf } from "./transport/retrying-caller.ts";
 import { checkedText, decodeJson } from "./codec.ts";
 import type {
   Batch,

@@ -15,7 +15,7 @@ import {
 import { durabilityText } from "../core/durability.ts";
 import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
 import { TypedBucket } from "./bucket.ts";
-import type { Caller, CallKind, ReplyOf } from "./transport/caller.ts";
+import type { RetryingCaller, CallKind, ReplyOf } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import type {
   AlterOptions,
@@ -39,11 +39,11 @@ import { Values } from "./values.ts";
 
 export class ChannelDatabase implements Database {
   readonly buckets: Buckets;
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
   readonly #transactions: Transactions;
   readonly #snapshots = new Set<Snapshot>();
 
-  constructor(caller: Caller) {
+  constructor(caller: RetryingCaller) {
     this.#caller = caller;
     this.#transactions = new Transactions(caller);
     this.buckets = new ChannelBuckets(caller);
@@ -90,9 +90,9 @@ export class ChannelDatabase implements Database {
 }
 
 class ChannelBuckets implements Buckets {
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
 
-  constructor(caller: Caller) {
+  constructor(caller: RetryingCaller) {
     this.#caller = caller;
   }
 
@@ -181,7 +181,7 @@ function settingRequest(
 
 /** A call that any node can answer. */
 async function ask<Type extends BinaryReply["type"]>(
-  caller: Caller,
+  caller: RetryingCaller,
   kind: CallKind,
   request: (deadlineMs: number) => BinaryRequest,
   options: CallOptions,

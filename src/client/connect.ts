@@ -1,6 +1,6 @@
 /** Opens a database over the network. Runs on Bun, Node and Deno. */
 import { isAddress } from "../core/address.ts";
-import { Caller } from "./transport/caller.ts";
+import { RetryingCaller } from "./transport/retrying-caller.ts";
 import { ChannelDatabase } from "./channel-database.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -20,6 +20,8 @@ export async function connect(options: ConnectOptions): Promise<Database> {
     if (!isAddress(node)) throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  const caller = await Caller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
+  const caller = await RetryingCaller.connect(settings, (address, events) =>
+    openSocketChannel(settings, address, events),
+  );
   return new ChannelDatabase(caller);
 }

@@ -1,6 +1,6 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
-import type { Call, Caller, ReplyOf } from "./transport/caller.ts";
+import type { Call, RetryingCaller, ReplyOf } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
 import type { CallOptions, ReadMode, ReadOptions } from "./database.ts";
@@ -8,10 +8,10 @@ import { wireMode } from "./keys.ts";
 
 export class KeyCalls {
   readonly bucket: string;
-  readonly caller: Caller;
+  readonly caller: RetryingCaller;
   readonly readMode: ReadMode;
 
-  constructor(caller: Caller, bucket: string, readMode: ReadMode | undefined) {
+  constructor(caller: RetryingCaller, bucket: string, readMode: ReadMode | undefined) {
     this.caller = caller;
     this.bucket = checkedText(bucket);
     this.readMode = readMode ?? caller.settings.read;

@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
 import type { BinaryReply, ScanAtRequest, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
-import type { Caller } from "./transport/caller.ts";
+import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { ScanOptions } from "./database.ts";
 import { InvalidArgumentError, OverloadedError, ProtocolError } from "./errors.ts";
@@ -22,7 +22,7 @@ type Page = Extract<BinaryReply, { type: "page" }>;
 
 /** Each key is a copy; values may be views of a frame. */
 export async function* scanPages(
-  caller: Caller,
+  caller: RetryingCaller,
   request: AnyScan,
   options: ScanOptions,
 ): AsyncGenerator<readonly ScanReplyEntry[], void, undefined> {
@@ -42,13 +42,13 @@ function withOwnKey(entry: ScanReplyEntry): ScanReplyEntry {
 }
 
 class Walk {
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
   readonly #options: ScanOptions;
   #request: AnyScan;
   #stream: PageStream | null = null;
   #isOver = false;
 
-  constructor(caller: Caller, request: AnyScan, options: ScanOptions) {
+  constructor(caller: RetryingCaller, request: AnyScan, options: ScanOptions) {
     this.#caller = caller;
     this.#request = request;
     this.#options = options;

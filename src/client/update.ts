@@ -2,7 +2,7 @@
  * Reads a key, computes its next value and writes it on condition of its version, until no other write comes between.
  */
 import { EnvelopeError } from "../core/errors.ts";
-import type { Caller } from "./transport/caller.ts";
+import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { copiedKey, wireExpiry } from "./keys.ts";
@@ -13,11 +13,11 @@ import { impatienceError } from "./transport/retry-policy.ts";
 const PAUSE_DIVISOR = 10;
 
 /** For each client, the last update of each key. Updates of one key take turns, because all but one would conflict. */
-const LAST_UPDATES = new WeakMap<Caller, Map<string, Promise<unknown>>>();
+const LAST_UPDATES = new WeakMap<RetryingCaller, Map<string, Promise<unknown>>>();
 
 export async function update<T>(
   bucket: Bucket<T>,
-  caller: Caller,
+  caller: RetryingCaller,
   given: Key,
   change: Updater<T>,
   options: CallOptions & Expiry,

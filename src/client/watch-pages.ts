@@ -4,7 +4,7 @@
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { ChangesReply, WatchRequest } from "../wire/binary-messages.ts";
-import type { Caller } from "./transport/caller.ts";
+import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { CallOptions } from "./database.ts";
 import { ProtocolError, ShuttingDownError } from "./errors.ts";
@@ -23,7 +23,7 @@ interface Stream {
 }
 
 export class WatchPages {
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
   readonly #request: Omit<WatchRequest, "credits">;
   readonly #options: CallOptions;
   readonly #ended = new AbortController();
@@ -31,7 +31,7 @@ export class WatchPages {
   #stream: Stream | null = null;
   #wake: () => void = () => undefined;
 
-  constructor(caller: Caller, request: Omit<WatchRequest, "credits">, timeoutMs: number | undefined) {
+  constructor(caller: RetryingCaller, request: Omit<WatchRequest, "credits">, timeoutMs: number | undefined) {
     this.#caller = caller;
     this.#request = request;
     this.#options = { signal: this.#ended.signal, ...(timeoutMs === undefined ? {} : { timeoutMs }) };

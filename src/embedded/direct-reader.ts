@@ -6,7 +6,7 @@
  * failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A synchronous call uses
  * `insist`, which does the same by blocking.
  */
-import type { Caller } from "../client/transport/caller.ts";
+import type { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import {
   DeadlineExceededError,
   DiskFullError,
@@ -38,11 +38,11 @@ export class DirectReader {
   openScanCount = 0;
   readonly #core: NodeCore;
   readonly #gate: NodeGate;
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
   #burstBytes = 0;
   #pause: Promise<void> | null = null;
 
-  constructor(core: NodeCore, gate: NodeGate, caller: Caller) {
+  constructor(core: NodeCore, gate: NodeGate, caller: RetryingCaller) {
     this.#core = core;
     this.#gate = gate;
     this.#caller = caller;

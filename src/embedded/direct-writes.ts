@@ -3,7 +3,7 @@
  * same limits as other calls and use the channel's session, so they keep their order with requests. A write that is invalid, has
  * to wait or has to be repeated becomes an ordinary request. Main thread.
  */
-import type { Caller, ReplyOf } from "../client/transport/caller.ts";
+import type { RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, ReadMode } from "../client/database.ts";
 import { bytesOf, isConditional, KeyCalls } from "../client/key-calls.ts";
 import type { Patience } from "../client/transport/patience.ts";
@@ -26,7 +26,7 @@ const WRITE_REPLIES = ["done", "flag", "integer", "value", "absent"] as const;
 export interface DirectHost {
   readonly core: NodeCore;
   readonly gate: NodeGate;
-  readonly caller: Caller;
+  readonly caller: RetryingCaller;
   readonly writes: OpenWrites;
   channel(): EmbeddedChannel;
 }

@@ -7,7 +7,7 @@
  * A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun does during a top-level
  * await, the database does not answer any more (env/disk/node-gate.ts).
  */
-import { Caller } from "../client/transport/caller.ts";
+import { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import { ChannelDatabase } from "../client/channel-database.ts";
 import { bytes, type Codec } from "../client/codec.ts";
 import type { BucketOptions } from "../client/database.ts";
@@ -99,7 +99,7 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
     const writes = new OpenWrites();
     const gate = gateOf(core);
     let newest: EmbeddedChannel;
-    const caller = await Caller.connect(client, async (_, events) => {
+    const caller = await RetryingCaller.connect(client, async (_, events) => {
       if (core.failure !== null) throw classified(core.failure);
       const channel = new EmbeddedChannel(services, gate, writes, events);
       core.onFailure(({ message }) => channel.close(message));

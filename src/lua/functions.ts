@@ -5,7 +5,7 @@
 import { LuaError } from "./errors.ts";
 import { ALL, type Instruction, type Prototype } from "./instructions.ts";
 import { allocate, OBJECT_BYTES, SLOT_BYTES } from "./meter.ts";
-import type { Table } from "./table.ts";
+import type { LuaTable } from "./table.ts";
 import { LuaObject, type Value } from "./values.ts";
 
 const DEPTH_MAX = 20_000;
@@ -30,8 +30,8 @@ export function calling(callee: Value, ...args: Value[]): Request {
 
 /** Shared by all programs, which cannot change it. */
 export interface Environment {
-  readonly globals: Table;
-  readonly stringMetatable: Table;
+  readonly globals: LuaTable;
+  readonly stringMetatable: LuaTable;
 }
 
 /** The running program, as library functions see it. */

@@ -6,7 +6,7 @@ import { type Instruction, Op, type Ops } from "./instructions.ts";
 import { meter, spend, spendOnBytes } from "./meter.ts";
 import { toNumber } from "./numbers.ts";
 import { concatenated, modulo, operate, power } from "./operators.ts";
-import { Table } from "./table.ts";
+import { LuaTable } from "./table.ts";
 import { isTrue, type Value } from "./values.ts";
 
 const LOOP_PARTS = ["initial value", "limit", "step"];
@@ -46,7 +46,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
         continue;
       case 5 satisfies Ops["get"]: {
         const table = registers[b];
-        if (!(table instanceof Table)) break;
+        if (!(table instanceof LuaTable)) break;
         const value = table.getAt(registers[c], instruction);
         if (value === undefined && table.metatable !== undefined) break;
         registers[a] = value;
@@ -54,15 +54,15 @@ export function interpret(frame: LuaFrame, machine: Control): void {
       }
       case 6 satisfies Ops["set"]: {
         const table = registers[b];
-        if (!(table instanceof Table) || table.metatable !== undefined || table.isReadOnly) break;
+        if (!(table instanceof LuaTable) || table.metatable !== undefined || table.isReadOnly) break;
         table.set(registers[c], registers[a]);
         continue;
       }
       case 7 satisfies Ops["newTable"]:
-        registers[a] = new Table(listed(frame, instruction));
+        registers[a] = new LuaTable(listed(frame, instruction));
         continue;
       case 8 satisfies Ops["setItems"]:
-        (registers[a] as Table).setItems(b, listed(frame, instruction));
+        (registers[a] as LuaTable).setItems(b, listed(frame, instruction));
         continue;
       case 9 satisfies Ops["closure"]:
         registers[a] = new Closure(inner[b]!, listed(frame, instruction));
@@ -118,7 +118,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
       case 17 satisfies Ops["equal"]: {
         const x = registers[b];
         if (typeof x === "string") spendOnBytes(x.length);
-        else if (x instanceof Table && x.metatable !== undefined) break;
+        else if (x instanceof LuaTable && x.metatable !== undefined) break;
         registers[a] = x === registers[c];
         continue;
       }
@@ -147,7 +147,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
         continue;
       case 22 satisfies Ops["length"]: {
         const x = registers[b];
-        if (typeof x !== "string" && !(x instanceof Table)) break;
+        if (typeof x !== "string" && !(x instanceof LuaTable)) break;
         registers[a] = x.length;
         continue;
       }

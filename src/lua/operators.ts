@@ -4,7 +4,7 @@ import { calling, type Environment, type Task } from "./functions.ts";
 import { type Instruction, Op } from "./instructions.ts";
 import { allocate, STRING_BYTES, spendOnBytes } from "./meter.ts";
 import { toNumber, toText } from "./numbers.ts";
-import { Table } from "./table.ts";
+import { LuaTable } from "./table.ts";
 import { isTrue, typeOf, type Value } from "./values.ts";
 
 const CHAIN_MAX = 100;
@@ -39,7 +39,7 @@ export function concatenated(x: Value, y: Value): string | undefined {
 }
 
 export function metamethod(value: Value, event: string): Value {
-  return value instanceof Table ? value.metatable?.get(event) : undefined;
+  return value instanceof LuaTable ? value.metatable?.get(event) : undefined;
 }
 
 export function typeError(action: string, value: Value, name: string | null = null): LuaError {
@@ -67,7 +67,7 @@ export function* index(first: Value, key: Value, environment: Environment, name?
   for (let object = first, step = 0; step < CHAIN_MAX; step++) {
     const handler =
       typeof object === "string" ? environment.stringMetatable.get("__index") : metamethod(object, "__index");
-    if (object instanceof Table) {
+    if (object instanceof LuaTable) {
       const value = object.get(key);
       if (value !== undefined || handler === undefined) return value;
     } else if (handler === undefined) throw typeError("index", object, step === 0 ? name : null);
@@ -79,7 +79,7 @@ export function* index(first: Value, key: Value, environment: Environment, name?
 
 function* assign(first: Value, key: Value, value: Value, name?: string | null): Task {
   for (let object = first, step = 0; step < CHAIN_MAX; step++) {
-    if (!(object instanceof Table)) throw typeError("index", object, step === 0 ? name : null);
+    if (!(object instanceof LuaTable)) throw typeError("index", object, step === 0 ? name : null);
     const handler = metamethod(object, "__newindex");
     if (handler === undefined || object.get(key) !== undefined) {
       object.checkWritable(1);

@@ -12,10 +12,10 @@ const INDEX_ENTRY_BYTES = 64;
 /** Shared by all tables without entries, and never changed. */
 const NONE: Value[] = [];
 
-export class Table extends LuaObject {
+export class LuaTable extends LuaObject {
   /** May contain nil. */
   readonly array: Value[];
-  metatable: Table | undefined = undefined;
+  metatable: LuaTable | undefined = undefined;
   isReadOnly = false;
   #keys = NONE;
   #values = NONE;
@@ -28,8 +28,8 @@ export class Table extends LuaObject {
     this.array = array;
   }
 
-  static with(key: string, value: Value): Table {
-    const table = new Table();
+  static with(key: string, value: Value): LuaTable {
+    const table = new LuaTable();
     table.set(key, value);
     return table;
   }

@@ -24,7 +24,7 @@ import {
 } from "../core/settings/setting-table.ts";
 import { choicesOf } from "../core/settings/setting-types.ts";
 import { readToml, type SettingsFile } from "./config-file.ts";
-import { defaultShards, type MemoryPlan, planResources, type ResourceWish } from "./resource-plan.ts";
+import { defaultShards, type MemoryPlan, planResources, type ResourceRequest } from "./resource-plan.ts";
 
 const MIB = 1024 * 1024;
 
@@ -54,7 +54,7 @@ export type NodeSettings = Readonly<
     workers: number;
     compactors: number;
     /** The input of the plan for threads and memory. */
-    wish: ResourceWish;
+    requested: ResourceRequest;
   }
 >;
 
@@ -159,12 +159,13 @@ function resolved(find: (key: SettingName) => Found | null, machine: Machine): N
 
 /** Checks the rules between settings and fills in computed defaults. */
 function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, string>, machine: Machine): NodeSettings {
-  const wish = resourceWish(written, origins, machine);
+  const requested = resourceRequest(written, origins, machine);
   // The founders of a cluster must choose the same number, whatever their cores.
   const isAlone = written.peers.length <= 1 && written.join === undefined;
   const shards =
-    written.shards ?? (isAlone ? defaultShards(wish, leastArenaBytes(written.keyBytesMax, written.valueBytesMax)) : 1);
-  const parsed = { ...written, ...planResources(wish, shards) };
+    written.shards ??
+    (isAlone ? defaultShards(requested, leastArenaBytes(written.keyBytesMax, written.valueBytesMax)) : 1);
+  const parsed = { ...written, ...planResources(requested, shards) };
   const origin = (key: SettingName): string => origins.get(key) ?? "default";
   const own = parsed.peers.find((peer) => peer.name === parsed.id);
   const names = new Set(parsed.peers.map((peer) => peer.name));
@@ -189,7 +190,7 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
   const peer = parsed.peer ?? own?.address ?? "127.0.0.1:9101";
   const members = parsed.peers.length > 0 ? parsed.peers : [{ name: parsed.id, address: peer }];
   const { cores: _cores, memoryBytes: _memoryBytes, ...rest } = parsed;
-  return { ...rest, memtableBytes, wish, areShardsSaid: written.shards !== undefined, peer, peers: members };
+  return { ...rest, memtableBytes, requested, areShardsSaid: written.shards !== undefined, peer, peers: members };
 }
 
 /** The first violated rule of TLS: the wrong setting and the reason; null if there is none. */
@@ -236,7 +237,7 @@ function fittingMemtable(
  * memtables that work, because a node with data must start.
  */
 export function settingsForShards(settings: NodeSettings, shards: number): NodeSettings {
-  const planned = { ...settings, ...planResources(settings.wish, shards) };
+  const planned = { ...settings, ...planResources(settings.requested, shards) };
   return {
     ...planned,
     memtableBytes: Math.max(planned.memtableBytes, leastArenaBytes(settings.keyBytesMax, settings.valueBytesMax)),
@@ -244,11 +245,11 @@ export function settingsForShards(settings: NodeSettings, shards: number): NodeS
 }
 
 /** A limit of the machine only lowers the defaults, because other processes may share it. */
-function resourceWish(
+function resourceRequest(
   parsed: ParsedSettings,
   origins: ReadonlyMap<SettingName, string>,
   machine: Machine,
-): ResourceWish {
+): ResourceRequest {
   const { cores, workers, compactors, memtableArenas, tableIo, replayBytes } = parsed;
   const memoryBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
   const follows = PLANNED.filter((key) => !origins.has(key));

@@ -34,7 +34,7 @@ export interface MemoryPlan {
 }
 
 /** The planned memory, and the settings that depend on it. */
-export interface MemoryWish {
+export interface MemoryRequest {
   readonly memoryBytes: number;
   readonly memtableArenas: number;
   readonly tableIo: "mmap" | "direct";
@@ -46,13 +46,13 @@ export interface MemoryWish {
   readonly ceiling: Partial<MemoryPlan>;
 }
 
-export interface ResourceWish {
+export interface ResourceRequest {
   readonly cores: number;
   /** The setting; undefined if it follows from cores and shards. */
   readonly workers: number | undefined;
   readonly compactors: number | undefined;
   /** Null if no memory is planned. */
-  readonly memory: MemoryWish | null;
+  readonly memory: MemoryRequest | null;
 }
 
 export interface ThreadPlan {
@@ -62,21 +62,22 @@ export interface ThreadPlan {
 }
 
 /** For a single node: one for each worker, as far as the planned memory gives memtables of this size. */
-export function defaultShards(wish: ResourceWish, memtableBytesMin: number): number {
-  let shards = Math.max(1, Math.min(SHARDS_DEFAULT_MAX, wish.workers ?? wish.cores - 1));
-  while (shards > 1 && (planResources(wish, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin) shards -= 1;
+export function defaultShards(request: ResourceRequest, memtableBytesMin: number): number {
+  let shards = Math.max(1, Math.min(SHARDS_DEFAULT_MAX, request.workers ?? request.cores - 1));
+  while (shards > 1 && (planResources(request, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin)
+    shards -= 1;
   return shards;
 }
 
-export function planResources(wish: ResourceWish, shards: number): ThreadPlan & Partial<MemoryPlan> {
+export function planResources(request: ResourceRequest, shards: number): ThreadPlan & Partial<MemoryPlan> {
   // Also on two cores: without a worker writes are a little faster, but all readers wait for every sync.
-  const workers = wish.workers ?? Math.min(shards, wish.cores - 1);
-  const threads = { shards, workers, compactors: wish.compactors ?? defaultCompactors(wish.cores) };
-  return wish.memory === null ? threads : { ...threads, ...planMemory(wish.memory, threads) };
+  const workers = request.workers ?? Math.min(shards, request.cores - 1);
+  const threads = { shards, workers, compactors: request.compactors ?? defaultCompactors(request.cores) };
+  return request.memory === null ? threads : { ...threads, ...planMemory(request.memory, threads) };
 }
 
-function planMemory(wish: MemoryWish, { shards, workers }: ThreadPlan): Partial<MemoryPlan> {
-  const { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } = wish;
+function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Partial<MemoryPlan> {
+  const { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } = request;
   /** Number of threads with shards; 1 if only the main thread has some. */
   const hosts = Math.max(1, Math.min(workers, shards));
   const part = (share: number, count: number): number => Math.floor((memoryBytes * share) / count);

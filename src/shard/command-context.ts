@@ -155,7 +155,7 @@ export class CommandContext implements KeyContext {
   /** Like `set`, with the stamp that another shard has given to a transaction. */
   setAt(stamp: Stamp, bucket: number, key: Uint8Array, { value, expiryMs, cause }: PartWrite): void {
     const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
-    this.store.snapshots.noteCommitted(stamp, bucket, key);
+    this.store.readPoints.noteCommitted(stamp, bucket, key);
     version.setStamp(stamp.high, stamp.low, FOREIGN_ORIGIN);
     version.cause = cause;
     if (value === null) version.setTombstone();

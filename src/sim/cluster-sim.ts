@@ -52,7 +52,7 @@ import { StateWatch } from "./checks/state-watch.ts";
 import { Tasks } from "./clients/tasks.ts";
 import { Trace } from "./world/trace.ts";
 import { judge } from "./checks/verdict.ts";
-import { Watch } from "./checks/watch.ts";
+import { NodeChecker } from "./checks/node-checker.ts";
 import type { SimClusterShape, Weather } from "./weathers.ts";
 import { finalRead, KeySpace, Workload } from "./clients/workload.ts";
 
@@ -112,7 +112,7 @@ class ClusterSim {
   readonly #clients: readonly SimClient[];
   readonly #bank: Bank;
   readonly #nemesis: Nemesis;
-  readonly #watch: Watch;
+  readonly #watch: NodeChecker;
   readonly #audience: Audience;
   readonly #tasks: Tasks;
   readonly #season: Season;
@@ -138,7 +138,7 @@ class ClusterSim {
     const newNode = (name: string): SimNode =>
       new SimNode(name, this.#scheduler, wire, this.#trace, this.#rules, this.#shape, syncDelayMs);
     this.#nodes = this.#shape.memberNames.map(newNode);
-    this.#watch = new Watch(this.#nodes, this.#rules, this.#states);
+    this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
     this.#watched = [this.#rules.violations, this.#watch.violations, this.#states.violations];
     for (const node of this.#nodes) node.start();
     const usedCount = SEASONS[season].usedNodeCount;

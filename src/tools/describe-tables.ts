@@ -2,6 +2,7 @@
  * Describes tables and manifests for `inspect`. Each function visits the valid parts and throws CORRUPTION at the first damage. A
  * table is read block by block. Any thread.
  */
+import { readU32 } from "../core/bytes/bytes.ts";
 import { escapeBytes, type FilePart, type PartVisitor } from "../core/reports/file-report.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption } from "../core/errors.ts";
@@ -11,7 +12,7 @@ import type { DiskFile } from "../env/disk.ts";
 import { CommandReader } from "../record/command-format.ts";
 import { VersionKind } from "../record/version.ts";
 import { BlockCursor } from "../storage/table/block-cursor.ts";
-import { BUCKET_BYTES, readU32, restartCount, tableKeyBucket } from "../storage/table/block-format.ts";
+import { BUCKET_BYTES, restartCount, tableKeyBucket } from "../storage/table/block-format.ts";
 import {
   decodeEdit,
   decodeSnapshot,

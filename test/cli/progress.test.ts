@@ -1,10 +1,10 @@
 import { expect, spyOn, test } from "bun:test";
-import { Progress } from "../../src/cli/progress.ts";
+import { ProgressLine } from "../../src/cli/progress.ts";
 
 test("a bar shows the rate and the time left, also when it begins half-way", () => {
   using now = spyOn(performance, "now").mockReturnValue(0);
   let shown = "";
-  const progress = new Progress("backup", "keys", { isTTY: true, write: (text) => (shown = text) });
+  const progress = new ProgressLine("backup", "keys", { isTTY: true, write: (text) => (shown = text) });
   progress.update(0, 0.5);
   now.mockReturnValue(10_000);
   progress.update(20_000, 0.75);

@@ -1,7 +1,7 @@
 /** A channel that ends behind a refusal that was safe to repeat: nothing more is sent on it. */
 import { expect, test } from "bun:test";
 import type { Channel, ChannelEvents } from "../../src/client/transport/channel.ts";
-import { Caller } from "../../src/client/transport/caller.ts";
+import { RetryingCaller } from "../../src/client/transport/retrying-caller.ts";
 import { ChannelDatabase } from "../../src/client/channel-database.ts";
 import { CorruptionError } from "../../src/client/errors.ts";
 import { settingsOf } from "../../src/client/settings.ts";
@@ -45,7 +45,7 @@ test("a call goes on to where there is a channel, and hears why there is none", 
   let openCount = 0;
   let sentCount = 0;
   const settings = settingsOf({ nodes: ["n1"], exactlyOnce: false, timeoutMs: 20_000 });
-  const caller = await Caller.connect(settings, async (_, events) => {
+  const caller = await RetryingCaller.connect(settings, async (_, events) => {
     openCount += 1;
     if (openCount > 1) throw new CorruptionError("the disk is broken");
     return brief(events, () => {

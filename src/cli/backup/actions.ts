@@ -1,7 +1,7 @@
 /** What the subcommands of `backup`, and `restore`, do and print. Each returns its exit code. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { homePath } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
@@ -22,7 +22,7 @@ import { Pin } from "./pin.ts";
 import { prune, type Pruned, type Retention } from "./prune.ts";
 import { chainFrom, orDamage, Repository } from "./repository.ts";
 import { RestorePoint } from "./restore-point.ts";
-import { restore, type RestoreWish } from "./restore.ts";
+import { restore, type RestoreRequest } from "./restore.ts";
 import type { RetryOptions } from "../resp/retries.ts";
 import { Run, type Task } from "./run.ts";
 import { S3Location } from "./locations/s3-location.ts";
@@ -86,7 +86,7 @@ export async function runArchive(flags: ScheduledFlags & { hold: number; stop: b
   return 0;
 }
 
-export async function runRestore(flags: CommonFlags & TargetFlags & RestoreWish): Promise<number> {
+export async function runRestore(flags: CommonFlags & TargetFlags & RestoreRequest): Promise<number> {
   if (flags.as !== undefined && flags.bucket.length !== 1)
     throw new EnvelopeError("INVALID_ARGUMENT", "--as needs exactly one --bucket");
   using task = taskOf("restore", flags);
@@ -173,7 +173,7 @@ export async function runPrune(flags: CommonFlags & Retention & { backup?: strin
 }
 
 function taskOf(label: string, flags: CommonFlags): Task & Disposable {
-  const progress = new Progress(label, "keys", process.stderr);
+  const progress = new ProgressLine(label, "keys", process.stderr);
   const retries = {
     giveUpAfterMs: flags.giveUpAfter,
     signal: flags.signal,

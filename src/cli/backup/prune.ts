@@ -29,7 +29,7 @@ export interface Retention {
   readonly keepFor?: KeepFor;
 }
 
-export interface PruneWish extends Retention {
+export interface PruneRequest extends Retention {
   /** The backup that was just taken. The rules then apply only to its series. */
   readonly after?: Backup;
   /** Ids of backups that are removed whatever the rules say. */
@@ -51,15 +51,15 @@ interface Survey {
   readonly oldest: Map<string, string>;
 }
 
-export async function prune(task: Task, wish: PruneWish): Promise<Pruned> {
+export async function prune(task: Task, request: PruneRequest): Promise<Pruned> {
   const { repository, progress, signal } = task;
   const { location } = repository;
-  const { named = [], dryRun = false } = wish;
+  const { named = [], dryRun = false } = request;
   // These go first, because another damaged manifest stops the rest.
   for (const id of dryRun ? [] : named) await location.remove(backupName(id));
   await using lock = dryRun ? null : await LocationLock.take(location, "prune");
   const rival = (await lock?.rival("backup")) ?? null;
-  const { expired, needed, oldest } = await survey(repository, wish);
+  const { expired, needed, oldest } = await survey(repository, request);
   for (const id of dryRun ? [] : expired) await location.remove(backupName(id));
   const removed = [...named, ...expired];
   if (rival !== null) {
@@ -82,7 +82,7 @@ export async function prune(task: Task, wish: PruneWish): Promise<Pruned> {
   return { removed, freedBytes };
 }
 
-async function survey(repository: Repository, { keep, keepFor, after, named }: PruneWish): Promise<Survey> {
+async function survey(repository: Repository, { keep, keepFor, after, named }: PruneRequest): Promise<Survey> {
   const found: Survey = { expired: [], needed: new Set(), oldest: new Map() };
   const counts = new Map<string, number>();
   const countKept = keep ?? (keepFor === undefined ? Number.POSITIVE_INFINITY : 1);

@@ -8,7 +8,7 @@ import { type Backup, type Part, type Segment, stampMs, stampTime, type StoredFi
 import { overlapped } from "./overlapped.ts";
 import { chainFrom, type Repository } from "./repository.ts";
 
-export interface PointWish {
+export interface RestoreMoment {
   /** The id of a backup; default: the newest that fits. */
   readonly backup?: string;
   /** Milliseconds since 1970; Infinity: the end of the archive. Default: the moment of the backup. */
@@ -31,9 +31,9 @@ export class RestorePoint {
   }
 
   /** Throws HISTORY_GONE if the location does not cover the time. */
-  static async find(repository: Repository, wish: PointWish): Promise<RestorePoint> {
-    const backup = await chooseBackup(repository, wish);
-    const { toTime } = wish;
+  static async find(repository: Repository, request: RestoreMoment): Promise<RestorePoint> {
+    const backup = await chooseBackup(repository, request);
+    const { toTime } = request;
     if (toTime === undefined) return new RestorePoint(repository, backup, [], stampMs(backup.stamp));
     const spans = await repository.spans(backup.database);
     const chain = chainFrom(backup.stamp, spans);
@@ -104,11 +104,11 @@ function notKept(key: Uint8Array, { from, to }: Segment): EnvelopeError {
 }
 
 /** A damaged manifest is an error, so that an older backup is never restored unasked. */
-async function chooseBackup(repository: Repository, wish: PointWish): Promise<Backup> {
-  const { toTime = Number.POSITIVE_INFINITY, bucket: names } = wish;
+async function chooseBackup(repository: Repository, request: RestoreMoment): Promise<Backup> {
+  const { toTime = Number.POSITIVE_INFINITY, bucket: names } = request;
   const { shown } = repository.location;
   let chosen: Backup | null = null;
-  for (const id of await repository.chosenIds(wish.backup)) {
+  for (const id of await repository.chosenIds(request.backup)) {
     const backup = await repository.backup(id);
     const hasBuckets = backup.isWhole || names.every((name) => backup.buckets.some((one) => one.name === name));
     if (stampMs(backup.stamp) > toTime || !hasBuckets) continue;
@@ -121,7 +121,7 @@ async function chooseBackup(repository: Repository, wish: PointWish): Promise<Ba
     throw new EnvelopeError("HISTORY_GONE", `no backup${what}${when} was found in ${shown}; see backup list`);
   }
   const { database } = chosen;
-  if (wish.backup === undefined && (await repository.recent((other) => other.database !== database)) !== null) {
+  if (request.backup === undefined && (await repository.recent((other) => other.database !== database)) !== null) {
     throw new EnvelopeError(
       "INVALID_ARGUMENT",
       `${shown} has backups of several databases: choose one with --backup (the newest is ${chosen.id})`,

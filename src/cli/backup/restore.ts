@@ -11,14 +11,14 @@ import { Rounds } from "../import/sources/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { LINK_TIMES, textsOf } from "../resp/cluster-link.ts";
 import { joinRows } from "./parts.ts";
-import type { PointWish, RestorePoint } from "./restore-point.ts";
+import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { applySettings, bucketOfRow, bucketsIn, hasKeys, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
 
 const WINDOW = 2_048;
 
-export interface RestoreWish extends PointWish {
+export interface RestoreRequest extends RestoreMoment {
   /** Another name for the one chosen bucket. */
   readonly as?: string;
   readonly replace: boolean;
@@ -34,22 +34,22 @@ export interface Restored {
   readonly accessSkipped: number;
 }
 
-export async function restore(run: Run, point: RestorePoint, wish: RestoreWish): Promise<Restored> {
+export async function restore(run: Run, point: RestorePoint, request: RestoreRequest): Promise<Restored> {
   const { backup } = point;
   run.momentMs = point.timeMs;
   const catalog = await point.catalog();
-  const names = backup.isWhole || wish.bucket.length > 0 ? wish.bucket : backup.buckets.map(({ name }) => name);
+  const names = backup.isWhole || request.bucket.length > 0 ? request.bucket : backup.buckets.map(({ name }) => name);
   const isWhole = names.length === 0;
   const saved = bucketsIn(catalog, names, `the state of ${new Date(point.timeMs).toISOString()}`);
-  const buckets = saved.map((bucket) => ({ ...bucket, name: wish.as ?? bucket.name }));
+  const buckets = saved.map((bucket) => ({ ...bucket, name: request.as ?? bucket.name }));
   await checkFiles(run, point, buckets);
-  if (!wish.replace) await refuseFilled(run, buckets);
+  if (!request.replace) await refuseFilled(run, buckets);
   await explained(loadAll(run, point, buckets, isWhole), "The restore is incomplete: run it again with --replace");
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
   await run.end();
-  const accessRows = isWhole && wish.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
-  const access = await explained(restoreUsers(run, accessRows, wish), "All buckets are restored, but not all users");
+  const accessRows = isWhole && request.users ? catalog.filter((row) => bucketOfRow(row) === null) : [];
+  const access = await explained(restoreUsers(run, accessRows, request), "All buckets are restored, but not all users");
   const shown = buckets.filter(({ name, id }) => !NUMBERED_BUCKETS.includes(name) || point.fileCount(id) > 0);
   return { buckets: shown.map(({ name }) => name), access, accessSkipped: accessRows.length - access.length };
 }
@@ -127,7 +127,7 @@ async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row
   if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
 }
 
-async function restoreUsers({ link }: Run, rows: readonly Row[], { replace }: RestoreWish): Promise<string[]> {
+async function restoreUsers({ link }: Run, rows: readonly Row[], { replace }: RestoreRequest): Promise<string[]> {
   if (rows.length === 0) return [];
   return textsOf(await link.change(null, ["BACKUP", "USERS", replace ? "REPLACE" : "KEEP", joinRows(rows)]));
 }

@@ -3,7 +3,7 @@ import { replyText } from "../resp/reply.ts";
 import type { Target } from "../../client/target.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
-import type { Progress } from "../progress.ts";
+import type { ProgressLine } from "../progress.ts";
 import { ClusterLink } from "../resp/cluster-link.ts";
 import type { Repository } from "./repository.ts";
 import { checkInterrupt, outcomeOf, type RetryOptions } from "../resp/retries.ts";
@@ -13,7 +13,7 @@ const REPORT_MS = 5_000;
 /** What every subcommand works with. */
 export interface Task extends RetryOptions {
   readonly repository: Repository;
-  readonly progress: Progress;
+  readonly progress: ProgressLine;
 }
 
 export interface RunOptions extends Pick<BackupRun, "id" | "kind" | "nextMs"> {

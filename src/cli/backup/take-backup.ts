@@ -17,7 +17,7 @@ const LOCK_POLL_MS = 500;
 /** A shorter backup needs no estimate. */
 const COUNT_AFTER_MS = 500;
 
-export interface BackupWish {
+export interface BackupRequest {
   readonly id: string;
   /** Empty: all buckets, and the users. */
   readonly names: readonly string[];
@@ -39,7 +39,7 @@ export async function readCatalog(pin: Pin, since: Pin | null): Promise<Row[]> {
   return (await Array.fromAsync(pin.rows(0, SYSTEM_BUCKET, since))).flat();
 }
 
-export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<Backup> {
+export async function takeBackup(run: Run, pin: Pin, request: BackupRequest): Promise<Backup> {
   const { repository, progress, signal } = run.task;
   const { location } = repository;
   run.momentMs = stampMs(pin.stamp);
@@ -50,8 +50,8 @@ export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<
     await Bun.sleep(LOCK_POLL_MS);
   }
   const backup: Backup = {
-    ...(await writeFiles(run, pin, wish)),
-    ...((await isExtra(run, wish)) && { isExtra: true }),
+    ...(await writeFiles(run, pin, request)),
+    ...((await isExtra(run, request)) && { isExtra: true }),
   };
   await lock.confirm();
   await writeListed(location, backupName(backup.id), encodeManifest(backup));
@@ -64,14 +64,14 @@ export async function takeBackup(run: Run, pin: Pin, wish: BackupWish): Promise<
 }
 
 /** Whether this is the first backup of a schedule, and none has been due since the last one that `--keep` counts. */
-async function isExtra({ task, database, momentMs }: Run, { names, starting = null }: BackupWish): Promise<boolean> {
+async function isExtra({ task, database, momentMs }: Run, { names, starting = null }: BackupRequest): Promise<boolean> {
   if (starting === null) return false;
   const series = seriesName(database, names);
   const counted = await task.repository.newest((backup) => seriesOf(backup) === series && !backup.isExtra);
   return counted !== null && starting(stampMs(counted.stamp)) > momentMs;
 }
 
-async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupWish): Promise<Backup> {
+async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupRequest): Promise<Backup> {
   const { database, link, task } = run;
   const isWhole = names.length === 0;
   const entries = await readCatalog(pin, null);

@@ -16,7 +16,7 @@ import type { Target, TargetTls } from "../../client/target.ts";
 import { filling, Load, type LoadCounts } from "./bench-load.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { processMicros } from "./process-time.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
 import { printWarning } from "../surroundings.ts";
 
@@ -164,7 +164,7 @@ async function runPhase(
   counts = newCounts(),
 ): Promise<void> {
   if (stop.aborted) return;
-  const progress = new Progress(label, "operations", process.stderr, PROGRESS_LINE_MS);
+  const progress = new ProgressLine(label, "operations", process.stderr, PROGRESS_LINE_MS);
   const startedAt = performance.now();
   const timer = setInterval(() => {
     const fraction = seconds === null ? counts.opCount / ops : (performance.now() - startedAt) / 1000 / seconds;

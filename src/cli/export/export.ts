@@ -9,7 +9,7 @@ import type { Database, Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
 import { type KeyEntry, setRequest } from "./key-entry.ts";
 
@@ -53,7 +53,7 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   await using database = await connectTo(options.targets);
   await using snapshot = options.snapshot ? await database.snapshot({ signal }) : null;
   const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
-  const progress = new Progress("export", "keys", process.stderr);
+  const progress = new ProgressLine("export", "keys", process.stderr);
   let keyCount = 0;
   const chunks = chunksOf(entries, format, (count) => {
     keyCount = count;

@@ -11,7 +11,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
 import { shownKey } from "../export/escaped-bytes.ts";
 import { KeyLink } from "./sources/key-link.ts";
@@ -71,7 +71,7 @@ class Import {
   readonly #options: ImportOptions;
   readonly #key: KeyTemplate;
   #checkpointPath: string | null;
-  readonly #progress = new Progress("import", "records", process.stderr);
+  readonly #progress = new ProgressLine("import", "records", process.stderr);
   readonly #replaced = new ReplacedRecords();
   readonly #link: KeyLink;
   readonly #rounds: Rounds<string | null>;

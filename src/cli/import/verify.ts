@@ -7,7 +7,7 @@
 import type { Target } from "../../client/target.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { differences } from "./sources/differences.ts";
 import { KeyLink } from "./sources/key-link.ts";
 import { Rounds } from "./sources/rounds.ts";
@@ -57,7 +57,7 @@ async function verifyAt(
   interrupted: AbortSignal,
 ): Promise<{ readCount: number; unreadable: number; wrong: Map<string, Wrong> }> {
   const wrong = new Map<string, Wrong>();
-  const progress = new Progress(`verify ${target.address}`, "records", process.stderr);
+  const progress = new ProgressLine(`verify ${target.address}`, "records", process.stderr);
   let readCount = 0;
   let unreadable = 0;
   await using link = new KeyLink({ ...options, targets: [target], onRetry: () => undefined });

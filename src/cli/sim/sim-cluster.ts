@@ -9,7 +9,7 @@ import { type RunOrder, runOrder, type RunReport, Tally } from "../../sim/run.ts
 import { describeNumbers, type Shortening } from "../../sim/faults/shortening.ts";
 import type { Weather } from "../../sim/weathers.ts";
 import { typedCommand } from "../own-command.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { runPool } from "./sim-pool.ts";
 
 /** Further failures are only counted and listed, because they probably have the same cause. */
@@ -52,7 +52,7 @@ export async function runSim(options: ClusterOptions): Promise<number> {
 
 class Campaign {
   readonly #options: ClusterOptions;
-  readonly #progress = new Progress("sim", "runs", process.stderr);
+  readonly #progress = new ProgressLine("sim", "runs", process.stderr);
   readonly #tally = new Tally();
   #orderedCount = 0;
   #doneCount = 0;

@@ -6,7 +6,7 @@ import type { EngineRun } from "../../sim/engine/engine-report.ts";
 import type { EngineProfile } from "../../sim/engine/engine-profiles.ts";
 import { runEngineCampaign } from "../../sim/engine/engine-run.ts";
 import { typedCommand } from "../own-command.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 
 export interface EngineOptions {
   readonly profile: EngineProfile;
@@ -17,7 +17,7 @@ export interface EngineOptions {
 
 export async function runEngine({ profile, firstSeed, seedCount, verbose }: EngineOptions): Promise<number> {
   const startedAt = performance.now();
-  const progress = new Progress("sim engine", "runs", process.stderr);
+  const progress = new ProgressLine("sim engine", "runs", process.stderr);
   let doneCount = 0;
   let [operationCount, restartCount, readCount] = [0, 0, 0];
   const failures = await runEngineCampaign({

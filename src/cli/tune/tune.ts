@@ -33,13 +33,13 @@ export interface TuneOptions extends Mix {
 
 /** The values to try besides the current one. Shards come first, because the best number of threads depends on them. */
 const CANDIDATES = {
-  shards: ({ wish }) => [1, 2, Math.min(8, wish.cores)],
-  workers({ shards, wish, peers, join }) {
-    const most = Math.max(1, Math.min(shards, wish.cores - 1));
+  shards: ({ requested }) => [1, 2, Math.min(8, requested.cores)],
+  workers({ shards, requested, peers, join }) {
+    const most = Math.max(1, Math.min(shards, requested.cores - 1));
     // Without a worker a slow sync delays heartbeats, which a trial on one node cannot show.
     return [peers.length > 1 || join !== undefined ? most : 0, Math.ceil(most / 2), most];
   },
-  compactors: ({ wish }) => [0, 1, 2, 4].filter((count) => count < wish.cores),
+  compactors: ({ requested }) => [0, 1, 2, 4].filter((count) => count < requested.cores),
   logIo: () => ["buffered", "direct"],
   // The two bounds of a batch: on its way to a worker, and from one connection.
   ringBytes: ({ workers }) => (workers === 0 ? [] : [MIB, 16 * MIB]),
@@ -120,7 +120,7 @@ async function search(
     console.log(`  ${knob} ${verdict.better === null ? "stays" : "becomes"} ${best[knob]}`);
   }
   // New shards were tried with the workers that follow from them, so a number in the file must not stay.
-  const { workers = best.workers } = start.wish;
+  const { workers = best.workers } = start.requested;
   if (workers !== best.workers && (verdicts.get("workers")?.better ?? null) === null) {
     verdicts.set("workers", { better: best.workers, reason: `the trials of ${best.shards} shards ran with so many` });
   }
@@ -130,8 +130,8 @@ async function search(
 function withValue(settings: NodeSettings, knob: Knob, value: Value): NodeSettings {
   if (knob !== "shards" || value === settings.shards) return { ...settings, [knob]: value };
   // More shards gain only with workers of their own.
-  const wish = { ...settings.wish, workers: undefined, compactors: settings.compactors };
-  return settingsForShards({ ...settings, wish }, Number(value));
+  const requested = { ...settings.requested, workers: undefined, compactors: settings.compactors };
+  return settingsForShards({ ...settings, requested }, Number(value));
 }
 
 function currentSettings(config: string): NodeSettings {

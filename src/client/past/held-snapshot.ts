@@ -1,7 +1,7 @@
 /** Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end soon. */
 import type { PastPoint } from "../../wire/binary-messages.ts";
 import { TypedBucket } from "../bucket.ts";
-import type { Call, Caller, ReplyOf } from "../transport/caller.ts";
+import type { Call, RetryingCaller, ReplyOf } from "../transport/retrying-caller.ts";
 import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";
 import { EnvelopeError, HistoryGoneError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
@@ -16,13 +16,13 @@ const RELEASE_MS = 1_000;
 export class HeldSnapshot implements Snapshot {
   readonly version: bigint;
   readonly time: Date;
-  readonly #caller: Caller;
+  readonly #caller: RetryingCaller;
   readonly #taken: ReplyOf<"snapshot">;
   readonly #open: Set<Snapshot>;
   readonly #timer: ReturnType<typeof setInterval>;
   #closed: Promise<void> | null = null;
 
-  private constructor(caller: Caller, taken: ReplyOf<"snapshot">, open: Set<Snapshot>) {
+  private constructor(caller: RetryingCaller, taken: ReplyOf<"snapshot">, open: Set<Snapshot>) {
     this.version = taken.version;
     this.time = timeOfVersion(taken.version);
     this.#caller = caller;
@@ -33,7 +33,7 @@ export class HeldSnapshot implements Snapshot {
   }
 
   /** The snapshot is in `open` until it is closed. */
-  static async take(caller: Caller, options: CallOptions, open: Set<Snapshot>): Promise<Snapshot> {
+  static async take(caller: RetryingCaller, options: CallOptions, open: Set<Snapshot>): Promise<Snapshot> {
     checkOptions("call", options);
     const request: Call["request"] = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
     const call: Call = { kind: "read", byteCount: 0, leader: () => null, request };

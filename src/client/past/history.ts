@@ -1,5 +1,5 @@
 /** The versions of a key, and the differences between two moments of a bucket. Both are fetched as they are consumed. */
-import type { Call } from "../transport/caller.ts";
+import type { Call } from "../transport/retrying-caller.ts";
 import type { Difference, DifferenceOptions, Key, KeyVersion, PastTime, VersionsOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";

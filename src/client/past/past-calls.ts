@@ -1,6 +1,6 @@
 /** The requests that read one bucket at one moment. */
 import type { KeyOperation, OperationReply, PastPoint, ScanReplyEntry } from "../../wire/binary-messages.ts";
-import { type Call, type Caller, expected, type ReplyOf } from "../transport/caller.ts";
+import { type Call, type RetryingCaller, expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
@@ -12,7 +12,7 @@ export class PastCalls extends KeyCalls {
   readonly #point: () => PastPoint;
 
   /** `point` throws if the moment has been closed. */
-  constructor(caller: Caller, bucket: string, point: () => PastPoint) {
+  constructor(caller: RetryingCaller, bucket: string, point: () => PastPoint) {
     super(caller, bucket, undefined);
     this.#point = point;
   }

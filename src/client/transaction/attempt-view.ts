@@ -2,7 +2,7 @@
 import type { KeyOperation, OperationReply, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
-import { type Caller, expected, type ReplyOf } from "../transport/caller.ts";
+import { type RetryingCaller, expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import { checkedText } from "../codec.ts";
 import { locatedConflict } from "../conflicts.ts";
 import type {
@@ -22,15 +22,15 @@ import { checkOptions } from "../known-options.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
 import { restOfScan, wireScan } from "../scan.ts";
 import { Values } from "../values.ts";
-import type { Attempt } from "./attempt.ts";
+import type { TransactionAttempt } from "./attempt.ts";
 
 export class AttemptView implements Transaction {
   readonly attempt: number;
-  readonly #caller: Caller;
-  readonly #run: Attempt;
+  readonly #caller: RetryingCaller;
+  readonly #run: TransactionAttempt;
   readonly #buckets = new Set<string>();
 
-  constructor(caller: Caller, run: Attempt, attempt: number) {
+  constructor(caller: RetryingCaller, run: TransactionAttempt, attempt: number) {
     this.#caller = caller;
     this.#run = run;
     this.attempt = attempt;
@@ -79,9 +79,9 @@ class AttemptBucket<T> extends TypedBucket<T> {
 
 /** The transaction's timeout and signal replace those of single calls. */
 class AttemptCalls extends KeyCalls {
-  readonly attempt: Attempt;
+  readonly attempt: TransactionAttempt;
 
-  constructor(caller: Caller, bucket: string, attempt: Attempt) {
+  constructor(caller: RetryingCaller, bucket: string, attempt: TransactionAttempt) {
     super(caller, bucket, "linearizable");
     this.attempt = attempt;
   }

@@ -6,7 +6,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { BinaryReply, KeyOperation, OperationReply, TransactionRequest } from "../../wire/binary-messages.ts";
 import { STEP_OPERATIONS_MAX } from "../../wire/transaction-request-format.ts";
-import { expected, type ReplyOf } from "../transport/caller.ts";
+import { expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { Channel, ReplySink } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
 import { bytesOf } from "../key-calls.ts";
@@ -24,7 +24,7 @@ interface OpenStep {
   byteCount: number;
 }
 
-export class Attempt {
+export class TransactionAttempt {
   readonly channel: Channel;
   /** The fields that all its requests have. */
   readonly head: { readonly deadlineMs: 0; readonly transaction: number };

@@ -3,15 +3,19 @@
  * is lost, the client asks any node to settle its session and sequence: the commit has then happened, or never will.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { type Call, type Caller, expected } from "../transport/caller.ts";
+import { type Call, type RetryingCaller, expected } from "../transport/retrying-caller.ts";
 import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
 import type { Patience } from "../transport/patience.ts";
 import { errorFrom, impatienceError, lostError } from "../transport/retry-policy.ts";
 import type { Grant } from "../transport/sessions.ts";
-import { type Attempt, nodeLost } from "./attempt.ts";
+import { type TransactionAttempt, nodeLost } from "./attempt.ts";
 
 /** Null if it is committed. Otherwise nothing was done, unless `retry` of the error is "unknown". */
-export async function commit(caller: Caller, attempt: Attempt, patience: Patience): Promise<EnvelopeError | null> {
+export async function commit(
+  caller: RetryingCaller,
+  attempt: TransactionAttempt,
+  patience: Patience,
+): Promise<EnvelopeError | null> {
   if (!caller.settings.exactlyOnce) return send(attempt, null, patience);
   const grant = await caller.sessions.acquire(patience);
   if (grant === null) return impatienceError(patience, false, null);
@@ -27,7 +31,11 @@ export async function commit(caller: Caller, attempt: Attempt, patience: Patienc
   }
 }
 
-async function send(attempt: Attempt, grant: Grant | null, patience: Patience): Promise<EnvelopeError | null> {
+async function send(
+  attempt: TransactionAttempt,
+  grant: Grant | null,
+  patience: Patience,
+): Promise<EnvelopeError | null> {
   if (patience.over !== null) return impatienceError(patience, false, null);
   const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
   if (outcome === null) return impatienceError(patience, true, null);
@@ -37,7 +45,7 @@ async function send(attempt: Attempt, grant: Grant | null, patience: Patience): 
 }
 
 async function settle(
-  caller: Caller,
+  caller: RetryingCaller,
   { once, session }: Grant,
   doubt: EnvelopeError,
   patience: Patience,

@@ -1,14 +1,14 @@
 /** Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is time. */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
-import { Admission } from "../transport/admission.ts";
-import type { Caller } from "../transport/caller.ts";
+import { CallLimiter } from "../transport/call-limiter.ts";
+import type { RetryingCaller } from "../transport/retrying-caller.ts";
 import type { Channel } from "../transport/channel.ts";
 import type { CallOptions, Transaction } from "../database.ts";
 import { CancelledError, DeadlineExceededError, InvalidArgumentError, ShuttingDownError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
 import type { Patience } from "../transport/patience.ts";
-import { Attempt } from "./attempt.ts";
+import { TransactionAttempt } from "./attempt.ts";
 import { AttemptView } from "./attempt-view.ts";
 import { commit } from "./commit.ts";
 
@@ -28,15 +28,15 @@ type Work<R> = (tx: Transaction) => R | PromiseLike<R>;
 type Ending<R> = { readonly value: R } | { readonly thrown: unknown } | { readonly failure: EnvelopeError };
 
 export class Transactions {
-  readonly #caller: Caller;
-  readonly #admission: Admission;
+  readonly #caller: RetryingCaller;
+  readonly #admission: CallLimiter;
   #lastNumber = 0;
   #openCount = 0;
   #closed: Promise<void> | null = null;
 
-  constructor(caller: Caller) {
+  constructor(caller: RetryingCaller) {
     this.#caller = caller;
-    this.#admission = new Admission({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
+    this.#admission = new CallLimiter({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
   }
 
   async run<R>(work: Work<R>, options: CallOptions): Promise<R> {
@@ -75,7 +75,7 @@ export class Transactions {
     while (patience.over === null) {
       if (channel === null || last === null || !CONTENTION.has(last.code))
         channel = await this.#caller.channel(null, channel, patience);
-      const attempt: Attempt = new Attempt(channel, number, patience.traceparent);
+      const attempt: TransactionAttempt = new TransactionAttempt(channel, number, patience.traceparent);
       const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
       if ("value" in ending && attempt.hasWritten) return ending.value;
       const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
@@ -93,7 +93,11 @@ export class Transactions {
   }
 
   /** An attempt without writes needs no commit: its reads were those of one moment. */
-  async #attempt<R>(attempt: Attempt, work: () => R | PromiseLike<R>, patience: Patience): Promise<Ending<R>> {
+  async #attempt<R>(
+    attempt: TransactionAttempt,
+    work: () => R | PromiseLike<R>,
+    patience: Patience,
+  ): Promise<Ending<R>> {
     const ending = await patience.race(call(attempt, work, patience.remainingMs));
     if (ending === null) attempt.failure = tooLate(patience, null);
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
@@ -103,7 +107,11 @@ export class Transactions {
   }
 }
 
-async function call<R>(attempt: Attempt, work: () => R | PromiseLike<R>, timeoutMs: number): Promise<Ending<R>> {
+async function call<R>(
+  attempt: TransactionAttempt,
+  work: () => R | PromiseLike<R>,
+  timeoutMs: number,
+): Promise<Ending<R>> {
   try {
     await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
     return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };

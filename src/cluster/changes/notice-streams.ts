@@ -91,8 +91,8 @@ export class NoticeStreams {
     if (leader === NO_NODE) return;
     const stream = known ?? { id: this.#host.random.u32(), leader, nextOrdinal: 0, revision: 0, silentTicks: 0 };
     this.#streams.set(shard, stream);
-    const wish = { revision: this.#revision, interest: this.#interest };
-    this.#host.send(leader, shard, { kind: "listen", stream: stream.id, isFirst: known === undefined, ...wish });
+    const query = { revision: this.#revision, interest: this.#interest };
+    this.#host.send(leader, shard, { kind: "listen", stream: stream.id, isFirst: known === undefined, ...query });
   }
 
   #break(shard: number): void {

@@ -26,7 +26,7 @@ import {
   encodeDecision,
   encodeLock,
   lockAnswerIn,
-  Manner,
+  WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
@@ -142,8 +142,8 @@ export class Attempt {
     if (this.#parts.length === 0) this.#setHome(parts[0]!);
     for (const part of parts) part.number = this.#parts.push(part) - 1;
     if (!this.fits(parts)) return done(TOO_LARGE);
-    const isPatient = this.#terms.isPatient || parts.some(({ manner }) => manner !== Manner.patient);
-    if (!isPatient) for (const part of parts) part.manner = Manner.impatient;
+    const isPatient = this.#terms.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
+    if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
     for (const round of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
       const results = yield round.map((part) => this.#lockRequest(part));
       const ending = round.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
@@ -239,10 +239,10 @@ export class Attempt {
     return { shard, ordering, work: stepCommand(CommandType.lockPart, id.stream, number, body, once) };
   }
 
-  #encoded({ number: part, keys, ranges, manner, writes: staged }: Part): Uint8Array {
+  #encoded({ number: part, keys, ranges, waitPolicy, writes: staged }: Part): Uint8Array {
     const { stream, sequence } = this.#terms.id;
     const leaseMs = this.#leaseMs;
-    return encodeLock({ sequence, stream, part, home: this.#home, leaseMs, manner, keys, ranges, staged });
+    return encodeLock({ sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged });
   }
 
   #takeAnswer(part: Part, result: Result): Ending | null {
@@ -275,9 +275,9 @@ export class Attempt {
   }
 
   /** Reads the values for which the answer to a hold had no room. */
-  *#readRest({ shard, keys, manner, found }: Part): Steps<void> {
+  *#readRest({ shard, keys, waitPolicy, found }: Part): Steps<void> {
     const isLeft = (one: Result): boolean => one.kind === "error" && one.code === "TOO_LARGE";
-    if (manner === Manner.sole && !found.some(isLeft)) this.#locked = [];
+    if (waitPolicy === WaitPolicy.sole && !found.some(isLeft)) this.#locked = [];
     for (const { bucket, key, wanted, position } of keys) {
       if (!isLeft(found[position]!) || this.#readBytes > BULK_READ_BYTES_MAX) continue;
       const read = {

@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
-import { Manner } from "../../record/system/commit-format.ts";
+import { WaitPolicy } from "../../record/system/commit-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { commitPlan, NO_BUCKET, planOf } from "./job-steps.ts";
@@ -18,7 +18,7 @@ export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending
   const ranges = [...work.buckets].map((bucket) => ({ bucket, low: EMPTY_BYTES, high: null, count: 0 }));
   whole.cut(ranges, attempt.partBytesMax);
   if (whole.lacksBucket) return done(NO_BUCKET);
-  for (const part of whole.parts) part.manner = Manner.first;
+  for (const part of whole.parts) part.waitPolicy = WaitPolicy.first;
   attempt.allowFor(2 * whole.parts.length, 0);
   const refusal = yield* attempt.lock(whole.parts);
   if (refusal !== null) return refusal;
@@ -34,6 +34,6 @@ export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending
   const plan = yield* planOf(attempt, job);
   if (plan.lacksBucket) return done(NO_BUCKET);
   // These parts pass the writers that wait for the first lock.
-  for (const part of plan.parts) part.manner = Manner.following;
+  for (const part of plan.parts) part.waitPolicy = WaitPolicy.following;
   return yield* commitPlan(attempt, plan, job);
 }

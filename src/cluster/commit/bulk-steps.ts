@@ -6,7 +6,7 @@
 import { assert } from "../../core/assert.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { Manner } from "../../record/system/commit-format.ts";
+import { WaitPolicy } from "../../record/system/commit-format.ts";
 import { integerResult, NIL, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import { ABANDONED } from "../api/operation.ts";
@@ -36,9 +36,9 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
     if (bucket.id !== id) return AGAIN;
     const { shard } = plan.parts[0]!;
     // The home's part has no keys, which leaves room for a decision that lists all parts.
-    const parts = lastShard < 0 && !job.isUnlogged ? [newPart(shard, [], Manner.first), ...plan.parts] : plan.parts;
+    const parts = lastShard < 0 && !job.isUnlogged ? [newPart(shard, [], WaitPolicy.first), ...plan.parts] : plan.parts;
     for (const [i, part] of parts.entries())
-      part.manner = i === 0 && shard !== lastShard ? Manner.first : Manner.following;
+      part.waitPolicy = i === 0 && shard !== lastShard ? WaitPolicy.first : WaitPolicy.following;
     lastShard = shard;
     const refusal = yield* attempt.lock(parts);
     if (refusal !== null || attempt.isAbandoned) return refusal ?? done(ABANDONED);

@@ -18,7 +18,7 @@ import {
   decodeLock,
   type Lock,
   lockAnswerResult,
-  Manner,
+  WaitPolicy,
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
@@ -66,11 +66,11 @@ function hold({ group, body, answer }: ArrivedCall): void {
   locks.any = true;
   const reads = new ReadResults(lock.keys.length, ANSWER_BYTES_MAX, (found) => {
     const stamp = firstStampAt(admission.readingMs());
-    const isLost = lock.manner === Manner.sole && !found.includes(TOO_MUCH_READ) && !endHold(group, lock);
+    const isLost = lock.waitPolicy === WaitPolicy.sole && !found.includes(TOO_MUCH_READ) && !endHold(group, lock);
     answer(isLost ? NIL : lockAnswerResult({ stamp, epoch: 0, found }));
   });
   // Otherwise the release confirms the leader.
-  const proof = lock.manner === Manner.sole ? "round" : "index";
+  const proof = lock.waitPolicy === WaitPolicy.sole ? "round" : "index";
   for (const [position, { bucket, key, wanted }] of lock.keys.entries()) {
     const metadataOnly = (wanted & Wanted.value) === 0;
     const terms = { minIndex, asker, proof } as const;

@@ -4,7 +4,7 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type LockedKey, type LockedRange, Manner, type PartWrite } from "../../record/system/commit-format.ts";
+import { type LockedKey, type LockedRange, WaitPolicy, type PartWrite } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -32,7 +32,7 @@ export interface Part {
   /** All ranges of the transaction, in the first part of each shard. */
   readonly ranges: readonly LockedRange[];
   /** How it waits, if it may. */
-  manner: number;
+  waitPolicy: number;
   /** Expected, as a transaction counts them. */
   byteCount: number;
   /** The answer to its lock, as `LockAnswer.found`. */
@@ -41,8 +41,8 @@ export interface Part {
   readonly writes: PartWrite[];
 }
 
-export function newPart(shard: number, ranges: readonly LockedRange[], manner: number): Part {
-  return { number: 0, shard, keys: [], ranges, manner, byteCount: 0, found: [], writes: [] };
+export function newPart(shard: number, ranges: readonly LockedRange[], waitPolicy: number): Part {
+  return { number: 0, shard, keys: [], ranges, waitPolicy, byteCount: 0, found: [], writes: [] };
 }
 
 export class Plan {
@@ -81,10 +81,10 @@ export class Plan {
     const open = new Map<number, Part>();
     for (const planned of this.#keys) {
       const byteCount = Math.max(planned.key.length, planned.addedBytes) + KEY_OVERHEAD_BYTES;
-      let part = open.get(planned.shard) ?? this.#begin(planned.shard, ranges, Manner.patient);
+      let part = open.get(planned.shard) ?? this.#begin(planned.shard, ranges, WaitPolicy.patient);
       if (part.keys.length === PART_KEYS_MAX || (part.keys.length > 0 && part.byteCount + byteCount > bytesMax)) {
-        if (part.manner === Manner.patient) part.manner = Manner.first;
-        part = this.#begin(planned.shard, [], Manner.following);
+        if (part.waitPolicy === WaitPolicy.patient) part.waitPolicy = WaitPolicy.first;
+        part = this.#begin(planned.shard, [], WaitPolicy.following);
       }
       open.set(planned.shard, part);
       planned.part = part.number;
@@ -93,16 +93,16 @@ export class Plan {
     }
     // Keys are placed by their hashes, so a range lies in every shard.
     for (let shard = 0; ranges.length > 0 && shard < this.#node.lanes.length; shard++)
-      if (!open.has(shard)) this.#begin(shard, ranges, Manner.patient);
-    if (this.parts.length === 1) this.parts[0]!.manner = Manner.sole;
+      if (!open.has(shard)) this.#begin(shard, ranges, WaitPolicy.patient);
+    if (this.parts.length === 1) this.parts[0]!.waitPolicy = WaitPolicy.sole;
   }
 
   find(bucket: string, key: Uint8Array): PlannedKey | undefined {
     return this.#buckets.get(bucket)?.keys.get(byteString(key));
   }
 
-  #begin(shard: number, ranges: readonly LockedRange[], manner: number): Part {
-    const part = newPart(shard, ranges, manner);
+  #begin(shard: number, ranges: readonly LockedRange[], waitPolicy: number): Part {
+    const part = newPart(shard, ranges, waitPolicy);
     part.number = this.parts.push(part) - 1;
     return part;
   }

@@ -7,7 +7,7 @@ import type { Transaction } from "../../record/transaction-format.ts";
 export type Done = (result: Result) => void;
 
 /** `limit` 0: as many as a page takes. */
-export type PageWish = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {
+export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {
   readonly limit: number;
 };
 
@@ -35,7 +35,7 @@ export interface InteractiveTransaction {
    */
   execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number, done: Done): void;
   /** `entries`. */
-  range(bucket: string, wish: PageWish, done: Done): void;
+  range(bucket: string, query: PageQuery, done: Done): void;
   lock(bucket: string, keys: readonly Uint8Array[], isExclusive: boolean, done: Done): void;
   /** Only here may an error leave the outcome unknown. */
   commit(once: Once | undefined, done: Done): void;

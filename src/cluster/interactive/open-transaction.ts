@@ -15,7 +15,7 @@ import type { Ordering } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
-import type { Done, InteractiveTransaction, PageWish, TransactionTerms } from "./interactive.ts";
+import type { Done, InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
@@ -104,8 +104,8 @@ export class OpenTransaction implements InteractiveTransaction {
     );
   }
 
-  range(bucket: string, { prefix, lower, upper, isReverse, keysOnly, limit }: PageWish, done: Done): void {
-    const wish = {
+  range(bucket: string, { prefix, lower, upper, isReverse, keysOnly, limit }: PageQuery, done: Done): void {
+    const query = {
       prefix: new Uint8Array(prefix),
       lower: lower && copied(lower),
       upper: upper && copied(upper),
@@ -114,7 +114,7 @@ export class OpenTransaction implements InteractiveTransaction {
       limit,
     };
     this.#enqueue(
-      this.#range(bucket, wish),
+      this.#range(bucket, query),
       [{ key: prefix }, lower, upper].filter((bound) => bound !== null),
       done,
     );
@@ -175,9 +175,9 @@ export class OpenTransaction implements InteractiveTransaction {
     return { kind: "results", results };
   }
 
-  *#range(bucket: string, wish: PageWish): Steps<Result> {
-    const own = this.#openDraft().writesIn(bucket, wish.keysOnly);
-    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), wish, own);
+  *#range(bucket: string, query: PageQuery): Steps<Result> {
+    const own = this.#openDraft().writesIn(bucket, query.keysOnly);
+    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), query, own);
   }
 
   *#lock(locks: readonly WantedLock[]): Steps<Result> {

@@ -13,7 +13,7 @@ import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import type { Delay } from "../locks/lock-gate.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import { decodeBody, encodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
-import { type LockOutcome, LockTable } from "./wait-die-table.ts";
+import { type LockOutcome, WaitDieTable } from "./wait-die-table.ts";
 
 /** Held and requested locks of one shard: about 100 MB. */
 const LOCKS_MAX = 200_000;
@@ -39,7 +39,7 @@ export class ShardLocks {
   readonly #clock: Clock;
   /** A call or a write waits at most this long, so that a node that has forwarded it still gets the answer. */
   readonly #waitMsMax: number;
-  readonly #table = new LockTable();
+  readonly #table = new WaitDieTable();
   readonly #leases = new Map<string, Lease>();
   #isSweepDue = false;
 

@@ -49,7 +49,7 @@ interface Lock {
 
 const NO_PARTIES: ReadonlySet<Party> = new Set();
 
-export class LockTable {
+export class WaitDieTable {
   /** Held and requested locks. */
   size = 0;
   readonly #locks = new Map<string, Lock>();

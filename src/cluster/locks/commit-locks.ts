@@ -41,7 +41,7 @@ export interface KeptDecision extends Aging {
   readonly record: Uint8Array;
 }
 
-export class LockTable {
+export class CommitLocks {
   readonly held = new ClaimTable<HeldLock>();
   /** By the key of the record, like `#locks`. */
   readonly decisions = new Map<string, KeptDecision>();

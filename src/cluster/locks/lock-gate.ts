@@ -16,12 +16,12 @@
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
 import type { ByteRange } from "../../record/command-format.ts";
-import { isCommitKey, Manner } from "../../record/system/commit-format.ts";
+import { isCommitKey, WaitPolicy } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Write } from "../api/write.ts";
 import { ABANDONED, bucketOf, type Work, workBytes } from "../api/operation.ts";
 import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
-import { type HeldLock, LockTable } from "./commit-locks.ts";
+import { type HeldLock, CommitLocks } from "./commit-locks.ts";
 
 const PARKED_BYTES_MAX = 32 * 1024 * 1024;
 /** Of `requestTimeoutMs`, so that a node that has forwarded the operation still gets the answer. */
@@ -68,7 +68,7 @@ export class LockGate {
   any = false;
   /** Asks for a turn in which `pump` is called. */
   wake: () => void = () => undefined;
-  readonly #table = new LockTable();
+  readonly #table = new CommitLocks();
   readonly #group: { readonly term: number };
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
@@ -92,7 +92,7 @@ export class LockGate {
   }
 
   /** The locks, without what was proposed in an earlier term. Call `changed` after a change. */
-  current(): LockTable {
+  current(): CommitLocks {
     if (this.#term !== this.#group.term) this.forgetProposed();
     return this.#table;
   }
@@ -153,14 +153,14 @@ export class LockGate {
     if (work.kind === "read") return held.conflict(claim, ANY);
     const isOther = ({ isEnding, lock }: HeldLock): boolean => !isEnding && lock.stream !== claim.lock?.stream;
     const found = held.conflict(claim, isOther);
-    if (found !== undefined || claim.lock?.manner !== Manner.first) return found;
-    return held.owners.values().find((other) => isOther(other) && other.lock.manner === Manner.first);
+    if (found !== undefined || claim.lock?.waitPolicy !== WaitPolicy.first) return found;
+    return held.owners.values().find((other) => isOther(other) && other.lock.waitPolicy === WaitPolicy.first);
   }
 
   park(blocked: Blocked): void {
     const { work, source } = blocked;
     const claim = claimOf(work) ?? NO_CLAIM;
-    if (claim.lock?.manner === Manner.impatient) return blocked.answer(NIL);
+    if (claim.lock?.waitPolicy === WaitPolicy.impatient) return blocked.answer(NIL);
     if (this.#parkedBytes > PARKED_BYTES_MAX) return blocked.answer(TOO_MANY);
     const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
     const isDelayed = this.#delayOf(work, claim);
@@ -240,11 +240,11 @@ export class LockGate {
   /** With a holder, or with an operation that was parked before this number. */
   #conflicts(work: Work, claim: Claim, number: number): boolean {
     if (this.holderAgainst(work, claim) !== undefined) return true;
-    const manner = claim.lock?.manner;
-    if (work.kind === "read" || manner === Manner.following) return false;
+    const waitPolicy = claim.lock?.waitPolicy;
+    if (work.kind === "read" || waitPolicy === WaitPolicy.following) return false;
     const isEarlier = (other: Parked): boolean => other.number < number;
     // Its following parts will pass the queue, so it waits for all of it.
-    if (manner === Manner.first) return this.#parked.owners.values().some(isEarlier);
+    if (waitPolicy === WaitPolicy.first) return this.#parked.owners.values().some(isEarlier);
     // The queue waits for the lock on a bucket, whose later parts may wait for this hold's parts in other shards.
     if (work.kind === "call" && this.#table.held.hasWholeBucket) return false;
     return this.#parked.conflict(claim, isEarlier) !== undefined;

@@ -29,7 +29,7 @@ export function placement(
   const hosts = members.filter(({ state }) => state === "member").sort((a, b) => a.id - b.id);
   const everybody = hosts.map(({ id }) => id);
   if (hosts.length <= factor) return Array.from({ length: shardCount }, () => everybody);
-  const layout = new Layout(hosts, factor, shardCount);
+  const layout = new ReplicaLayout(hosts, factor, shardCount);
   layout.balance();
   return layout.replicas.map((positions) => positions.map((host) => everybody[host]!).sort((a, b) => a - b));
 }
@@ -43,7 +43,7 @@ interface Move {
 }
 
 /** A placement under construction. Hosts and racks are identified by their positions in the lists. */
-class Layout {
+class ReplicaLayout {
   readonly replicas: number[][] = [];
   readonly #rackOf: readonly number[];
   readonly #rackCount: number;

@@ -27,8 +27,8 @@ import {
 import { dirname, resolve } from "node:path";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
-import { DirectReader } from "./direct-reader.ts";
-import { DirectWriter } from "./direct-writer.ts";
+import { DirectIoReader } from "./direct-io-reader.ts";
+import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { MemoryAdvice } from "./memory-advice.ts";
@@ -42,8 +42,8 @@ const WRITEBACK_BYTES = 512 * 1024;
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export class RealDisk implements Disk {
-  #direct: DirectWriter | null = null;
-  #directReader: DirectReader | null = null;
+  #direct: DirectIoWriter | null = null;
+  #directReader: DirectIoReader | null = null;
   readonly #advice = new MemoryAdvice();
 
   open(path: string, mode: OpenMode): DiskFile {
@@ -131,7 +131,7 @@ export class RealDisk implements Disk {
   }
 
   directWriteObstacle(directory: string): string | null {
-    const probed = guarded(directory, "probe", () => DirectWriter.probe(directory));
+    const probed = guarded(directory, "probe", () => DirectIoWriter.probe(directory));
     if (typeof probed === "string") return probed;
     this.#direct = probed;
     return null;
@@ -155,8 +155,8 @@ export class RealDisk implements Disk {
   }
 
   /** Created on first use, because its buffer is large. */
-  #reader(): DirectReader {
-    this.#directReader ??= new DirectReader();
+  #reader(): DirectIoReader {
+    this.#directReader ??= new DirectIoReader();
     return this.#directReader;
   }
 
@@ -246,9 +246,9 @@ class RealFile implements DiskFile {
 
 /** Every write is durable when it returns. */
 class DirectFile extends RealFile {
-  readonly #writer: DirectWriter;
+  readonly #writer: DirectIoWriter;
 
-  constructor(path: string, fd: number, writer: DirectWriter) {
+  constructor(path: string, fd: number, writer: DirectIoWriter) {
     super(path, fd);
     this.#writer = writer;
   }
@@ -270,9 +270,9 @@ class DirectFile extends RealFile {
 }
 
 class DirectlyReadFile extends RealFile {
-  readonly #reader: DirectReader;
+  readonly #reader: DirectIoReader;
 
-  constructor(path: string, fd: number, reader: DirectReader) {
+  constructor(path: string, fd: number, reader: DirectIoReader) {
     super(path, fd);
     this.#reader = reader;
   }

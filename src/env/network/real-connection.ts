@@ -29,7 +29,7 @@ const KEEPALIVE_MS = 300_000;
 export type RealSocket = Socket<RealConnection | undefined>;
 
 /** Counts the bytes of all connections, and after enough of them collects the garbage, once this turn's answers are sent. */
-class Traffic {
+class SocketTraffic {
   #isCollecting = false;
 
   note(byteCount: number): void {
@@ -42,7 +42,7 @@ class Traffic {
   }
 }
 
-const TRAFFIC = new Traffic();
+const TRAFFIC = new SocketTraffic();
 
 type State = "open" | "finishing" | "closed";
 

@@ -3,7 +3,7 @@ import { ArgumentError } from "../errors.ts";
 import { Native, type NativeBody } from "../functions.ts";
 import { spendOnBytes } from "../meter.ts";
 import { toNumber, toText } from "../numbers.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { typeOf, type Value } from "../values.ts";
 
 export type Args = readonly Value[];
@@ -14,8 +14,8 @@ export const RESULTS_MAX = 8000;
 /** Long strings are processed in pieces of this size, with pauses between them. */
 export const PIECE_BYTES = 16 * 1024;
 
-export function libraryTable(library: Library): Table {
-  const table = new Table();
+export function libraryTable(library: Library): LuaTable {
+  const table = new LuaTable();
   for (const [name, member] of Object.entries(library))
     table.set(name, typeof member === "function" ? new Native(member) : member);
   table.isReadOnly = true;
@@ -46,9 +46,9 @@ export function stringAt(args: Args, index: number, otherwise?: string): string 
   return text;
 }
 
-export function tableAt(args: Args, index: number): Table {
+export function tableAt(args: Args, index: number): LuaTable {
   const value = args[index];
-  return value instanceof Table ? value : wrongType(args, index, "table");
+  return value instanceof LuaTable ? value : wrongType(args, index, "table");
 }
 
 export function functionAt(args: Args, index: number): Value {

@@ -5,7 +5,7 @@ import { Closure, calling, Native, NO_VALUES, type Program, type Results, type T
 import { allocate, meter, OBJECT_BYTES, spend, spendOnBytes } from "../meter.ts";
 import { toNumber, toText } from "../numbers.ts";
 import { metamethod } from "../operators.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { isTrue, type LuaObject, StringBuilder, substring, typeOf, type Value } from "../values.ts";
 import {
   type Args,
@@ -39,7 +39,7 @@ export const BASE: Library = {
     const outcome = yield* attempt(valueAt(args, 0), args.slice(1));
     const [isDone, error] = outcome;
     // Errors of Redis's commands are tables, and scripts expect their text here.
-    return !isDone && error instanceof Table ? [false, toText(error.get("err")) ?? error] : outcome;
+    return !isDone && error instanceof LuaTable ? [false, toText(error.get("err")) ?? error] : outcome;
   },
   *xpcall(args) {
     const handler = valueAt(args, 1);
@@ -79,13 +79,14 @@ export const BASE: Library = {
   },
   getmetatable(args, { environment }) {
     const value = valueAt(args, 0);
-    if (value instanceof Table) return metamethod(value, "__metatable") ?? value.metatable;
+    if (value instanceof LuaTable) return metamethod(value, "__metatable") ?? value.metatable;
     return typeof value === "string" ? environment.stringMetatable : undefined;
   },
   setmetatable(args) {
     const table = tableAt(args, 0);
     const metatable = args.length > 1 && args[1];
-    if (metatable !== undefined && !(metatable instanceof Table)) throw new ArgumentError(1, "nil or table expected");
+    if (metatable !== undefined && !(metatable instanceof LuaTable))
+      throw new ArgumentError(1, "nil or table expected");
     if (metamethod(table, "__metatable") !== undefined) throw new LuaError("cannot change a protected metatable");
     table.checkWritable();
     table.metatable = metatable;

@@ -3,7 +3,7 @@ import { ArgumentError, LuaError } from "../errors.ts";
 import type { NativeBody, Task } from "../functions.ts";
 import { spend } from "../meter.ts";
 import { numberText } from "../numbers.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { StringBuilder, typeOf, type Value } from "../values.ts";
 import { type Args, integerAt, type Library, stringAt } from "./arguments.ts";
 import { JSON_NULL, JsonDecoder } from "./json-decoder.ts";
@@ -107,7 +107,7 @@ function* encode(json: StringBuilder, value: Value, options: Options, depth: num
     yield* addConverted(json, value, escaped);
     return json.add('"');
   }
-  if (!(value instanceof Table)) return json.add(scalarText(value, options));
+  if (!(value instanceof LuaTable)) return json.add(scalarText(value, options));
   if (depth > Math.min(options.encodeDepth, DEPTH_MAX))
     throw new LuaError(`Cannot serialise, excessive nesting (${depth})`);
   const length = yield* arrayLength(value, options);
@@ -129,7 +129,7 @@ function* encode(json: StringBuilder, value: Value, options: Options, depth: num
 }
 
 /** 0: the table is an object. */
-function* arrayLength(table: Table, { convertsSparse, sparseRatio, sparseSafe }: Options): Task<number> {
+function* arrayLength(table: LuaTable, { convertsSparse, sparseRatio, sparseSafe }: Options): Task<number> {
   const { count, lastIndex } = yield* shapeOf(table);
   if (lastIndex === null) return 0;
   if (sparseRatio === 0 || lastIndex <= Math.max(sparseSafe, count * sparseRatio)) return lastIndex;

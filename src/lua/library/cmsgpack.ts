@@ -5,7 +5,7 @@
 import { ArgumentError, LuaError } from "../errors.ts";
 import type { Task } from "../functions.ts";
 import { spend } from "../meter.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { StringBuilder, substring, type Value } from "../values.ts";
 import { integerAt, type Library, RESULTS_MAX, stringAt } from "./arguments.ts";
 import { packFloat, packInteger, unpackFloat, unpackInteger } from "./packed-numbers.ts";
@@ -71,7 +71,7 @@ function* pack(packed: StringBuilder, value: Value, depth: number): Task<void> {
   if (typeof value === "number") return packed.add(packNumber(value));
   if (typeof value === "boolean") return packed.add(byte(value ? TRUE : FALSE));
   if (typeof value === "string") return packed.add(header(STRING, value.length) + value);
-  if (!(value instanceof Table) || depth === PACKED_DEPTH_MAX) return packed.add(byte(NIL));
+  if (!(value instanceof LuaTable) || depth === PACKED_DEPTH_MAX) return packed.add(byte(NIL));
   const { count, lastIndex } = yield* shapeOf(value);
   packed.add(header(count === lastIndex ? ARRAY : MAP, count));
   for (const [key, member] of value.entries()) {
@@ -110,7 +110,7 @@ class Unpacker {
     const count = itemCount ?? this.#count(MAP, tag);
     if (count === null) return this.#scalar(tag);
     if (depth === UNPACKED_DEPTH_MAX) throw new LuaError("stack overflow (too many nested tables)");
-    const table = new Table();
+    const table = new LuaTable();
     for (let i = 1; i <= count; i++)
       table.set(itemCount === null ? yield* this.#value(depth + 1) : i, yield* this.#value(depth + 1));
     return table;

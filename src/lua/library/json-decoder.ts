@@ -3,7 +3,7 @@ import { LuaError } from "../errors.ts";
 import { SmallObject, type Task } from "../functions.ts";
 import { spend } from "../meter.ts";
 import { parseNumber } from "../numbers.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { StringBuilder, substring, type Value } from "../values.ts";
 
 class JsonNull extends SmallObject {
@@ -64,7 +64,7 @@ export class JsonDecoder {
     if (!isArray && !this.#accept("{")) return this.#scalar();
     if (depth > this.#depthMax)
       throw new LuaError(`Found too many nested data structures (${depth}) at character ${this.#at}`);
-    const table = new Table();
+    const table = new LuaTable();
     const closing = isArray ? "]" : "}";
     if (this.#accept(closing)) return table;
     do table.set(isArray ? table.length + 1 : yield* this.#key(), yield* this.#value(depth + 1));

@@ -4,7 +4,7 @@ import { Native, NO_VALUES, type Program, type Task } from "../functions.ts";
 import { allocate, STRING_BYTES, spend, spendOnBytes } from "../meter.ts";
 import { toText } from "../numbers.ts";
 import { index } from "../operators.ts";
-import { Table } from "../table.ts";
+import { LuaTable } from "../table.ts";
 import { isTrue, StringBuilder, substring, typeOf } from "../values.ts";
 import { type Args, integerAt, type Library, PIECE_BYTES, RESULTS_MAX, stringAt } from "./arguments.ts";
 import { Matcher } from "./matcher.ts";
@@ -132,7 +132,7 @@ function* gsub(args: Args, { environment }: Program): Task {
     }
     const captures = matcher.captures();
     const value =
-      replacement instanceof Table
+      replacement instanceof LuaTable
         ? yield* index(replacement, captures[0], environment)
         : (yield { kind: "call", callee: replacement, args: captures })[0];
     const piece = isTrue(value) ? toText(value) : whole;

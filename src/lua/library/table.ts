@@ -4,7 +4,7 @@ import { calling, NO_VALUES, type Task } from "../functions.ts";
 import { spend } from "../meter.ts";
 import { toText } from "../numbers.ts";
 import { compare } from "../operators.ts";
-import type { Table } from "../table.ts";
+import type { LuaTable } from "../table.ts";
 import { isTrue, StringBuilder, typeOf, type Value } from "../values.ts";
 import { type Args, functionAt, integerAt, type Library, stringAt, tableAt } from "./arguments.ts";
 
@@ -68,7 +68,7 @@ export const TABLE: Library = {
   },
 };
 
-function* insertAt(table: Table, place: number, value: Value): Task {
+function* insertAt(table: LuaTable, place: number, value: Value): Task {
   for (let i = table.length; i >= place; i--) {
     table.set(i + 1, table.get(i));
     if (spend(2)) yield;
@@ -110,7 +110,7 @@ function swap(array: Value[], i: number, j: number): void {
 }
 
 /** The number of entries, and the largest key if all keys are positive integers. */
-export function* shapeOf(table: Table): Task<{ count: number; lastIndex: number | null }> {
+export function* shapeOf(table: LuaTable): Task<{ count: number; lastIndex: number | null }> {
   let count = 0;
   let lastIndex: number | null = 0;
   for (const [key] of table.entries()) {

@@ -8,7 +8,7 @@
  * A coordinator numbers its attempts within a stream, and begins the next one when all parts of the last are finished. So the
  * same few keys are written again and again. The values:
  *
- *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 manner (Manner),
+ *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 wait policy (WaitPolicy),
  *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2), u32 added bytes, blob key, (i64 mark)
  *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
  *              writes: the staged ones
@@ -59,7 +59,7 @@ const KEEP_BYTES_MAX = 64 * 1024;
 export const Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 } as const;
 
 /** What a lock does when it meets another. */
-export const Manner = {
+export const WaitPolicy = {
   /** It is refused. */
   impatient: 1,
   /** It waits. It is the transaction's only part in this shard. */
@@ -108,7 +108,7 @@ export interface Lock extends AttemptId {
   readonly home: number;
   /** After this time a leader takes the coordinator for lost. */
   readonly leaseMs: number;
-  readonly manner: number;
+  readonly waitPolicy: number;
   readonly keys: readonly LockedKey[];
   readonly ranges: readonly LockedRange[];
   readonly staged: readonly PartWrite[];
@@ -186,13 +186,23 @@ export function checkCommitStep(type: CommandType, key: Uint8Array, value: Uint8
   else open(value, KIND.reference);
 }
 
-export function encodeLock({ sequence, stream, part, home, leaseMs, manner, keys, ranges, staged }: Lock): Uint8Array {
+export function encodeLock({
+  sequence,
+  stream,
+  part,
+  home,
+  leaseMs,
+  waitPolicy,
+  keys,
+  ranges,
+  staged,
+}: Lock): Uint8Array {
   begin(KIND.lock, sequence);
   WRITER.u64(stream);
   WRITER.u32(part);
   WRITER.u16(home);
   WRITER.u32(leaseMs);
-  WRITER.u8(manner);
+  WRITER.u8(waitPolicy);
   writeList(keys, writeKey);
   writeList(ranges, writeRange);
   writeList(staged, writeWrite);
@@ -206,7 +216,7 @@ export function decodeLock(value: Uint8Array): Lock {
     part: READER.u32(),
     home: READER.u16(),
     leaseMs: READER.u32(),
-    manner: READER.u8(),
+    waitPolicy: READER.u8(),
     keys: readList(readKey),
     ranges: readList(readRange),
     staged: readList(readWrite),
@@ -215,14 +225,14 @@ export function decodeLock(value: Uint8Array): Lock {
 
 /** The same lock, whose keys are decoded at each use. It keeps only the bytes, which must not change. */
 export function compactLock(lock: Lock, value: Uint8Array): Lock {
-  const { sequence, stream, part, home, leaseMs, manner, ranges } = lock;
+  const { sequence, stream, part, home, leaseMs, waitPolicy, ranges } = lock;
   return {
     sequence,
     stream,
     part,
     home,
     leaseMs,
-    manner,
+    waitPolicy,
     ranges,
     staged: [],
     get keys() {

@@ -17,7 +17,7 @@ export function reading(read: (client: ConnectedClient, request: RequestArgument
   return (client, request) => {
     if (!client.transactions.isGathering) return reply(client, read(client, request));
     const answer = replyLater(client);
-    client.transactions.gatherSequel((next) => {
+    client.transactions.afterExec((next) => {
       answer(null, read(client, request));
       next();
     });
@@ -29,7 +29,7 @@ export function changing(act: Act): CommandHandler {
   return (client, request) => {
     const done = replyWhenDone(client);
     if (!client.transactions.isGathering) return act(client, request, done);
-    client.transactions.gatherSequel((next) =>
+    client.transactions.afterExec((next) =>
       recordAndRun(client, request, act, (error) => {
         done(error);
         next();

@@ -120,7 +120,7 @@ export interface TransactionState {
   /** Makes a script a step of the transaction that is being gathered. */
   gatherScript(invocation: Invocation, done: (result: Result) => void): void;
   /** Adds work for the time after the commit. Each piece begins when the one before has called `next`. */
-  gatherSequel(sequel: (next: () => void) => void): void;
+  afterExec(followUp: (next: () => void) => void): void;
   beginQueue(): void;
   /** Takes what was queued; null: MULTI was not sent. */
   endQueue(): QueuedCommands | null;

@@ -23,7 +23,7 @@ export interface KeyEventSink {
 
 export class KeyEvents implements NoticeListener {
   isCovered = false;
-  /** The leaders have not confirmed the latest wish yet. */
+  /** The leaders have not confirmed the latest interest yet. */
   isAsking = false;
   readonly #coordinator: Coordinator;
   readonly #sink: KeyEventSink;

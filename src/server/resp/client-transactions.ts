@@ -196,8 +196,8 @@ export class ClientTransactions implements TransactionState {
     run.add({ ...invocation, earlierEffects: run.effects.splice(0) }, { resolve: (_, result) => done(result) }, 0);
   }
 
-  gatherSequel(sequel: (next: () => void) => void): void {
-    this.gathering!.sequels.push((next) => sequel(() => this.#client.port.clock.soon(next)));
+  afterExec(followUp: (next: () => void) => void): void {
+    this.gathering!.followUps.push((next) => followUp(() => this.#client.port.clock.soon(next)));
   }
 
   afterCommit(run: () => void): void {

@@ -24,7 +24,7 @@ export class TransactionRun implements Waiter {
   /** Effects besides writes. They run if the transaction commits. */
   readonly effects: (() => void)[] = [];
   /** Work that follows the effects, one piece after the other. */
-  readonly sequels: ((next: () => void) => void)[] = [];
+  readonly followUps: ((next: () => void) => void)[] = [];
   readonly steps: Step[] = [];
   readonly #waiters: Waiter[] = [];
   readonly #tags: number[] = [];
@@ -54,7 +54,7 @@ export class TransactionRun implements Waiter {
   /** Every operation is decided, or there is none. */
   decided(): void {
     for (const run of this.effects) run();
-    this.#nextSequel();
+    this.#runFollowUp();
     this.#isDecided = true;
     this.finishIfDone();
   }
@@ -83,8 +83,8 @@ export class TransactionRun implements Waiter {
     });
   }
 
-  #nextSequel(): void {
-    this.sequels.shift()?.(() => this.#nextSequel());
+  #runFollowUp(): void {
+    this.followUps.shift()?.(() => this.#runFollowUp());
   }
 
   #end(write: (reply: RespWriter) => void): void {

@@ -12,7 +12,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { KeyView, keysReadBy, NO_MEMORY } from "./key-view.ts";
-import type { Scheduler, SlowJob } from "./scheduler.ts";
+import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import type { Job } from "./scripting.ts";
 
@@ -35,7 +35,7 @@ const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIP
 const DELAYS_OTHERS = stopped("it delays the scripts before it");
 
 export class Batch implements Stage {
-  readonly scheduler: Scheduler;
+  readonly scheduler: ScriptScheduler;
   readonly view: KeyView;
   readonly effects: (() => void)[] = [];
   /** Of the jobs that have run to their end. */
@@ -46,7 +46,7 @@ export class Batch implements Stage {
   #spentMs = 0;
 
   /** `onSlow`: the first job has become slow, and stays the only one. */
-  constructor(scheduler: Scheduler, ordering: Ordering, onSlow: () => void) {
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, onSlow: () => void) {
     this.scheduler = scheduler;
     this.view = new KeyView(scheduler, ordering);
     this.#onSlow = onSlow;

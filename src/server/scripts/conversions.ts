@@ -4,7 +4,7 @@ import type { Task } from "../../lua/functions.ts";
 import { shapeOf } from "../../lua/library/table.ts";
 import { allocate, STRING_BYTES, spend } from "../../lua/meter.ts";
 import { numberText, toInt64 } from "../../lua/numbers.ts";
-import { Table } from "../../lua/table.ts";
+import { LuaTable } from "../../lua/table.ts";
 import type { StringBuilder, Value } from "../../lua/values.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 
@@ -16,13 +16,13 @@ const CR = 0x0d;
 /** Enough to read a double back exactly. */
 export const EXACT_DIGITS = 17;
 
-export function errorTable(text: string): Table {
+export function errorTable(text: string): LuaTable {
   allocate(text.length);
-  return Table.with("err", text);
+  return LuaTable.with("err", text);
 }
 
-export function statusTable(text: string): Table {
-  return Table.with("ok", text);
+export function statusTable(text: string): LuaTable {
+  return LuaTable.with("ok", text);
 }
 
 export function luaString(bytes: Uint8Array, start = 0, end = bytes.length): string {
@@ -48,10 +48,10 @@ export function valueOfReply(bytes: Uint8Array, cursor = { at: 0 }): Value {
     cursor.at += count + 2;
     return luaString(bytes, end + 2, end + 2 + count);
   }
-  const table = new Table();
+  const table = new LuaTable();
   for (let i = 1; i <= count; i++)
     table.set(type === "%" ? valueOfReply(bytes, cursor) : i, valueOfReply(bytes, cursor));
-  return type === "%" ? Table.with("map", table) : table;
+  return type === "%" ? LuaTable.with("map", table) : table;
 }
 
 /** A text that cannot end its line. */
@@ -82,7 +82,7 @@ export class ReplyEncoder {
 
   /** The reply of a single value or a short list of them. Null: it takes `table`. */
   short(value: Value): string | null {
-    if (!(value instanceof Table)) return this.scalar(value);
+    if (!(value instanceof LuaTable)) return this.scalar(value);
     if (value.hasEntries) return this.#single(value);
     const { array } = value;
     if (array.length > SHORT_ITEMS_MAX) return null;
@@ -102,13 +102,13 @@ export class ReplyEncoder {
     return this.#isResp3 ? "_\r\n" : "$-1\r\n";
   }
 
-  *table(reply: StringBuilder, table: Table, depth = 0): Task<void> {
+  *table(reply: StringBuilder, table: LuaTable, depth = 0): Task<void> {
     const single = depth === DEPTH_MAX ? errorLine("ERR reached lua stack limit") : this.#single(table);
     if (single !== null) return reply.add(single);
     const map = table.get("map");
-    const keyed = map instanceof Table ? map : table.get("set");
+    const keyed = map instanceof LuaTable ? map : table.get("set");
     let members: Iterable<Value>;
-    if (keyed instanceof Table) {
+    if (keyed instanceof LuaTable) {
       const { count } = yield* shapeOf(keyed);
       const width = keyed === map ? 2 : 1;
       reply.add(this.#isResp3 ? `${keyed === map ? "%" : "~"}${count}\r\n` : `*${width * count}\r\n`);
@@ -121,13 +121,13 @@ export class ReplyEncoder {
     for (const member of members) {
       if (member === undefined) return;
       if (spend(10 + depth)) yield;
-      if (member instanceof Table) yield* this.table(reply, member, depth + 1);
+      if (member instanceof LuaTable) yield* this.table(reply, member, depth + 1);
       else reply.add(this.scalar(member));
     }
   }
 
   /** The reply of a table that stands for one value, or null. */
-  #single(table: Table): string | null {
+  #single(table: LuaTable): string | null {
     const error = table.get("err");
     if (typeof error === "string") return errorLine(error);
     const status = table.get("ok");
@@ -137,7 +137,7 @@ export class ReplyEncoder {
     const big = table.get("big_number");
     if (typeof big === "string") return this.#typed("(", oneLine(big));
     const verbatim = table.get("verbatim_string");
-    if (!(verbatim instanceof Table)) return null;
+    if (!(verbatim instanceof LuaTable)) return null;
     const [format, text] = [verbatim.get("format"), verbatim.get("string")];
     if (typeof format !== "string" || typeof text !== "string") return null;
     return this.#isResp3 ? `=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:${text}\r\n` : bulk(text);

@@ -19,7 +19,7 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type KeyView } from "./key-view.ts";
 import { LockedBatch, LockedBuckets } from "./locked-batch.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { ScriptScheduler } from "./scheduler.ts";
 import type { Job } from "./scripting.ts";
 
 const BATCH_JOBS_MAX = 512;
@@ -41,13 +41,13 @@ const ABANDONED = errorResult("CANCELLED", "the client has gone");
 export interface LaneOwner {
   finished(job: Job, result: Result): void;
   /** The lane takes no more jobs of other callers, and gives these back. */
-  closed(lane: Lane, jobs: readonly Job[]): void;
+  closed(lane: JobQueue, jobs: readonly Job[]): void;
 }
 
-export class Lane {
+export class JobQueue {
   readonly name: string;
   #jobs: Job[] = [];
-  readonly #scheduler: Scheduler;
+  readonly #scheduler: ScriptScheduler;
   readonly #owner: LaneOwner;
   readonly #ordering: Ordering;
   #batchSize = BATCH_JOBS_MAX;
@@ -60,7 +60,7 @@ export class Lane {
   /** Those of the present attempt. */
   readonly #views: KeyView[] = [];
 
-  constructor(name: string, scheduler: Scheduler, owner: LaneOwner) {
+  constructor(name: string, scheduler: ScriptScheduler, owner: LaneOwner) {
     this.name = name;
     this.#scheduler = scheduler;
     this.#owner = owner;

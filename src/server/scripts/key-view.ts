@@ -25,7 +25,7 @@ import {
 import { KeyWalk } from "../scan/key-walk.ts";
 import { bytesOf } from "./byte-strings.ts";
 import type { ScriptHost } from "./host.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { ScriptScheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
 /** Where the longest values could take more than this, their lengths are read first. */
@@ -63,7 +63,7 @@ export class KeyView {
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
-  readonly #scheduler: Scheduler;
+  readonly #scheduler: ScriptScheduler;
   readonly #host: ScriptHost;
   readonly #ordering: Ordering;
   /** By bucket and key. */
@@ -80,7 +80,7 @@ export class KeyView {
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
-  constructor(scheduler: Scheduler, ordering: Ordering) {
+  constructor(scheduler: ScriptScheduler, ordering: Ordering) {
     this.#scheduler = scheduler;
     this.#host = scheduler.host;
     this.#ordering = ordering;

@@ -6,7 +6,7 @@ import { Random } from "../../core/random.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { Program, Task } from "../../lua/functions.ts";
 import { allocate, spend } from "../../lua/meter.ts";
-import { Table } from "../../lua/table.ts";
+import { LuaTable } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { numberedBucket } from "../admin/bucket-steps.ts";
@@ -48,7 +48,7 @@ function ping(_: ScriptProgram, request: RequestArguments): Value {
 
 function time({ client }: ScriptProgram): Value {
   const nowMs = client.timeOf();
-  return new Table([String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
+  return new LuaTable([String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
 }
 
 function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {
@@ -78,18 +78,18 @@ function* listed(program: ScriptProgram, pattern: Uint8Array, isOptional: boolea
   return known ?? view.listing(bucketName, prefix);
 }
 
-function* matching(program: ScriptProgram, pattern: Uint8Array): Task<Table> {
+function* matching(program: ScriptProgram, pattern: Uint8Array): Task<LuaTable> {
   return yield* matchesAmong((yield* listed(program, pattern, false))!, pattern);
 }
 
-function* matchesAmong(candidates: ReadonlySet<string>, pattern: Uint8Array): Task<Table> {
+function* matchesAmong(candidates: ReadonlySet<string>, pattern: Uint8Array): Task<LuaTable> {
   spend(LISTING_STEPS);
   const keys: string[] = [];
   for (const key of candidates) {
     if (globMatches(pattern, bytesOf(key))) keys.push(key);
     if (spend(key.length + pattern.length)) yield;
   }
-  return new Table(keys);
+  return new LuaTable(keys);
 }
 
 /** COUNT is only a hint, so the first page has all keys, unless they are more than a script may list. */
@@ -98,19 +98,19 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   if (cursor === null) return errorTable("ERR invalid cursor");
   const options = scanOptions(request);
   if (typeof options === "string") return errorTable(options);
-  if (options.type !== "string") return new Table(["0", new Table()]);
+  if (options.type !== "string") return new LuaTable(["0", new LuaTable()]);
   const { host, view, bucketName } = program.client;
   const pattern = options.pattern ?? EVERY_KEY;
   const all = host.cursors.isWithin(bucketName, cursor, host.coordinator.status.shardCount)
     ? null
     : yield* listed(program, pattern, true);
-  if (all !== null) return new Table(["0", yield* matchesAmong(all, pattern)]);
+  if (all !== null) return new LuaTable(["0", yield* matchesAmong(all, pattern)]);
   const bucket = host.coordinator.buckets.ref(bucketName);
-  const wish = { ...options, count: Math.max(options.count, PAGE_KEYS_MIN), bucket, cursor };
+  const query = { ...options, count: Math.max(options.count, PAGE_KEYS_MIN), bucket, cursor };
   let page = { error: null as string | null, next: 0, keys: [] as Uint8Array[] };
   function* fetchPage(): Waiting {
     yield (resume) =>
-      scanPage(host, null, wish, (error, next, keys) => {
+      scanPage(host, null, query, (error, next, keys) => {
         page = { error, next, keys: keys.map((key) => key.slice()) };
         resume();
       });
@@ -118,7 +118,7 @@ function* scan(program: ScriptProgram, request: RequestArguments): Task<Value> {
   yield program.waitFor(fetchPage());
   if (page.error !== null) return errorTable(page.error);
   allocate(page.keys.reduce((sum, { length }) => sum + length, 0));
-  return new Table([
+  return new LuaTable([
     String(page.next),
     yield* matchesAmong(view.page(bucketName, page.keys, page.next === 0), pattern),
   ]);

@@ -4,7 +4,7 @@ import type { Task } from "../../lua/functions.ts";
 import { type Args, RESULTS_MAX } from "../../lua/library/arguments.ts";
 import { allocate, spend } from "../../lua/meter.ts";
 import { numberText } from "../../lua/numbers.ts";
-import { Table } from "../../lua/table.ts";
+import { LuaTable } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import { judge } from "../access/command-rights.ts";
@@ -50,7 +50,7 @@ function* complete(later: Later, raises: boolean): Task<Value> {
 }
 
 function checked(reply: Value, raises: boolean): Value {
-  if (raises && reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
+  if (raises && reply instanceof LuaTable && reply.get("err") !== undefined) throw new LuaError(reply);
   return reply;
 }
 

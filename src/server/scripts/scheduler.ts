@@ -27,7 +27,7 @@ export interface SlowJob {
   isKilled: boolean;
 }
 
-export class Scheduler {
+export class ScriptScheduler {
   readonly host: ScriptHost;
   readonly random: Random;
   readonly logged: RepeatedLine;

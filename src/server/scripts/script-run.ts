@@ -7,14 +7,14 @@ import { Closure, calling, type Environment, type Request, type Task } from "../
 import { Machine, type Stop } from "../../lua/machine.ts";
 import { OBJECT_BYTES } from "../../lua/meter.ts";
 import { toText } from "../../lua/numbers.ts";
-import { Table } from "../../lua/table.ts";
+import { LuaTable } from "../../lua/table.ts";
 import { StringBuilder, typeOf, type Value } from "../../lua/values.ts";
 import { NO_SCRIPT } from "../command/texts.ts";
 import { bytesOf } from "./byte-strings.ts";
 import { errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import { REDIS } from "./redis-library.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient } from "./script-client.ts";
 import type { ScriptProgram } from "./script-program.ts";
 import type { Caller, Invocation, Script } from "./scripting.ts";
@@ -28,7 +28,7 @@ let sandbox: Environment | null = null;
 
 /** What the scripts of a batch share. */
 export interface Stage {
-  readonly scheduler: Scheduler;
+  readonly scheduler: ScriptScheduler;
   readonly view: KeyView;
   /** To be done after the commit. */
   readonly effects: (() => void)[];
@@ -46,8 +46,8 @@ export class ScriptRun extends Machine implements ScriptProgram {
   awaited: Waiting | null = null;
   readonly #stage: Stage;
   readonly #invocation: Invocation;
-  readonly #keys: Table;
-  readonly #args: Table;
+  readonly #keys: LuaTable;
+  readonly #args: LuaTable;
 
   constructor(stage: Stage, invocation: Invocation, caller: Caller) {
     const { host, random } = stage.scheduler;
@@ -59,8 +59,8 @@ export class ScriptRun extends Machine implements ScriptProgram {
     this.#stage = stage;
     if (invocation.earlierEffects !== undefined) stage.effects.push(...invocation.earlierEffects);
     this.#invocation = invocation;
-    this.#keys = new Table(invocation.keys.slice());
-    this.#args = new Table(invocation.args.slice());
+    this.#keys = new LuaTable(invocation.keys.slice());
+    this.#args = new LuaTable(invocation.args.slice());
   }
 
   override run(): Stop {
@@ -102,7 +102,7 @@ export class ScriptRun extends Machine implements ScriptProgram {
       const short = encoder.short(value);
       if (short !== null) return this.#end(short);
       const reply = new StringBuilder();
-      yield* encoder.table(reply, value as Table);
+      yield* encoder.table(reply, value as LuaTable);
       return this.#end(reply.finish());
     } catch (cause) {
       if (cause instanceof LuaError) return this.#end(errorLine(errorText(cause, script)));
@@ -126,6 +126,6 @@ export class ScriptRun extends Machine implements ScriptProgram {
 function errorText({ value, place }: LuaError, { sha }: Script): string {
   const error = value as Value;
   const plain = toText(error) ?? (typeof error === "boolean" ? error : typeOf(error));
-  const message = error instanceof Table ? (toText(error.get("err")) ?? "ERR unknown error") : `ERR ${plain}`;
+  const message = error instanceof LuaTable ? (toText(error.get("err")) ?? "ERR unknown error") : `ERR ${plain}`;
   return place === null ? message : `${oneLine(message)} script: ${sha}, on @${place.chunk}:${place.line}.`;
 }

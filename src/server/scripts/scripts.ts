@@ -9,8 +9,8 @@ import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
 import { ScriptCache } from "./cache.ts";
 import type { ScriptHost } from "./host.ts";
-import { Lane, type LaneOwner } from "./job-queue.ts";
-import { Scheduler } from "./scheduler.ts";
+import { JobQueue, type LaneOwner } from "./job-queue.ts";
+import { ScriptScheduler } from "./scheduler.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
 import { Topics } from "./topics.ts";
 
@@ -18,7 +18,7 @@ import { Topics } from "./topics.ts";
 const CALLER_BYTES = 512 * 1024;
 
 interface CallerState {
-  lane: Lane | null;
+  lane: JobQueue | null;
   /** Its jobs in that lane. */
   jobCount: number;
   byteCount: number;
@@ -28,12 +28,12 @@ interface CallerState {
 export class Scripts implements Scripting, LaneOwner {
   readonly #topics = new Topics();
   readonly cache = new ScriptCache(this.#topics);
-  readonly #scheduler: Scheduler;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #scheduler: ScriptScheduler;
+  readonly #lanes = new Map<string, JobQueue>();
   readonly #callers = new WeakMap<Caller, CallerState>();
 
   constructor(host: ScriptHost) {
-    this.#scheduler = new Scheduler(host);
+    this.#scheduler = new ScriptScheduler(host);
     this.#topics.serve("script.kill", (user) => {
       const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
       for (const job of jobs) job.isKilled = true;
@@ -71,7 +71,7 @@ export class Scripts implements Scripting, LaneOwner {
     job.finish(result);
   }
 
-  closed(lane: Lane, jobs: readonly Job[]): void {
+  closed(lane: JobQueue, jobs: readonly Job[]): void {
     if (this.#lanes.get(lane.name) === lane) this.#lanes.delete(lane.name);
     for (const job of jobs) this.#leave(job);
     for (const job of jobs) this.#enqueue(job);
@@ -104,12 +104,12 @@ export class Scripts implements Scripting, LaneOwner {
   }
 
   /** Without declared keys, the script itself is the best hint at its keys. */
-  #laneFor({ steps, bucket }: Job): Lane {
+  #laneFor({ steps, bucket }: Job): JobQueue {
     const { keys, sha } = steps.find((step) => step.kind === "script")!;
     const name = `${bucket}/${keys[0] ?? sha}`;
     let lane = this.#lanes.get(name);
     if (lane === undefined) {
-      lane = new Lane(name, this.#scheduler, this);
+      lane = new JobQueue(name, this.#scheduler, this);
       this.#lanes.set(name, lane);
       run(lane.run());
     }

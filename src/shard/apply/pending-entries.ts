@@ -10,7 +10,7 @@ import type { Log } from "../../log/log.ts";
 const READ_BACK_BYTES = 1024 * 1024;
 
 /** Entries up to this index that were appended with the same `wantResults`. */
-interface WishRun {
+interface EntryRun {
   readonly firstIndex: LogIndex;
   readonly wantResults: boolean;
 }
@@ -22,7 +22,7 @@ export class PendingEntries {
   #entries: Uint8Array[] = [];
   #head = 0;
   #heldBytes = 0;
-  #wishes: WishRun[] = [];
+  #runs: EntryRun[] = [];
   /** The next entry to apply. */
   nextIndex: LogIndex;
   /** The last entry of the log; `nextIndex` − 1 if nothing is pending. */
@@ -40,7 +40,7 @@ export class PendingEntries {
     assert(firstIndex >= this.nextIndex, "an applied entry is never superseded");
     assert(firstIndex <= this.lastIndex + 1, "entries follow each other without a gap");
     if (firstIndex <= this.lastIndex) this.#supersede(firstIndex);
-    this.#wish(firstIndex, wantResults);
+    this.#noteRun(firstIndex, wantResults);
     // Only a first part is held: after one entry was left to the log, all later ones are too.
     let isPrefix = this.nextIndex + this.#heldCount === firstIndex;
     for (const entry of entries) {
@@ -70,9 +70,9 @@ export class PendingEntries {
 
   /** Whether the results of the entry at `nextIndex` are wanted. */
   get wantResults(): boolean {
-    const wishes = this.#wishes;
-    while (wishes.length > 1 && wishes[1]!.firstIndex <= this.nextIndex) wishes.shift();
-    return wishes.length > 0 && wishes[0]!.firstIndex <= this.nextIndex && wishes[0]!.wantResults;
+    const runs = this.#runs;
+    while (runs.length > 1 && runs[1]!.firstIndex <= this.nextIndex) runs.shift();
+    return runs.length > 0 && runs[0]!.firstIndex <= this.nextIndex && runs[0]!.wantResults;
   }
 
   /** The entry at `nextIndex` has been applied. */
@@ -97,12 +97,12 @@ export class PendingEntries {
     const keptCount = Math.min(this.#heldCount, firstIndex - this.nextIndex);
     for (let i = this.#head + keptCount; i < this.#entries.length; i++) this.#heldBytes -= this.#entries[i]!.length;
     this.#entries.length = this.#head + keptCount;
-    while (this.#wishes.length > 0 && this.#wishes.at(-1)!.firstIndex >= firstIndex) this.#wishes.pop();
+    while (this.#runs.length > 0 && this.#runs.at(-1)!.firstIndex >= firstIndex) this.#runs.pop();
     this.lastIndex = (firstIndex - 1) as LogIndex;
   }
 
-  #wish(firstIndex: LogIndex, wantResults: boolean): void {
-    const last = this.#wishes.at(-1);
-    if ((last?.wantResults ?? false) !== wantResults) this.#wishes.push({ firstIndex, wantResults });
+  #noteRun(firstIndex: LogIndex, wantResults: boolean): void {
+    const last = this.#runs.at(-1);
+    if ((last?.wantResults ?? false) !== wantResults) this.#runs.push({ firstIndex, wantResults });
   }
 }

@@ -4,7 +4,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Recovered } from "../recovery.ts";
-import type { ReadPoint, Snapshot } from "../store/read-points.ts";
+import type { ReadPoint, HeldReadPoint } from "../store/read-points.ts";
 
 type Parts = Pick<Recovered, "store" | "applier" | "quarantine">;
 
@@ -12,7 +12,7 @@ export class DirectMoment {
   /** The shards and where each is read; empty while no moment is held. */
   shards: readonly Parts[] = [];
   points: readonly ReadPoint[] = [];
-  readonly #snapshots: Snapshot[] = [];
+  readonly #held: HeldReadPoint[] = [];
   #bucket = 0;
 
   /** Call it directly after the first page, which was read at `present`. */
@@ -21,8 +21,8 @@ export class DirectMoment {
     this.shards = shards;
     this.#bucket = bucket;
     this.#orRelease(() => {
-      for (const { store } of shards) this.#snapshots.push(store.snapshot());
-      this.points = this.#snapshots.map(({ stamp }, i) => ({ stamp, nowMs: present[i]!.nowMs }));
+      for (const { store } of shards) this.#held.push(store.holdReadPoint());
+      this.points = this.#held.map(({ stamp }, i) => ({ stamp, nowMs: present[i]!.nowMs }));
     });
   }
 
@@ -30,15 +30,14 @@ export class DirectMoment {
   check(bucket: number): boolean {
     if (bucket !== this.#bucket) this.release();
     this.#orRelease(() => {
-      for (const [i, { store }] of this.shards.entries())
-        store.snapshots.check(this.#snapshots[i]!.stamp, store.lastStamp);
+      for (const [i, { store }] of this.shards.entries()) store.readPoints.check(this.#held[i]!.stamp, store.lastStamp);
     });
     return this.shards.length > 0;
   }
 
   release(): void {
     this.shards = [];
-    for (const snapshot of this.#snapshots.splice(0)) snapshot.release();
+    for (const point of this.#held.splice(0)) point.release();
   }
 
   #orRelease(run: () => void): void {

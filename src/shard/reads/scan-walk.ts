@@ -10,7 +10,7 @@ import { stampMilliseconds } from "../../core/stamp.ts";
 import { errorResult, NIL, type Result, type ScanEntry } from "../../record/result.ts";
 import { keyRange } from "../store/key-range.ts";
 import { ShardIterator } from "./shard-iterator.ts";
-import type { Snapshot } from "../store/read-points.ts";
+import type { HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 /** Removed keys that one step passes: about a millisecond. */
@@ -64,7 +64,7 @@ export class ScanWalk {
   #byteCount = 0;
   #hasBegun = false;
   /** From the second step on, because versions may change between two steps. */
-  #snapshot: Snapshot | null = null;
+  #held: HeldReadPoint | null = null;
 
   /** Throws HISTORY_GONE, INVALID_ARGUMENT. */
   constructor(store: VersionStore, request: ScanRequest, nowMs: number, finish: Finish) {
@@ -74,10 +74,10 @@ export class ScanWalk {
     this.#finish = finish;
     const range = keyRange(bucket, prefix, lower, upper);
     const { lastStamp } = store;
-    if (asOf !== null) store.snapshots.check(asOf, lastStamp);
+    if (asOf !== null) store.readPoints.check(asOf, lastStamp);
     const at =
       asOf === null ? { stamp: lastStamp, nowMs } : { stamp: asOf, nowMs: stampMilliseconds(asOf.high, asOf.low) };
-    this.#iterator = new ShardIterator(store, range, at, () => this.#snapshot?.release(), PASSED_MAX);
+    this.#iterator = new ShardIterator(store, range, at, () => this.#held?.release(), PASSED_MAX);
   }
 
   /**
@@ -88,7 +88,7 @@ export class ScanWalk {
     try {
       const isWhole = this.#gather();
       if (isWhole === null) {
-        if (this.#request.asOf === null) this.#snapshot ??= this.#store.snapshot();
+        if (this.#request.asOf === null) this.#held ??= this.#store.holdReadPoint();
         return null;
       }
       iterator[Symbol.dispose]();

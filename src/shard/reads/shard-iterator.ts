@@ -141,7 +141,7 @@ export class ShardIterator implements Disposable {
   #refresh(): boolean {
     assert(!this.#isDisposed, "an iterator is moved until it is disposed");
     if (this.#store.isAsOf(this.#state)) return false;
-    this.#store.snapshots.check(this.#at.stamp, this.#store.lastStamp);
+    this.#store.readPoints.check(this.#at.stamp, this.#store.lastStamp);
     this.#cursor[Symbol.dispose]();
     this.#store.undecided.checkBucket(this.#range.bucket);
     this.#cursor = this.#store.cursor(this.#range);

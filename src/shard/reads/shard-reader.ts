@@ -8,7 +8,7 @@ import type { Clock } from "../../env/clock.ts";
 import { isVisible } from "../../record/version.ts";
 import type { KeyRange } from "../store/key-range.ts";
 import { ShardIterator } from "./shard-iterator.ts";
-import type { ReadPoint, Snapshot } from "../store/read-points.ts";
+import type { ReadPoint, HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 export interface ReadValue {
@@ -32,8 +32,8 @@ export class ShardReader {
   }
 
   /** A snapshot of the present, for later reads. Throws OVERLOADED if there are too many. */
-  snapshot(): Snapshot {
-    return this.#store.snapshot();
+  snapshot(): HeldReadPoint {
+    return this.#store.holdReadPoint();
   }
 
   /** The stamp of the last applied version. */
@@ -43,7 +43,7 @@ export class ShardReader {
 
   /** Keeps every moment from this stamp on readable, as far as it is after what was applied at the first call; null ends that. */
   retainFrom(stamp: Stamp | null): void {
-    this.#store.snapshots.retainFrom(stamp, this.#store.lastStamp);
+    this.#store.readPoints.retainFrom(stamp, this.#store.lastStamp);
   }
 
   /** The moment of a stamp, with expiry as of then. Throws HISTORY_GONE if it is not kept any more. */
@@ -68,13 +68,13 @@ export class ShardReader {
    */
   iterate(range: KeyRange, at: ReadPoint | null): ShardIterator {
     if (at !== null) return new ShardIterator(this.#store, range, this.#check(at), () => undefined);
-    const snapshot = this.#store.snapshot();
+    const snapshot = this.#store.holdReadPoint();
     return new ShardIterator(this.#store, range, snapshot, () => snapshot.release());
   }
 
   #check(at: ReadPoint | null): ReadPoint {
     if (at === null) return { stamp: MAX_STAMP, nowMs: this.#clock.wallMs() };
-    this.#store.snapshots.check(at.stamp, this.#store.lastStamp);
+    this.#store.readPoints.check(at.stamp, this.#store.lastStamp);
     return at;
   }
 }

@@ -19,7 +19,7 @@ import { RangeSources } from "./range-source.ts";
 import { damageCount, lookAtTables } from "../recovery.ts";
 import type { ShardEnvironment } from "../shard-environment.ts";
 import type { ShardOptions } from "../shard-options.ts";
-import { ShardSnapshots } from "./transfer-snapshots.ts";
+import { TransferSnapshots } from "./transfer-snapshots.ts";
 
 type Of<Type extends ShardRequest["type"]> = Extract<ShardRequest, { type: Type }>;
 type ExchangeRequest = Of<
@@ -44,7 +44,7 @@ export class MemberExchange {
   readonly #env: ShardEnvironment;
   readonly #options: ShardOptions;
   readonly #reply: (reply: ShardReply) => void;
-  readonly #snapshots: ShardSnapshots;
+  readonly #snapshots: TransferSnapshots;
   readonly #installer: Installer;
   readonly #repair: RangeRepair;
   readonly #sources: RangeSources;
@@ -59,7 +59,7 @@ export class MemberExchange {
     this.#options = options;
     this.#present = present;
     this.#reply = reply;
-    this.#snapshots = new ShardSnapshots(disk, directory, stepBytes, clearing, reply, (cause) =>
+    this.#snapshots = new TransferSnapshots(disk, directory, stepBytes, clearing, reply, (cause) =>
       this.#present.parts.quarantine.note(cause),
     );
     this.#installer = new Installer(disk, directory, identity, stepBytes, clearing, generation, appliedIndex);

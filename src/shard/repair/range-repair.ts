@@ -208,7 +208,7 @@ export class RangeRepair {
     const { ranges, parts, index, endRequest } = repair;
     const { quarantine, store } = parts;
     this.#repair = null;
-    store.snapshots.forgetPast(store.lastStamp);
+    store.readPoints.forgetPast(store.lastStamp);
     store.pins.keepOnlyDurable();
     if (coversRange(ranges, SESSION_RANGE)) quarantine.sessionsRepaired();
     quarantine.keysRepaired(ranges);

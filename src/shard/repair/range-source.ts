@@ -23,7 +23,7 @@ import { Survivors, tombstoneExpiry } from "../../storage/compaction/survivors.t
 import { LateWrites } from "../store/late-writes.ts";
 import { keepingRule } from "../store/keeping-rule.ts";
 import type { Quarantine } from "./quarantine.ts";
-import type { Snapshot } from "../store/read-points.ts";
+import type { HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const SOURCES_MAX = 2;
@@ -42,7 +42,7 @@ interface Place {
 
 interface Source {
   readonly ranges: readonly KeyRange[];
-  readonly snapshot: Snapshot;
+  readonly point: HeldReadPoint;
   readonly late: LateWrites;
   readonly index: LogIndex;
   /** The last piece, its start, and that of the next one; null if there is no next one. */
@@ -75,7 +75,7 @@ export class RangeSources {
     const late = new LateWrites(store.lastStamp);
     this.#sources.set(this.#lastId, {
       ranges,
-      snapshot: store.snapshots.take(store.lastStamp, late),
+      point: store.readPoints.take(store.lastStamp, late),
       late,
       index,
       ordinal: -1,
@@ -99,14 +99,14 @@ export class RangeSources {
       throw new EnvelopeError("INVALID_ARGUMENT", `piece ${ordinal} is not the next one`);
     }
     source.usedMs = this.#clock.monotonicMs();
-    store.snapshots.check(source.snapshot.stamp, store.lastStamp);
+    store.readPoints.check(source.point.stamp, store.lastStamp);
     if (quarantine.concerns(source.ranges)) throw new EnvelopeError("CORRUPTION", "damage was found in these ranges");
     source.piece ??= this.#piece(store, source, source.from);
     return source.piece;
   }
 
   close(id: number): void {
-    this.#sources.get(id)?.snapshot.release();
+    this.#sources.get(id)?.point.release();
     this.#sources.delete(id);
   }
 

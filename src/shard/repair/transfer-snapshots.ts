@@ -52,7 +52,7 @@ interface Making {
   readonly verification: Generator<number, void>;
 }
 
-export class ShardSnapshots {
+export class TransferSnapshots {
   readonly #disk: Disk;
   readonly #root: string;
   readonly #stepBytes: number;

@@ -6,15 +6,15 @@ import type { VersionStore } from "./version-store.ts";
 
 /** `atMs` and `fences` are those of the flushed position that the job relies on. */
 export function keepingRule(store: VersionStore, atMs: number, fences: ReadonlySet<number>): FrozenRule {
-  const { snapshots, pins, settings, tree } = store;
+  const { readPoints, pins, settings, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
-  const local = snapshots.retention();
+  const local = readPoints.retention();
   const { stamps, from } = pins;
   return {
     fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket))),
-    expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, snapshots.oldestMoment)),
+    expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
-      snapshots: [...local.snapshots, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
+      readPoints: [...local.readPoints, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
       from: from === null || (local.from !== null && isAbove(from, local.from)) ? local.from : from,
       histories: new Map([...settings.withHistory].map((bucket) => [bucket, settings.historyStart(bucket, atMs)!])),
     },

@@ -9,7 +9,7 @@ import { isAbove, stampMs, stampNumber } from "../../core/stamp-order.ts";
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { isDurable, LEASE_MS_MAX, type Pin } from "../../record/system/pin-format.ts";
-import type { SnapshotLimits } from "./read-points.ts";
+import type { ReadPointLimits } from "./read-points.ts";
 
 /** Holders of all moments together. */
 const PINS_MAX = 65_536;
@@ -21,7 +21,7 @@ interface PinnedMoment {
 
 export class Pins {
   readonly #clock: Clock;
-  readonly #limits: SnapshotLimits;
+  readonly #limits: ReadPointLimits;
   readonly #changed: () => void;
   readonly #moments = new Map<bigint, PinnedMoment>();
   /** The pins that keep all later versions too. */
@@ -35,7 +35,7 @@ export class Pins {
   newestStamp: Stamp = ZERO_STAMP;
 
   /** `changed` is called when the memtable has to keep other versions than before. */
-  constructor(clock: Clock, limits: SnapshotLimits, changed: () => void) {
+  constructor(clock: Clock, limits: ReadPointLimits, changed: () => void) {
     this.#clock = clock;
     this.#limits = limits;
     this.#changed = changed;

@@ -16,7 +16,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Retention } from "../../storage/table/retention.ts";
 import type { LateWrites } from "./late-writes.ts";
 
-export interface SnapshotLimits {
+export interface ReadPointLimits {
   readonly snapshotsMax: number;
   /** 0: no limit. */
   readonly snapshotAgeMs: number;
@@ -30,7 +30,7 @@ export interface ReadPoint {
   readonly nowMs: number;
 }
 
-export interface Snapshot extends ReadPoint {
+export interface HeldReadPoint extends ReadPoint {
   /** Ends the snapshot; further calls have no effect. */
   release(): void;
 }
@@ -42,9 +42,9 @@ interface Taken {
   readonly late: LateWrites | null;
 }
 
-export class Snapshots {
+export class ReadPoints {
   readonly #clock: Clock;
-  readonly #limits: SnapshotLimits;
+  readonly #limits: ReadPointLimits;
   readonly #changed: () => void;
   /** In the order of their creation, which is that of their stamps. */
   readonly #live: Taken[] = [];
@@ -53,7 +53,7 @@ export class Snapshots {
   #isEnded = false;
 
   /** `changed` is called when the newest stamp to keep changes. */
-  constructor(clock: Clock, limits: SnapshotLimits, changed: () => void) {
+  constructor(clock: Clock, limits: ReadPointLimits, changed: () => void) {
     this.#clock = clock;
     this.#limits = limits;
     this.#changed = changed;
@@ -81,7 +81,7 @@ export class Snapshots {
   }
 
   /** A snapshot at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many. */
-  take(stamp: Stamp, late: LateWrites | null = null): Snapshot {
+  take(stamp: Stamp, late: LateWrites | null = null): HeldReadPoint {
     this.#endOld();
     if (this.#live.length >= this.#limits.snapshotsMax) {
       throw new EnvelopeError(
@@ -143,7 +143,7 @@ export class Snapshots {
   retention(): Retention {
     this.#endOld();
     const stamps = this.#live.flatMap(({ stamp, late }) => [stamp, ...(late?.stamps ?? [])]);
-    return { snapshots: stamps.sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)), from: this.#from };
+    return { readPoints: stamps.sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)), from: this.#from };
   }
 
   /** Keys that expired at or before this moment are invisible to all readers of the past. */

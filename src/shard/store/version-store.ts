@@ -25,7 +25,7 @@ import type { FoundValue } from "../../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
 import { Pins } from "./pins.ts";
-import { type Snapshot, type SnapshotLimits, Snapshots } from "./read-points.ts";
+import { type HeldReadPoint, type ReadPointLimits, ReadPoints } from "./read-points.ts";
 import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
 import type { PreviousVersion, WriteObserver } from "./write-observer.ts";
@@ -50,7 +50,7 @@ export class VersionStore implements FoundValue {
   readonly tree: Tree;
   readonly arenas: ArenaPool;
   readonly memtables: MemtableSet;
-  readonly snapshots: Snapshots;
+  readonly readPoints: ReadPoints;
   readonly pins: Pins;
   readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
@@ -88,14 +88,14 @@ export class VersionStore implements FoundValue {
     state: SharedState,
     places: ValuePlaces | null,
     clock: Clock,
-    limits: SnapshotLimits,
+    limits: ReadPointLimits,
     firstArena = 1,
   ) {
     this.tree = tree;
     this.places = places;
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
-    this.snapshots = new Snapshots(clock, limits, () => this.#keep());
+    this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
     this.pins = new Pins(clock, limits, () => this.#keep());
     this.settings.onChange(() => this.#keep());
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
@@ -141,8 +141,8 @@ export class VersionStore implements FoundValue {
   }
 
   /** A snapshot of the present, which the caller releases. Throws OVERLOADED. */
-  snapshot(): Snapshot {
-    return this.snapshots.take(this.lastStamp);
+  holdReadPoint(): HeldReadPoint {
+    return this.readPoints.take(this.lastStamp);
   }
 
   /** Reports all later writes of the bucket to the observer. */
@@ -307,13 +307,13 @@ export class VersionStore implements FoundValue {
 
   /** Tells the memtable what overwritten versions to keep. */
   #keep(): void {
-    const newest = later(this.snapshots.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
+    const newest = later(this.readPoints.newestStamp ?? ZERO_STAMP, this.pins.newestStamp);
     this.#active.keepThrough(this.#keepsEverything ? MAX_STAMP : newest);
     this.#active.keepBuckets(this.settings.withHistory);
   }
 
   get #keepsEverything(): boolean {
-    return this.snapshots.keepsEverything || this.pins.from !== null;
+    return this.readPoints.keepsEverything || this.pins.from !== null;
   }
 
   state(): StoreState {
@@ -328,7 +328,7 @@ export class VersionStore implements FoundValue {
   /** Another store replaces this one, so its snapshots and iterators become invalid. */
   end(): void {
     this.#isEnded = true;
-    this.snapshots.end();
+    this.readPoints.end();
   }
 
   /** Whether the store is unchanged since that state. */

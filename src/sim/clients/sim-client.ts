@@ -28,7 +28,7 @@ import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
 import { chooseReadMode, LEASE, LINEARIZABLE, OTHER_READS, type ReadChoice } from "./read-choice.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
-import type { Wish, Workload } from "./workload.ts";
+import type { PlannedCall, Workload } from "./workload.ts";
 
 const WATCH_MS = 50;
 const RETRY_MS = 20;
@@ -165,7 +165,7 @@ export class SimClient implements SessionHost<Connection> {
       const connection = this.connect(this.#options.depthMax === 1);
       if (connection !== null) {
         this.#session.visit(connection);
-        for (const wish of this.#workload.burst(this.#random.between(1, room))) this.#grant(connection, wish);
+        for (const planned of this.#workload.burst(this.#random.between(1, room))) this.#grant(connection, planned);
       }
       if (this.#pending.size < this.#options.depthMax) this.#think();
     });
@@ -224,11 +224,11 @@ export class SimClient implements SessionHost<Connection> {
 
   // ---- operations
 
-  #grant(connection: Connection, wish: Wish): void {
-    const { bucket } = wish;
-    switch (wish.kind) {
+  #grant(connection: Connection, planned: PlannedCall): void {
+    const { bucket } = planned;
+    switch (planned.kind) {
       case "operation":
-        return this.#operate(connection, bucket, wish.key, wish.input, null, () => undefined);
+        return this.#operate(connection, bucket, planned.key, planned.input, null, () => undefined);
       case "renew":
         return this.#renew(connection, bucket);
       case "create":

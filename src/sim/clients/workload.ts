@@ -37,7 +37,7 @@ export interface WorkloadOptions {
   readonly shardCount: number;
 }
 
-export type Wish =
+export type PlannedCall =
   | { readonly kind: "operation"; readonly bucket: string; readonly key: string; readonly input: KeyInput }
   | { readonly kind: "create" | "renew"; readonly bucket: string };
 
@@ -85,17 +85,17 @@ export class Workload {
   }
 
   /** This many operations for one connection, mostly on one or two keys. */
-  burst(count: number): readonly Wish[] {
+  burst(count: number): readonly PlannedCall[] {
     const bucket = this.#chooseBucket();
     const isMain = bucket === MAIN_BUCKET;
     if (isMain) {
       const { expiringChance, setChance, manyChance, pairChance } = this.#options;
       const dice = this.#random.fraction();
-      if (dice < expiringChance) return Array.from({ length: count }, () => this.#wishForExpiring());
-      if (dice < expiringChance + setChance) return Array.from({ length: count }, () => this.#wishForSet());
+      if (dice < expiringChance) return Array.from({ length: count }, () => this.#plannedExpiring());
+      if (dice < expiringChance + setChance) return Array.from({ length: count }, () => this.#plannedSet());
       if (dice < expiringChance + setChance + manyChance) return this.#many();
       if (dice < expiringChance + setChance + manyChance + pairChance)
-        return Array.from({ length: count }, () => this.#wishForPair());
+        return Array.from({ length: count }, () => this.#plannedPair());
     }
     if (!isMain && this.#random.chance(this.#options.adminChance)) {
       const isNamed = !/^\d+$/.test(bucket);
@@ -111,19 +111,19 @@ export class Workload {
     });
   }
 
-  #wishForExpiring(): Wish {
+  #plannedExpiring(): PlannedCall {
     const { key } = this.#keys.take("expiring", this.#random.below(EXPIRING_KEY_COUNT));
     const dice = this.#random.below(10);
-    const wish = { kind: "operation", bucket: MAIN_BUCKET, key: `x${key}` } as const;
-    if (dice < 4) return { ...wish, input: { kind: "get" } };
-    if (dice === 4) return { ...wish, input: { kind: "delete" } };
+    const planned = { kind: "operation", bucket: MAIN_BUCKET, key: `x${key}` } as const;
+    if (dice < 4) return { ...planned, input: { kind: "get" } };
+    if (dice === 4) return { ...planned, input: { kind: "delete" } };
     const value = this.#newValue();
-    if (dice === 5) return { ...wish, input: { kind: "set", value } };
+    if (dice === 5) return { ...planned, input: { kind: "set", value } };
     const expiry = EXPIRIES[this.#random.below(EXPIRIES.length)] ?? "soon";
-    return { ...wish, input: { kind: "setExpiring", value, expiry } };
+    return { ...planned, input: { kind: "setExpiring", value, expiry } };
   }
 
-  #wishForSet(): Wish {
+  #plannedSet(): PlannedCall {
     const prefix = `s${this.#keys.take("sets", 0).key}.`;
     const dice = this.#random.below(10);
     if (dice < 4) {
@@ -141,7 +141,7 @@ export class Workload {
     return { kind: "operation", bucket: MAIN_BUCKET, key: setName(prefix, shard), input };
   }
 
-  #wishForPair(): Wish {
+  #plannedPair(): PlannedCall {
     const { key, use } = this.#keys.take("pairs", this.#random.below(PAIR_COUNT));
     const dice = this.#random.below(10);
     const guard = GUARDS[this.#random.below(GUARDS.length)] ?? null;
@@ -151,7 +151,7 @@ export class Workload {
   }
 
   /** Several writes together, one for each of some registers. */
-  #many(): readonly Wish[] {
+  #many(): readonly PlannedCall[] {
     const registerCount = Math.max(1, Math.floor(this.#options.keyCount / 2));
     return Array.from({ length: Math.min(registerCount, this.#random.between(2, MANY_MAX)) }, (_, i) => {
       const { key } = this.#keys.take(MAIN_BUCKET, 2 * i + 1);

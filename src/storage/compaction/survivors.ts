@@ -19,7 +19,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import { isCommitKey } from "../../record/system/commit-format.ts";
 import { type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { DropRule } from "./job.ts";
-import { CUT_MARK_EXPIRY, isCutMark, isInSnapshot, isReadBefore } from "../table/retention.ts";
+import { CUT_MARK_EXPIRY, isCutMark, isAtReadPoint, isReadBefore } from "../table/retention.ts";
 import { RunningKey } from "../table/running-key.ts";
 
 export type Fate = "drop" | "keep" | "bury" | "cut";
@@ -93,8 +93,8 @@ export class Survivors {
 
   #fateOfReplaced(version: VersionCursor): Fate {
     const newer = { high: this.#stampHigh, low: this.#stampLow };
-    const { snapshots, from } = this.#rule.retention;
-    const isRead = isInSnapshot(snapshots, { high: version.stampHigh, low: version.stampLow }, newer);
+    const { readPoints, from } = this.#rule.retention;
+    const isRead = isAtReadPoint(readPoints, { high: version.stampHigh, low: version.stampLow }, newer);
     const isArchived = from !== null && isAbove(newer, from) && hasPast(version);
     if (!isRead && (this.#isCut || !(isArchived || this.#isInHistory(newer)))) return "drop";
     // The archive reads between two snapshots, so each such span needs its own mark.

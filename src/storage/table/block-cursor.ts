@@ -3,13 +3,12 @@
  * and leaves the result in the EntryReader. `BlockCursor` iterates and assembles the current key. Any thread; objects are not
  * shared.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { compareStamps, MAX_STAMP, type Stamp } from "../../core/stamp.ts";
 import {
   type BlockPlace,
   BUCKET_BYTES,
   EntryReader,
-  readU32,
   restartArray,
   restartCount,
   restartOffset,

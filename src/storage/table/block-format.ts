@@ -28,7 +28,7 @@
  * belongs to another table, fails the check. Any thread; objects are not shared.
  */
 import { assert } from "../../core/assert.ts";
-import { setU64 } from "../../core/bytes/bytes.ts";
+import { setU64, readU32 } from "../../core/bytes/bytes.ts";
 import { copyBytes } from "../../core/bytes/copy-bytes.ts";
 import { crc32, crc32Range } from "../../core/bytes/crc32.ts";
 import { VersionKind } from "../../record/version.ts";
@@ -78,10 +78,6 @@ export function sharedBytes(a: Uint8Array, aBytes: number, b: Uint8Array, bBytes
 /** The block's checksum: over everything except its last four bytes. */
 export function blockChecksum(bytes: Uint8Array, start: number, end: number, seed: number): number {
   return crc32Range(bytes, start, end - 4, seed);
-}
-
-export function readU32(bytes: Uint8Array, offset: number): number {
-  return (bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24)) >>> 0;
 }
 
 export function writeU32(bytes: Uint8Array, offset: number, value: number): void {

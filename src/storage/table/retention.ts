@@ -10,7 +10,7 @@ import { type VersionCursor, VersionKind } from "../../record/version.ts";
 
 export interface Retention {
   /** The stamps of snapshots, ascending. */
-  readonly snapshots: readonly Stamp[];
+  readonly readPoints: readonly Stamp[];
   /** Reads are possible at every moment from this stamp on; null: only at snapshots and now. */
   readonly from: Stamp | null;
   /** The same for each bucket that has a history. */
@@ -18,21 +18,21 @@ export interface Retention {
 }
 
 /** Whether a snapshot shows a version that a newer one has replaced. */
-export function isInSnapshot(snapshots: readonly Stamp[], version: Stamp, newer: Stamp): boolean {
+export function isAtReadPoint(readPoints: readonly Stamp[], version: Stamp, newer: Stamp): boolean {
   let low = 0;
-  let high = snapshots.length;
+  let high = readPoints.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (isAbove(version, at(snapshots, middle))) low = middle + 1;
+    if (isAbove(version, at(readPoints, middle))) low = middle + 1;
     else high = middle;
   }
-  return low < snapshots.length && isAbove(newer, at(snapshots, low));
+  return low < readPoints.length && isAbove(newer, at(readPoints, low));
 }
 
 /** Whether reads are possible at a moment before the stamp. */
 export function isReadBefore(retention: Retention, stamp: Stamp): boolean {
-  const { snapshots, from } = retention;
-  const oldest = snapshots[0];
+  const { readPoints, from } = retention;
+  const oldest = readPoints[0];
   return (from !== null && isAbove(stamp, from)) || (oldest !== undefined && isAbove(stamp, oldest));
 }
 

@@ -14,9 +14,9 @@
  * body is compressed only if that saves at least an eighth. Otherwise it can be read in place, without time for unpacking and
  * without a place in the cache. Any thread.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { readU32, writeU32 } from "./block-format.ts";
+import { writeU32 } from "./block-format.ts";
 
 export const TYPE_BYTES = 1;
 const TYPE_RAW = 1;

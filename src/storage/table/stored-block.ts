@@ -2,8 +2,9 @@
  * Verifies and opens a stored block, for all ways of reading a table. The bytes may be the whole file, a piece of it, or only the
  * block; `offset` is the block's offset in the file, for messages. Any thread.
  */
+import { readU32 } from "../../core/bytes/bytes.ts";
 import { corruption } from "../../core/errors.ts";
-import { type BlockPlace, blockChecksum, readU32 } from "./block-format.ts";
+import { type BlockPlace, blockChecksum } from "./block-format.ts";
 import { CHECKSUM_BYTES, STORED_BYTES_MIN, storedType, TYPE_BYTES, unpackBody } from "./stored-block-format.ts";
 import { blockSeed, type TableFooter, type TableHeader } from "./table-format.ts";
 

@@ -9,7 +9,7 @@
  * is `obsolete`. Views of values then become invalid. One thread.
  */
 import { assert } from "../../core/assert.ts";
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -17,7 +17,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import type { FoundVersion, VersionKind } from "../../record/version.ts";
 import { compareToTarget, findInBlock } from "./block-cursor.ts";
-import { BUCKET_BYTES, BlockPlace, EntryReader, readU32, sharedBytes, tableKeyBucket } from "./block-format.ts";
+import { BUCKET_BYTES, BlockPlace, EntryReader, sharedBytes, tableKeyBucket } from "./block-format.ts";
 import { bloomHas, bloomLine } from "./bloom.ts";
 import { DirectBlocks } from "./direct-blocks.ts";
 import type { Garbage } from "../garbage.ts";

@@ -2,11 +2,11 @@
  * Reads of hot keys. If `HotKeys` knows the place, one read of the command there answers the look-up. If the file is gone or
  * damaged, or the command has another key with the same hash, it is a miss, and the tables are searched. Shard thread.
  */
+import { readU32 } from "../../core/bytes/bytes.ts";
 import { CommandReader } from "../../record/command-format.ts";
 import { type FoundVersion, VersionKind } from "../../record/version.ts";
 import { HotKeys } from "./hot-keys.ts";
 import type { ValueFiles } from "./value-files.ts";
-import { readU32 } from "../table/block-format.ts";
 import type { ValuePointer } from "./value-pointer-format.ts";
 
 const HASHES_MIN = 1024;

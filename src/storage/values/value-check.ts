@@ -1,8 +1,8 @@
 /** Verifies that a pointer leads to the intended value. Any thread. */
+import { readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption } from "../../core/errors.ts";
 import type { DiskFile } from "../../env/disk.ts";
-import { readU32 } from "../table/block-format.ts";
 import type { ValuePointer } from "./value-pointer-format.ts";
 
 /** Throws CORRUPTION if these are not the bytes of the pointer's value. */

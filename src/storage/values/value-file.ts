@@ -8,14 +8,13 @@
  * not list it any more. Views of values then become invalid. Shard thread.
  */
 import { assert } from "../../core/assert.ts";
-import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES, equalBytes, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import type { ValueFileId } from "../../core/ids.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import { CommandReader } from "../../record/command-format.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentChecksum } from "../../record/segment-format.ts";
-import { readU32 } from "../table/block-format.ts";
 import type { ValueFileRecord } from "../manifest-format.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import { isLogSegment, stemOf, type ValuePointer } from "./value-pointer-format.ts";

@@ -11,9 +11,8 @@
  * The block around it has its own checksum. So this checksum proves that the value is complete and the intended one. Ids and file
  * numbers are never reused, so a pointer always refers to the same file. Any thread.
  */
-import { setU64 } from "../../core/bytes/bytes.ts";
+import { setU64, readU32 } from "../../core/bytes/bytes.ts";
 import { type FileNumber, type ValueFileId, valueFileId } from "../../core/ids.ts";
-import { readU32 } from "../table/block-format.ts";
 
 export const POINTER_BYTES = 24;
 

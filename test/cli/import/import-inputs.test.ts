@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { textLines } from "../../../src/cli/import/text-lines.ts";
 import { jsonValues } from "../../../src/cli/import/json-values.ts";
-import { Progress } from "../../../src/cli/progress.ts";
+import { ProgressLine } from "../../../src/cli/progress.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain, temporaryDirectory } from "../run-main.ts";
 
@@ -223,7 +223,7 @@ test("UTF-32 is named", async () => {
 
 test("only a finished command shows 100 %, not one that has read its input", async () => {
   let shown = "";
-  const progress = new Progress("import", "records", { isTTY: true, write: (text) => (shown += text) });
+  const progress = new ProgressLine("import", "records", { isTTY: true, write: (text) => (shown += text) });
   await Bun.sleep(120);
   progress.update(1, 1);
   expect(shown).toContain(" 99% ");

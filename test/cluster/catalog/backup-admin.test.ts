@@ -2,12 +2,12 @@ import { expect, test } from "bun:test";
 import { BackupAdmin } from "../../../src/cluster/catalog/backup-admin.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { commitKey, encodeLock, Manner } from "../../../src/record/system/commit-format.ts";
+import { commitKey, encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 
 test("a backup neither reads nor skips a bucket in which a transaction is unfinished", () => {
   const gate = new LockGate({ term: 1 });
   const keys = [{ bucket: 7, key: utf8("a"), isExclusive: true, mark: null }];
-  const lock = { stream: 1, sequence: 1, part: 0, home: 0, leaseMs: 1, manner: Manner.impatient };
+  const lock = { stream: 1, sequence: 1, part: 0, home: 0, leaseMs: 1, waitPolicy: WaitPolicy.impatient };
   gate.learn([{ key: commitKey(1, 0), value: encodeLock({ ...lock, keys, ranges: [], staged: [] }) }], false);
   const waits: boolean[] = [];
   const admin = new BackupAdmin({ shardCount: 1, submitOwn: (_, work) => waits.push(gate.blocks(work, 0)) });

@@ -15,7 +15,7 @@ import {
   decodeFinish,
   encodeLock,
   lockAnswerResult,
-  Manner,
+  WaitPolicy,
 } from "../../../src/record/system/commit-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 
@@ -102,7 +102,7 @@ test("a lock holds back its key and the rest of that connection, in order; other
     part: 0,
     home: 0,
     leaseMs: 1,
-    manner: Manner.sole,
+    waitPolicy: WaitPolicy.sole,
     keys,
     ranges: [],
     staged: [],

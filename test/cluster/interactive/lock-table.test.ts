@@ -1,17 +1,17 @@
 /** Random transactions over the lock tables of three shards: locks exclude each other, nothing deadlocks and nothing starves. */
 import { expect, test } from "bun:test";
-import { type LockOwner, LockTable } from "../../../src/cluster/interactive/wait-die-table.ts";
+import { type LockOwner, WaitDieTable } from "../../../src/cluster/interactive/wait-die-table.ts";
 import { Random } from "../../../src/core/random.ts";
 import { newSeed } from "../../seed.ts";
 
 interface Runner {
   readonly owner: LockOwner;
-  readonly plan: readonly { readonly table: LockTable; readonly wanted: Map<string, boolean> }[];
+  readonly plan: readonly { readonly table: WaitDieTable; readonly wanted: Map<string, boolean> }[];
   granted: number;
   state: "running" | "waiting" | "dead" | "done";
 }
 
-function hasCycle(tables: readonly LockTable[]): boolean {
+function hasCycle(tables: readonly WaitDieTable[]): boolean {
   let edges = tables.flatMap((table) =>
     [...table.rows()].flatMap(({ owner, waitsFor }) => (waitsFor ?? []).map((to) => ({ from: owner.id, to }))),
   );
@@ -33,7 +33,7 @@ function hasClash(runners: readonly Runner[]): boolean {
 
 function run(seed: number): number {
   const random = new Random(seed);
-  const tables = [new LockTable(), new LockTable(), new LockTable()];
+  const tables = [new WaitDieTable(), new WaitDieTable(), new WaitDieTable()];
   const runners = Array.from({ length: 8 }, (_, i): Runner => {
     const plan = Array.from({ length: random.between(1, 4) }, () => {
       const shard = random.below(tables.length);
@@ -76,7 +76,7 @@ test("the wait-for graph never has a cycle, and every transaction ends", () => {
 });
 
 test("later readers do not overtake a waiting writer", () => {
-  const table = new LockTable();
+  const table = new WaitDieTable();
   const granted: string[] = [];
   for (const [beganMs, id] of ["reader", "writer", "late reader"].entries()) {
     const wanted = new Map([["k", id === "writer"]]);

@@ -14,7 +14,7 @@ import {
   encodeLock,
   encodeReference,
   lockAnswerIn,
-  Manner,
+  WaitPolicy,
   Wanted,
 } from "../../../src/record/system/commit-format.ts";
 import { PIN_MOMENT } from "../../../src/record/system/pin-format.ts";
@@ -38,7 +38,7 @@ const lockBytes = (sequence) =>
     part: 0,
     home: 0,
     leaseMs: 1,
-    manner: Manner.patient,
+    waitPolicy: WaitPolicy.patient,
     keys,
     ranges: [],
     staged: [],

@@ -6,7 +6,7 @@ import type { Stamp } from "../../../src/core/stamp.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { keyRange } from "../../../src/shard/store/key-range.ts";
 import type { ShardIterator } from "../../../src/shard/reads/shard-iterator.ts";
-import type { Snapshot } from "../../../src/shard/store/read-points.ts";
+import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
 import { MemoryDisk } from "../../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness, testOptions } from "../shard-harness.ts";
 import { FIRST_SEED } from "../../seed.ts";
@@ -124,7 +124,7 @@ test("an iterator shows what was visible at its moment, in its range, both ways,
         options: { snapshotsMax: 1000, stepBytes: 100, tree },
       });
       const model = new Model();
-      const taken: { readonly snapshot: Snapshot; readonly pairs: Pair[] }[] = [];
+      const taken: { readonly snapshot: HeldReadPoint; readonly pairs: Pair[] }[] = [];
       for (const [serial, one] of actions.entries()) {
         model.act(harness, one, serial);
         if (one.type !== "snapshot") continue;

@@ -13,7 +13,7 @@ import { SimNode } from "../../../src/sim/sim-node.ts";
 import { StateWatch } from "../../../src/sim/checks/state-watch.ts";
 import { Trace } from "../../../src/sim/world/trace.ts";
 import { judge } from "../../../src/sim/checks/verdict.ts";
-import { Watch } from "../../../src/sim/checks/watch.ts";
+import { NodeChecker } from "../../../src/sim/checks/node-checker.ts";
 import { KeySpace, Workload } from "../../../src/sim/clients/workload.ts";
 
 const SEASON = "ordinary";
@@ -41,7 +41,7 @@ export function runWipedMajority(seed: number): WipedRun {
   const wire = new Wire(scheduler, wireOf(random, SEASON));
   const syncDelayMs = syncDelayOf(random, SEASON);
   const nodes = memberNames.map((name) => new SimNode(name, scheduler, wire, trace, rules, shape, syncDelayMs));
-  const watch = new Watch(nodes, rules, states);
+  const watch = new NodeChecker(nodes, rules, states);
   for (const node of nodes) node.start();
   const options = workloadOf(random, SEASON, shape.shardCount);
   const keys = new KeySpace();

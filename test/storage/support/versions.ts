@@ -48,7 +48,7 @@ export const SMALL: TreeOptions = {
 /** The same with everything that needs table format 2. */
 export const PACKED: TreeOptions = { ...SMALL, compression: "zstd", prefixFilterBytes: 2 };
 
-export const KEEP_ALL: DropRule = { fenced: () => false, expireBeforeMs: 0, retention: { snapshots: [], from: null } };
+export const KEEP_ALL: DropRule = { fenced: () => false, expireBeforeMs: 0, retention: { readPoints: [], from: null } };
 
 export function put(key: string, stamp: number, value: string, bucket = 1, expiryMs = 0): PlainVersion {
   return {

@@ -1,3 +1,4 @@
+import { readU32 } from "../../../src/core/bytes/bytes.ts";
 import { describe, expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { compareStamps, MAX_STAMP, type Stamp } from "../../../src/core/stamp.ts";
@@ -8,7 +9,6 @@ import {
   BlockPlace,
   blockChecksum,
   EntryReader,
-  readU32,
   writeTableKey,
 } from "../../../src/storage/table/block-format.ts";
 import { RunningKey } from "../../../src/storage/table/running-key.ts";

@@ -14,7 +14,7 @@ import { type Destination, whyElsewhere } from "../destination.ts";
 import { isPipe } from "../input-file.ts";
 import type { ImportOptions } from "../options.ts";
 import { ReplacedRecords } from "../replaced-records.ts";
-import { Progress } from "../../progress.ts";
+import { ProgressLine } from "../../progress.ts";
 import { whenAborted } from "../../stop-signals.ts";
 import { differences } from "./differences.ts";
 import { shownKey } from "../../export/escaped-bytes.ts";
@@ -53,7 +53,7 @@ export async function importKeys(options: KeyImportOptions, interrupted: AbortSi
     ...(options.verify || options.verifyOnly ? options.targets : []),
   ];
   for (const target of passes) {
-    const progress = new Progress(target === null ? "import" : `verify ${target.address}`, "keys", process.stderr);
+    const progress = new ProgressLine(target === null ? "import" : `verify ${target.address}`, "keys", process.stderr);
     const source = await openSource(options, { ...options.source, note: (text) => progress.note(text) });
     const pass = new Pass(options, source, progress, target);
     try {
@@ -74,7 +74,7 @@ export async function importKeys(options: KeyImportOptions, interrupted: AbortSi
 class Pass {
   readonly #options: KeyImportOptions;
   readonly #source: KeySource;
-  readonly #progress: Progress;
+  readonly #progress: ProgressLine;
   readonly #link: KeyLink;
   /** Answers each key with its problem, or null. */
   readonly #rounds: Rounds<string | null>;
@@ -88,7 +88,7 @@ class Pass {
   #checkpoint: KeysCheckpoint | null = null;
 
   /** `target` null: any of the targets. */
-  constructor(options: KeyImportOptions, source: KeySource, progress: Progress, target: Target | null) {
+  constructor(options: KeyImportOptions, source: KeySource, progress: ProgressLine, target: Target | null) {
     this.#options = options;
     this.#source = source;
     this.#progress = progress;

@@ -4,7 +4,7 @@
  *
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
  */
-import { Caller } from "../../../client/transport/caller.ts";
+import { RetryingCaller } from "../../../client/transport/retrying-caller.ts";
 import type { Channel, ChannelEvents } from "../../../client/transport/channel.ts";
 import { KeyCalls } from "../../../client/key-calls.ts";
 import { openSocketChannel } from "../../../client/transport/open-socket.ts";
@@ -61,7 +61,7 @@ export class SessionWriter {
       options.onRetry(`${channel.node}: ${error.code} ${error.message}`);
       if (targets.length > 1) channel.close("the next target is tried");
     };
-    const caller = await withRetries(options, () => Caller.connect(settings, open, retrying));
+    const caller = await withRetries(options, () => RetryingCaller.connect(settings, open, retrying));
     return new SessionWriter(options, new KeyCalls(caller, bucket, undefined));
   }
 

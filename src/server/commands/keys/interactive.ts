@@ -5,7 +5,7 @@
  *   BEGIN [TIMEOUT <ms>] [RETRY]     COMMIT     ROLLBACK
  *   LOCK SHARED|EXCLUSIVE <key> …    RANGE <prefix> [AFTER <key>] [LIMIT <count>] [REV]     LOCKS
  */
-import type { ListedLock, PageWish, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
+import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { TRANSACTION_MS_MAX } from "../../../wire/transaction-request-format.ts";
@@ -91,11 +91,11 @@ function lock(client: ConnectedClient, request: RequestArguments): void {
 /** Replies with the key after which the next page begins, or null, and with keys and values in turn. */
 function range(client: ConnectedClient, request: RequestArguments): void {
   const { open } = client.transactions;
-  const wish = wishIn(request);
+  const query = pageQueryIn(request);
   if (open === null) return client.replyError("ERR RANGE without BEGIN");
-  if (wish === null) return client.replyError(SYNTAX);
+  if (query === null) return client.replyError(SYNTAX);
   const answer = replyLater(client);
-  open.range(client.bucketName, wish, (page) => {
+  open.range(client.bucketName, query, (page) => {
     if (page.kind !== "entries") return answer(errorOf(page), null);
     answer(null, [
       page.isCut ? page.entries.at(-1)!.key : null,
@@ -104,8 +104,8 @@ function range(client: ConnectedClient, request: RequestArguments): void {
   });
 }
 
-function wishIn(request: RequestArguments): PageWish | null {
-  let after: PageWish["lower"] = null;
+function pageQueryIn(request: RequestArguments): PageQuery | null {
+  let after: PageQuery["lower"] = null;
   let limit = Number.POSITIVE_INFINITY;
   let isReverse = false;
   for (let i = 2; i < request.count; i++) {

@@ -72,8 +72,8 @@ class Swap {
 
   #read(side: number, after: Uint8Array | null): void {
     const lower = after === null ? null : { key: after, isInclusive: false };
-    const wish = { prefix: EMPTY_BYTES, lower, upper: null, isReverse: false, keysOnly: false, limit: 0 };
-    this.#transaction.range(this.#buckets[side]!, wish, (page) => {
+    const query = { prefix: EMPTY_BYTES, lower, upper: null, isReverse: false, keysOnly: false, limit: 0 };
+    this.#transaction.range(this.#buckets[side]!, query, (page) => {
       if (page.kind !== "entries") return this.#end(page);
       for (const entry of page.entries) this.#found.push({ ...entry, side });
       const byteCount = this.#found.reduce((sum, { key, value }) => sum + key.length + value.length, 0);

@@ -5,7 +5,7 @@ import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Stamp } from "../../../src/core/stamp.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
-import type { Snapshot } from "../../../src/shard/store/read-points.ts";
+import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
 import { MemoryDisk } from "../../storage/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
@@ -14,7 +14,7 @@ setDefaultTimeout(60_000);
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`);
 
-function contentOf(harness: ShardHarness, at: Snapshot | null): (string | null)[] {
+function contentOf(harness: ShardHarness, at: HeldReadPoint | null): (string | null)[] {
   return KEYS.map((key) => {
     const found = harness.shard.reader.get(BUCKET, utf8(key), at);
     return found === null ? null : text(found.value);
@@ -34,7 +34,7 @@ function codeOf(run: () => unknown): string | null {
 function checkHistory(seed: number): void {
   const random = new Random(seed);
   using harness = new ShardHarness({ disk: new MemoryDisk() });
-  const held: { readonly snapshot: Snapshot; readonly content: (string | null)[] }[] = [];
+  const held: { readonly snapshot: HeldReadPoint; readonly content: (string | null)[] }[] = [];
   for (let step = 0; step < 250; step++) {
     const key = KEYS[random.below(KEYS.length)] ?? "";
     const draw = random.below(100);
@@ -183,7 +183,7 @@ test("every moment from a stamp on can be read while that is asked for", () => {
 
 test("the versions of one key that snapshots keep lie in one table, however many they are", () => {
   using harness = new ShardHarness({ disk: new MemoryDisk() });
-  const held: Snapshot[] = [];
+  const held: HeldReadPoint[] = [];
   for (let i = 0; i < 12; i++) {
     harness.run(put("same", `${i}`.padEnd(4000, "-")));
     held.push(harness.shard.reader.snapshot());

@@ -13,11 +13,11 @@ const BUFFER_BYTES = 1024 * 1024;
 const FLAGS = constants.O_RDWR | constants.O_DIRECT | constants.O_DSYNC;
 const PROBE_NAME = "direct-write.probe";
 
-export class DirectWriter {
+export class DirectIoWriter {
   readonly #buffer = alignedMemory(BUFFER_BYTES);
 
   /** A writer for files of this directory, or the reason why there can be none. */
-  static probe(directory: string): DirectWriter | string {
+  static probe(directory: string): DirectIoWriter | string {
     const path = join(directory, PROBE_NAME);
     let fd: number;
     try {
@@ -26,7 +26,7 @@ export class DirectWriter {
       return `cannot open files with O_DIRECT: ${reasonOf(cause)}`;
     }
     try {
-      const writer = new DirectWriter();
+      const writer = new DirectIoWriter();
       writeSync(fd, writer.#buffer, 0, DIRECT_ALIGNMENT_BYTES, 0);
       return writer;
     } catch (cause) {

@@ -16,7 +16,7 @@ interface Waiter {
   readonly finish: (isAdmitted: true) => void;
 }
 
-export class Admission {
+export class CallLimiter {
   readonly #settings: Settings;
   readonly #waiters = new Set<Waiter>();
   #waitingBytes = 0;

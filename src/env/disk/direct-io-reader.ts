@@ -13,7 +13,7 @@ const BUFFER_BYTES = 512 * 1024;
 const FLAGS = constants.O_RDONLY | constants.O_DIRECT;
 const PROBE_NAME = "direct-read.probe";
 
-export class DirectReader {
+export class DirectIoReader {
   readonly #buffer = alignedMemory(BUFFER_BYTES);
 
   /** Why files of this directory cannot be read like this; null if they can. */

@@ -6,7 +6,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { BinaryReply, BinaryRequest, Once, Topology } from "../../wire/binary-messages.ts";
-import { Admission } from "./admission.ts";
+import { CallLimiter } from "./call-limiter.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
 import type { CallOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError, ShuttingDownError, UnavailableError } from "../errors.ts";
@@ -45,19 +45,19 @@ export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { t
 /** Called before a request that has failed on this channel is sent again. */
 export type Retrying = (error: EnvelopeError, channel: Channel) => void;
 
-export class Caller {
+export class RetryingCaller {
   readonly settings: Settings;
   readonly routes: Routes;
   readonly nodes: Nodes;
   readonly sessions: Sessions;
-  readonly admission: Admission;
+  readonly admission: CallLimiter;
   readonly #retrying: Retrying | undefined;
   #isClosed = false;
 
   private constructor(settings: Settings, open: OpenChannel, retrying: Retrying | undefined) {
     this.#retrying = retrying;
     this.settings = settings;
-    this.admission = new Admission(settings);
+    this.admission = new CallLimiter(settings);
     this.routes = new Routes((bucket) => this.#askSeed(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
     this.sessions = new Sessions(
@@ -67,8 +67,8 @@ export class Caller {
   }
 
   /** Resolves when a node has answered the greeting; rejects when all have failed. */
-  static async connect(settings: Settings, open: OpenChannel, retrying?: Retrying): Promise<Caller> {
-    const caller = new Caller(settings, open, retrying);
+  static async connect(settings: Settings, open: OpenChannel, retrying?: Retrying): Promise<RetryingCaller> {
+    const caller = new RetryingCaller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
     const patience = caller.patience({ timeoutMs });
     const found = await caller.nodes.wait(patience, true).finally(() => patience.release());

@@ -35,7 +35,7 @@ export interface Hunter {
   changed(leaderName: string): void;
 }
 
-export class Watch {
+export class NodeChecker {
   readonly violations: string[] = [];
   readonly #nodes: readonly SimNode[];
   readonly #rules: RaftRules;
