@@ -4,7 +4,7 @@
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { Progress } from "../progress.ts";
+import { ProgressLine } from "../progress.ts";
 import { shownKey } from "../export/escaped-bytes.ts";
 import { KeyLink } from "../import/sources/key-link.ts";
 import { Rounds } from "../import/sources/rounds.ts";
@@ -56,7 +56,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
 
 /** Also checks that the database accepts the longest key and value. */
 async function checkFiles(run: Run, point: RestorePoint, buckets: readonly SavedBucket[]): Promise<void> {
-  const progress = new Progress("check", "keys", process.stderr);
+  const progress = new ProgressLine("check", "keys", process.stderr);
   const fileCount = buckets.reduce((sum, { id }) => sum + point.fileCount(id), 0);
   const longest = { keyBytesMax: 0, valueBytesMax: 0 };
   let readCount = 0;
