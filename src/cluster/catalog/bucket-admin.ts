@@ -7,9 +7,10 @@ import { encode } from "@msgpack/msgpack";
 import { BUCKET_SETTINGS, type BucketSettings } from "../../core/bucket-settings.ts";
 import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { gather } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
 import type { Catalog } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
@@ -128,16 +129,11 @@ export class BucketAdmin {
       if (!isList(names)) return done(names);
       const found = new Set(names);
       for (const { name, id } of known) if (!found.has(name)) this.#catalog.forget(name, id);
-      let waiting = found.size;
-      if (waiting === 0) return done(OK);
-      let failure: Result | null = null;
-      for (const name of found) {
-        this.lookUp(name, (result) => {
-          if (result.kind === "error" && result.code !== "NO_BUCKET") failure = result;
-          waiting -= 1;
-          if (waiting === 0) done(failure ?? OK);
-        });
-      }
+      gather<Result>(
+        names.length,
+        (at, answer) => this.lookUp(names[at]!, answer),
+        (results) => done(results.find((result) => result.kind === "error" && result.code !== "NO_BUCKET") ?? OK),
+      );
     });
   }
 
@@ -214,16 +210,11 @@ export class BucketAdmin {
   }
 
   #fenceEach(ids: readonly number[], done: (result: Result) => void): void {
-    let waiting = ids.length;
-    if (waiting === 0) return done(OK);
-    let failure: Result | null = null;
-    for (const id of ids) {
-      this.#fence(id, ({ result }) => {
-        if (result.kind === "error") failure = result;
-        waiting -= 1;
-        if (waiting === 0) done(failure ?? OK);
-      });
-    }
+    gather<Fenced>(
+      ids.length,
+      (at, answer) => this.#fence(ids[at]!, answer),
+      (fences) => done(errorAmong(fences.map(({ result }) => result)) ?? OK),
+    );
   }
 
   /** Fences the id in every shard and records that in the catalog. Concurrent callers share one run. */
@@ -251,16 +242,11 @@ export class BucketAdmin {
   }
 
   #fenceShards(id: number, done: (result: Result) => void): void {
-    const { shardCount } = this.#access;
-    let waiting = shardCount;
-    let failure: Result | null = null;
-    for (let shard = 0; shard < shardCount; shard++) {
-      this.#access.command(shard, CommandType.fence, utf8(`fence/${id}`), encodeFence(id), (result) => {
-        if (result.kind === "error") failure = result;
-        waiting -= 1;
-        if (waiting === 0) done(failure ?? OK);
-      });
-    }
+    gather<Result>(
+      this.#access.shardCount,
+      (shard, answer) => this.#access.command(shard, CommandType.fence, utf8(`fence/${id}`), encodeFence(id), answer),
+      (results) => done(errorAmong(results) ?? OK),
+    );
   }
 }
 

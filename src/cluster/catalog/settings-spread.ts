@@ -3,9 +3,10 @@
  * that changes them does this before it answers. If it crashes, the leader of shard 0 completes the work. The command is
  * idempotent. Main thread only.
  */
+import { gather } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 
 type Done = (result: Result) => void;
@@ -64,15 +65,10 @@ export class SettingsSpread {
 
   #send({ id, revision, settings }: BucketRef, done: Done): void {
     const value = encodeSetBucket(id, revision, settings);
-    const { shardCount } = this.#shards;
-    let left = shardCount;
-    let outcome = OK;
-    for (let shard = 0; shard < shardCount; shard++) {
-      this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, (result) => {
-        if (result.kind === "error") outcome = UNFINISHED;
-        left -= 1;
-        if (left === 0) done(outcome);
-      });
-    }
+    gather<Result>(
+      this.#shards.shardCount,
+      (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),
+      (results) => done(errorAmong(results) === undefined ? OK : UNFINISHED),
+    );
   }
 }

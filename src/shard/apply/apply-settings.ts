@@ -1,12 +1,15 @@
-/** Applies the command that gives a shard the settings of a bucket. It may arrive late or repeatedly. Shard thread. */
+/** Applies the commands that give a shard its limits and the settings of a bucket. Shard thread. */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { decodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
 import { decodeWhole } from "../../core/bytes/whole-message.ts";
 import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
 
 /** Room for the key and the stamps. */
-const ROOM_BYTES = 40;
+const ROOM_BYTES = 64;
 
+/** The command may arrive late or repeatedly. */
 export function applySetBucket(context: CommandContext): Result | null {
   const { command, store } = context;
   const chosen = decodeWhole(SET_BUCKET, command.value());
@@ -24,5 +27,16 @@ export function applySetBucket(context: CommandContext): Result | null {
   store.writeOpen();
   context.setSystem(settingsKey(chosen.bucket), encodeSettings(settings));
   store.settings.set(settings);
+  return OK;
+}
+
+/** The new limits hold from the next command on. */
+export function applySetLimits(context: CommandContext): Result | null {
+  const value = context.command.value();
+  const valueBytesMax = decodeLimits(value);
+  if (valueBytesMax === null) return errorResult("INVALID_ARGUMENT", "these are no limits");
+  if (!context.hasRoom(ROOM_BYTES + value.length, 1)) return null;
+  context.setSystem(utf8(LIMITS_KEY), value);
+  context.valueBytesMax = valueBytesMax;
   return OK;
 }

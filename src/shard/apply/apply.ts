@@ -38,7 +38,6 @@ import {
   applyRenewBucket,
 } from "./apply-catalog.ts";
 import { applyKeyCommand } from "../../keys/apply-key.ts";
-import { applySetLimits } from "./apply-limits.ts";
 import {
   applyAdmitMember,
   applyForgetMember,
@@ -56,7 +55,7 @@ import {
   OUTCOME_VERSIONS_MAX,
 } from "./apply-session.ts";
 import { applyCommitStep } from "./apply-commit.ts";
-import { applySetBucket } from "./apply-settings.ts";
+import { applySetBucket, applySetLimits } from "./apply-settings.ts";
 import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
