@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { commandTable } from "../../src/server/commands.ts";
-import { detailsOf } from "../../src/server/command/command-details.ts";
+import { detailsOf } from "../../src/server/command/command-facts.ts";
 import { rowsUnder } from "./pages.ts";
 import groups from "./redis-7.0-commands.json" with { type: "json" };
 
@@ -66,7 +66,10 @@ test("what is marked as there or different is on the server, what is absent is n
 test("COMMAND DOCS puts every command into Redis's group", () => {
   const wrong = redis.filter(({ name, group }) => {
     const entry = entries.get(name.split("|")[0]);
-    return isOnServer(name) && detailsOf(name, entry, entry.keys).group !== group;
+    return (
+      isOnServer(name) &&
+      detailsOf(entry.subcommands.find((one) => one.name === name.split("|")[1]) ?? entry).group !== group
+    );
   });
   expect(wrong).toEqual([]);
 });

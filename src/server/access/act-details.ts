@@ -1,8 +1,8 @@
-/** The grants and settings of an act, for the audit log: parsed, so that no password or token is in it. Main thread only. */
+/** The arguments of audited commands. They are parsed, so that no password or token reaches the log. */
 import type { AuditDetails } from "../../core/reports/audit-format.ts";
 import { isAccessName, type Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command/command-info.ts";
+import type { Audit } from "../command/command-info.ts";
 import { rightsText } from "./roles.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
 
@@ -16,30 +16,22 @@ const SECRET_SETTING = /pass|auth|secret/i;
 const SETTINGS_MAX = 32;
 const SETTING_LENGTH_MAX = 128;
 
-/** Null: there is nothing to say, or the command is wrong and will be refused. */
-export function actDetails(entry: CommandInfo, request: RequestArguments): AuditDetails | null {
-  if (request.count < 3) return null;
-  switch (`${entry.name} ${request.word(1)}`) {
-    case "user add":
-    case "user set":
-      return userDetails(parseUserOptions(request, 3));
-    case "role add":
-    case "role set":
-      return grantDetails(parseGrants(request, 3));
-    case "token issue":
-      return { seconds: Number(request.count > 3 ? request.integer(3) : 0), ...grantDetails(parseGrants(request, 4)) };
-    case "token revoke":
-      return revocationDetails(request);
-    case "config set":
-      return settingDetails(request);
-    case "config unset":
-      return { settings: restOf(request, 2).slice(0, SETTINGS_MAX).map(bounded) };
-    case "acl setuser":
-      return { rules: restOf(request, 3).filter((rule) => PLAIN_RULE.test(rule)) };
-    default:
-      return null;
-  }
-}
+export const USER_AUDIT: Audit = { details: (request) => userDetails(parseUserOptions(request, 3)) };
+export const ROLE_AUDIT: Audit = { details: (request) => grantDetails(parseGrants(request, 3)) };
+export const ISSUE_AUDIT: Audit = {
+  details: (request) => ({
+    seconds: Number(request.count > 3 ? request.integer(3) : 0),
+    ...grantDetails(parseGrants(request, 4)),
+  }),
+};
+export const REVOKE_AUDIT: Audit = { details: revocationDetails, hidesTarget: true };
+export const SET_AUDIT: Audit = { details: settingDetails };
+export const UNSET_AUDIT: Audit = {
+  details: (request) => ({ settings: restOf(request, 2).slice(0, SETTINGS_MAX).map(bounded) }),
+};
+export const RULES_AUDIT: Audit = {
+  details: (request) => ({ rules: restOf(request, 3).filter((rule) => PLAIN_RULE.test(rule)) }),
+};
 
 /** Nothing if any argument names a secret, because the others may be misplaced. */
 function settingDetails(request: RequestArguments): AuditDetails | null {

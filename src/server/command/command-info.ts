@@ -1,47 +1,113 @@
-/** Properties of a command besides its execution, for COMMAND, for rights, and for checks before it runs. */
+/**
+ * The row of a RESP command, apart from its handler. Rights, the audit log, COMMAND, HELP and the checks before a
+ * command runs all read this row. command-table.ts has the functions that build rows.
+ */
+import type { AuditDetails } from "../../core/reports/audit-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-
-export type CommandFlag = "write" | "readonly" | "fast" | "admin" | "denyoom" | "noscript" | "loading" | "stale";
 
 /** Positions of the keys: first, last (−1: the last argument), step. All 0: the command has no keys. */
 export type CommandKeys = readonly [first: number, last: number, step: number];
 
-/** A subcommand: the second word of a command. */
-export interface SubcommandInfo {
-  /** Lower case. */
-  readonly name: string;
-  /** Number of arguments, both names included; negative: at least so many. */
-  readonly arity: number;
-  /** The arguments behind the name, for HELP. */
-  readonly usage: string;
-  readonly summary: string;
-  readonly keys: CommandKeys;
-  /** It takes a list of any length: of channels, of patterns, or the keys of a command that it contains. */
-  readonly takesList?: boolean;
+/** The rights that a command needs. access/command-rights.ts names the common ones and checks them. */
+export type Need =
+  /** No rights; permitted even before the login. */
+  | { readonly kind: "nothing" }
+  | { readonly kind: "login" }
+  /** Any right, anywhere. */
+  | { readonly kind: "some" }
+  /** Read, on the declared keys. Each command of the script is checked when it is called. */
+  | { readonly kind: "script" }
+  /** On every key among the arguments. */
+  | { readonly kind: "keys"; readonly rights: number }
+  /** On the source in the selected bucket, and on the target in the bucket that has the given number. */
+  | { readonly kind: "copy" | "move" }
+  /** On the names of channels as keys of the selected bucket: write to publish, read to subscribe. */
+  | { readonly kind: "publish" | "subscribe" | "psubscribe" }
+  /** On the selected bucket as a whole. */
+  | { readonly kind: "bucket"; readonly rights: number }
+  /** Read, on everything that the glob at this argument (or after MATCH) can match. */
+  | { readonly kind: "pattern"; readonly at: number }
+  /** On the bucket in this argument. */
+  | { readonly kind: "named"; readonly rights: number; readonly at: number }
+  /** Any right in the bucket in this argument. */
+  | { readonly kind: "seen"; readonly at: number }
+  | { readonly kind: "everywhere"; readonly rights: number }
+  /** A login for the user itself, whose name is this argument or absent; `cluster` for other users. */
+  | { readonly kind: "self"; readonly at: number };
+
+/** How a command that changes the node or the cluster is recorded in the audit log. */
+export interface Audit {
+  /** The parsed arguments, without any secret. Null: there is nothing to record, or the command will be refused. */
+  readonly details?: (request: RequestArguments) => AuditDetails | null;
+  /** The argument after the subcommand is a token or a password. */
+  readonly hidesTarget?: boolean;
 }
 
-export interface CommandInfo {
-  /** Lower case. */
-  readonly name: string;
-  /** Number of arguments, name included; negative: at least so many. */
-  readonly arity: number;
-  readonly flags: readonly CommandFlag[];
-  readonly keys: CommandKeys;
-  readonly summary: string;
+/** The facts that a row states. */
+export interface CommandFacts {
+  /** A function chooses them by the arguments. */
+  readonly rights: Need | ((request: RequestArguments) => Need);
+  /** Redis's flags, and with an `@` the ACL categories that do not follow from them: "write fast @string". */
+  readonly flags: string;
+  readonly audit?: Audit;
+  readonly keys?: CommandKeys;
+  /** Redis's group, first version and complexity: "string 1.0.0 O(1)". Absent for a command that Redis lacks. */
+  readonly docs?: string;
   /**
-   * It waits until everything before it is answered, and everything after it waits for its answer. For commands on several keys,
-   * for which the order per shard is not sufficient.
+   * The flags of Redis's key specifications, with a note in brackets: "RO access; OW update (a note)". By default a
+   * write has "RW access update" and a read "RO access".
    */
-  readonly exclusive: boolean;
-  /** It waits until everything before it is answered. Unlike an exclusive command it may be queued. */
+  readonly keySpecs?: string;
+  /** Redis's tips for clients of a cluster. */
+  readonly tips?: string;
+  /**
+   * The command waits until all earlier ones are answered, and later ones wait for its answer. Commands on several keys
+   * need this if the order within each shard is not sufficient.
+   */
+  readonly exclusive?: boolean;
+  /** The command waits until all earlier ones are answered. Unlike an exclusive command it may be queued. */
   readonly ordered?: boolean;
-  /** It is executed at once between MULTI and EXEC instead of being queued. */
-  readonly immediate: boolean;
+  /** Between MULTI and EXEC the command is executed at once instead of being queued. */
+  readonly immediate?: boolean;
+  /** Allowed between BEGIN and COMMIT. Other commands would bypass the interactive transaction. */
+  readonly afterBegin?: boolean;
+  /** Allowed for a subscriber in RESP2, which could not tell the replies of other commands from messages. */
+  readonly whileSubscribed?: boolean;
+  readonly selectsBucket?: boolean;
   /** EVAL or a relative; see `scriptKeys`. */
   readonly isScript?: boolean;
-  /** See `SubcommandInfo.takesList`. */
+  /** The command takes a list of any length: channels, patterns, or the keys of a command that it contains. */
   readonly takesList?: boolean;
-  readonly subcommands: readonly SubcommandInfo[];
+  /** How the metrics count a command on data whose keys have no fixed place. */
+  readonly timedAs?: "read" | "write";
+  /** The slow log may show the arguments. Commands on data need not say so. */
+  readonly hasNoSecrets?: boolean;
+  /** HELP does not list the command. */
+  readonly hidden?: boolean;
+  /** Subcommands that the handler dispatches itself and that COMMAND does not list. */
+  readonly forms?: readonly SubcommandInfo[];
+}
+
+/** A subcommand has the rights and flags of its command, unless it states its own. */
+export interface SubcommandInfo extends Partial<CommandFacts> {
+  /** Lower case. */
+  readonly name: string;
+  /** The number of arguments, with the names of command and subcommand; negative: at least so many. */
+  readonly arity: number;
+  /** The arguments after the name, for HELP. */
+  readonly usage: string;
+  readonly summary: string;
+}
+
+export interface CommandInfo extends Omit<SubcommandInfo, keyof CommandFacts>, CommandFacts {
+  readonly keys: CommandKeys;
+  readonly isWrite: boolean;
+  readonly isRead: boolean;
+  /** The handler needs only a `CommandClient`, so it also runs in scripts. */
+  readonly isOnKeys: boolean;
+  readonly subcommands: readonly CommandInfo[];
+  /** The subcommands, if any has its own rights or is audited. Messages and logs then name the subcommand too. */
+  readonly named: readonly SubcommandInfo[];
 }
 
 export interface CommandList {

@@ -1,12 +1,12 @@
 /**
- * The commands, found by the bytes of their name in any case, without creating a string: open addressing with an FNV-1a hash
- * (Fowler, Noll, Vo) of the lower-case name.
+ * Builds the rows of RESP commands, and finds a row by the bytes of its name in any case without creating a string. The
+ * table uses open addressing with an FNV-1a hash (Fowler, Noll, Vo) of the lower-case name.
  */
 import { assert } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient, ConnectedClient } from "./command-client.ts";
-import type { CommandFlag, CommandInfo, CommandKeys, CommandList, SubcommandInfo } from "./command-info.ts";
+import type { CommandFacts, CommandInfo, CommandKeys, CommandList, SubcommandInfo } from "./command-info.ts";
 
 /** Executes a command on keys, for any client and in any thread. */
 export type KeyHandler = (client: CommandClient, request: RequestArguments) => void;
@@ -17,7 +17,6 @@ export interface Subcommand extends SubcommandInfo {
 }
 
 export interface CommandEntry extends CommandInfo {
-  readonly subcommands: readonly Subcommand[];
   readonly handler: CommandHandler;
 }
 
@@ -28,70 +27,67 @@ export interface KeyCommand extends CommandEntry {
 /** No keys in its arguments. */
 export const NO_KEYS: CommandKeys = [0, 0, 0];
 /** The key is the first argument. */
-const ONE_KEY: CommandKeys = [1, 1, 1];
+export const ONE_KEY: CommandKeys = [1, 1, 1];
 /** Every argument is a key. */
 export const ALL_KEYS: CommandKeys = [1, -1, 1];
 
-const WRITE: readonly CommandFlag[] = ["write", "denyoom"];
-const READ: readonly CommandFlag[] = ["readonly", "fast"];
-const ADMIN: readonly CommandFlag[] = ["loading", "stale"];
+/** Every row gets all fields in one order, so that the JavaScript engine sees one shape on the hot path. */
+// biome-ignore format: a list
+const ABSENT_FACTS: object = Object.fromEntries([
+  "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "ordered", "immediate", "afterBegin",
+  "whileSubscribed", "selectsBucket", "isScript", "takesList", "timedAs", "hasNoSecrets", "hidden", "forms",
+].map((fact) => [fact, undefined]));
 
-/** A command that changes one key, or the keys at `keys`. */
-export function writeCommand(
-  name: string,
-  arity: number,
-  summary: string,
-  handler: KeyHandler,
-  keys = ONE_KEY,
-): KeyCommand {
-  return { name, arity, flags: WRITE, keys, summary, exclusive: false, immediate: false, subcommands: [], handler };
-}
-
-/** A command that reads one key, or the keys at `keys`. */
-export function readCommand(
-  name: string,
-  arity: number,
-  summary: string,
-  handler: KeyHandler,
-  keys = ONE_KEY,
-): KeyCommand {
-  return { name, arity, flags: READ, keys, summary, exclusive: false, immediate: false, subcommands: [], handler };
-}
-
-/** A command on whole buckets or access control: exclusive. */
-export function bucketCommand(
-  name: string,
+/** `syntax` is the name and the usage, as in "expire <key> <seconds>". */
+export function subcommand(
+  syntax: string,
   arity: number,
   summary: string,
   handler: CommandHandler,
-  flags: readonly CommandFlag[] = ["readonly"],
+  facts: Partial<CommandFacts> = {},
+): Subcommand {
+  const [name = "", ...usage] = syntax.split(" ");
+  return { name, usage: usage.join(" "), arity, summary, handler, ...facts };
+}
+
+/** A command about the connection, the node or whole buckets. */
+export function command(
+  syntax: string,
+  arity: number,
+  summary: string,
+  handler: CommandHandler,
+  facts: CommandFacts,
 ): CommandEntry {
-  return { name, arity, flags, keys: NO_KEYS, summary, exclusive: true, immediate: false, subcommands: [], handler };
+  return completeRow({ ...subcommand(syntax, arity, summary, handler), ...facts }, []);
 }
 
-/** A command about the connection or the node. */
-export function sessionCommand(name: string, arity: number, summary: string, handler: CommandHandler): CommandEntry {
+/** A command that only reads and writes keys. Its key is the first argument, unless the facts say otherwise. */
+export function keyCommand(
+  syntax: string,
+  arity: number,
+  summary: string,
+  handler: KeyHandler,
+  facts: CommandFacts,
+): KeyCommand {
+  const entry = command(syntax, arity, summary, handler, { keys: ONE_KEY, afterBegin: true, ...facts });
+  assert(entry.isWrite !== entry.isRead, "a command on keys has the flag write or the flag readonly");
+  return { ...entry, handler, isOnKeys: true };
+}
+
+export function completeRow(row: Subcommand & CommandFacts, given: readonly Subcommand[]): CommandEntry {
+  const { rights, flags } = row;
+  const subcommands = given.map((inner) => completeRow({ rights, flags, ...inner }, []));
+  const forms = row.forms ?? given;
   return {
-    name,
-    arity,
-    flags: ADMIN,
-    keys: NO_KEYS,
-    summary,
-    exclusive: false,
-    immediate: false,
-    subcommands: [],
-    handler,
+    ...ABSENT_FACTS,
+    ...row,
+    subcommands,
+    isOnKeys: false,
+    keys: row.keys ?? given.find(({ keys }) => keys !== undefined)?.keys ?? NO_KEYS,
+    isWrite: flags.split(" ").includes("write"),
+    isRead: (flags.includes("readonly") && row.isScript !== true) || subcommands.some(({ isRead }) => isRead),
+    named: forms.some((form) => form.rights !== undefined || form.audit !== undefined) ? forms : [],
   };
-}
-
-/** A command about the connection that is never queued. */
-export function controlCommand(name: string, arity: number, summary: string, handler: CommandHandler): CommandEntry {
-  return { ...sessionCommand(name, arity, summary, handler), immediate: true };
-}
-
-/** The same command or subcommand with up to `argumentsMax` arguments. */
-export function withList<Entry extends CommandEntry | Subcommand>(entry: Entry): Entry {
-  return { ...entry, takesList: true };
 }
 
 const FNV_OFFSET = 0x811c9dc5 | 0;

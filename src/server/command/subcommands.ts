@@ -1,23 +1,24 @@
 /**
- * Commands with subcommands: finds, checks and documents (HELP) the second word in one place. The check precedes execution and
- * queuing, so a handler gets a known word and the right number of arguments.
+ * Commands with subcommands: finds, checks and documents (HELP) the second word in one place. The check precedes
+ * execution and queuing, so a handler gets a known word and the right number of arguments.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo, SubcommandInfo } from "./command-info.ts";
+import type { CommandFacts, CommandInfo, SubcommandInfo } from "./command-info.ts";
 import type { ConnectedClient } from "./command-client.ts";
-import { type CommandEntry, type CommandHandler, NO_KEYS, type Subcommand, sessionCommand } from "./command-table.ts";
+import { type CommandEntry, type CommandHandler, completeRow, subcommand, type Subcommand } from "./command-table.ts";
 import { unknownSubcommand, wrongArity } from "./texts.ts";
 
-/** A command about the session or the node with subcommands; HELP is added. */
-export function containerCommand(name: string, summary: string, given: readonly Subcommand[]): CommandEntry {
-  const help: Subcommand = subcommand("help", 2, "", "Print this help.", (client) =>
-    replyHelp(client, name, subcommands),
-  );
-  const subcommands = [...given, help];
-  const keys = given.find((subcommand) => subcommand.keys[0] > 0)?.keys ?? NO_KEYS;
+/** A command with subcommands. HELP is added, with the facts in `help`. */
+export function containerCommand(
+  name: string,
+  summary: string,
+  { help, ...facts }: CommandFacts & { readonly help?: Partial<CommandFacts> },
+  given: readonly Subcommand[],
+): CommandEntry {
+  const listAll: CommandHandler = (client) => replyHelp(client, name, subcommands);
+  const subcommands = [...given, subcommand("help", 2, "Print this help.", listAll, help)];
   const handler: CommandHandler = (client, request) => chosenSubcommand(subcommands, request)?.handler(client, request);
-  const entry = sessionCommand(name, -2, summary, handler);
-  return keys === NO_KEYS ? { ...entry, subcommands } : { ...entry, subcommands, keys, flags: ["readonly"] };
+  return completeRow({ ...subcommand(name, -2, summary, handler), ...facts }, subcommands);
 }
 
 /** The error in the second word of a command or in its number of arguments, or null. */
@@ -34,17 +35,6 @@ export function chosenSubcommand<Known extends SubcommandInfo>(
 ): Known | null {
   const word = request.word(1);
   return subcommands.find(({ name }) => name === word) ?? null;
-}
-
-export function subcommand(
-  name: string,
-  arity: number,
-  usage: string,
-  summary: string,
-  handler: CommandHandler,
-  keys = NO_KEYS,
-): Subcommand {
-  return { name, arity, usage, summary, keys, handler };
 }
 
 export function hasArity(request: RequestArguments, arity: number): boolean {

@@ -77,9 +77,9 @@ export class Tracking implements KeyEventSink {
 
   /** Runs a command of a tracking client. */
   run(tracker: Tracker, entry: CommandInfo, request: RequestArguments, execute: () => void): void {
-    const isScript = entry.name.startsWith("eval");
-    const isRead = (isScript || entry.flags.includes("readonly")) && tracker.isCaching;
-    const isWrite = !isScript && entry.flags.includes("write") && !tracker.options.noLoop && tracker.names.size > 0;
+    const isScript = entry.isScript === true;
+    const isRead = (isScript || entry.isRead) && tracker.isCaching;
+    const isWrite = !isScript && entry.isWrite && !tracker.options.noLoop && tracker.names.size > 0;
     const keys = isRead || isWrite ? keysOf(entry, request, isScript) : [];
     if (keys.length === 0) return execute();
     const bucket = tracker.client.session.bucket.name;

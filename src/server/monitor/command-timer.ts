@@ -14,24 +14,6 @@ const ARGUMENTS_MAX = 31;
 const ARGUMENT_BYTES_MAX = 128;
 const LOWER_A = 0x61;
 
-/** Commands on data whose keys have no fixed place among the arguments. */
-const KINDS: ReadonlyMap<string, OperationKind> = new Map([
-  ...["scan", "keys", "dbsize", "randomkey", "read", "eval_ro", "evalsha_ro"].map((name) => [name, "read"] as const),
-  ...["exec", "commit", "eval", "evalsha", "flushdb"].map((name) => [name, "write"] as const),
-]);
-
-/** Commands beside those on data whose arguments are shown. The others may contain passwords or tokens. */
-const WITHOUT_SECRETS: ReadonlySet<string> = new Set([
-  "bucket",
-  "client",
-  "debug",
-  "info",
-  "member",
-  "select",
-  "slowlog",
-  "use",
-]);
-
 /** A connection of the client port. Times are on the monotonic clock. */
 export interface TimedConnection extends TimedClient {
   readonly lastInputMs: number;
@@ -118,9 +100,9 @@ export class CommandTimer implements RunTimer {
   }
 }
 
-function kindOf({ name, keys, flags }: CommandInfo): OperationKind {
-  if (keys[0] === 0) return KINDS.get(name) ?? "other";
-  return flags[0] === "write" ? "write" : "read";
+function kindOf({ keys, timedAs, isWrite }: CommandInfo): OperationKind {
+  if (keys[0] === 0) return timedAs ?? "other";
+  return isWrite ? "write" : "read";
 }
 
 /** The request's bytes are gone when it turns out to be slow, and copying all arguments of every command would cost too much. */
@@ -130,7 +112,7 @@ function keepArguments(run: TimedRun, entry: CommandInfo, request: RequestArgume
   run.argumentCount = request.count - first;
   if (run.argumentCount === 0) return;
   if (run.kind !== "other" && !wantsAll) run.keepKey(request.bytes, request.starts[first]!, request.ends[first]!);
-  else if (run.kind !== "other" || WITHOUT_SECRETS.has(entry.name)) run.texts = textsOf(request, first);
+  else if (run.kind !== "other" || entry.hasNoSecrets) run.texts = textsOf(request, first);
 }
 
 function textsOf(request: RequestArguments, first: number): readonly string[] {

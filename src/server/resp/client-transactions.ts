@@ -15,10 +15,9 @@ import {
 } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { COMMANDS_ON_KEYS } from "../commands.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
 import { ReadEstimate } from "../port/read-estimate.ts";
-import { CommandQueue, selectsBucket } from "./command-queue.ts";
+import { CommandQueue } from "./command-queue.ts";
 import { queueSelection } from "./queued-selection.ts";
 import type { CommandInfo } from "../command/command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
@@ -28,13 +27,6 @@ import type { Invocation } from "../scripts/scripting.ts";
 
 /** In the tags of replies within a transaction, above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
-
-/** Other commands would bypass an interactive transaction. */
-const AFTER_BEGIN: ReadonlySet<string> = new Set([
-  ...COMMANDS_ON_KEYS.map(({ name }) => name),
-  ...["begin", "commit", "rollback", "lock", "range", "locks", "select", "use"],
-  ...["ping", "echo", "time", "info", "command", "client", "reset", "quit"],
-]);
 
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
@@ -110,7 +102,7 @@ export class ClientTransactions implements TransactionState {
 
   /** Whether the command is to be queued; then it is, or answered with why it cannot be. */
   takes(entry: CommandInfo, request: RequestArguments): boolean {
-    if (this.open !== null && !AFTER_BEGIN.has(entry.name)) {
+    if (this.open !== null && !entry.afterBegin) {
       this.spoilQueue();
       this.#client.replyError(`ERR '${entry.name}' is not allowed between BEGIN and COMMIT`);
       return true;
@@ -119,7 +111,7 @@ export class ClientTransactions implements TransactionState {
     const client = this.#client;
     const problem = this.#queue.add(entry, request);
     if (problem !== null) client.replyError(problem);
-    else if (selectsBucket(entry)) queueSelection(client, this.#queue, request);
+    else if (entry.selectsBucket) queueSelection(client, this.#queue, request);
     else {
       client.begin().simple("QUEUED");
       client.end();

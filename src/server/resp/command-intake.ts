@@ -9,8 +9,7 @@
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
-import { actDetails } from "../access/act-details.ts";
-import { describeAct, fullName, isAct, judge } from "../access/command-rights.ts";
+import { actDetails, describeAct, fullName, isAct, judge } from "../access/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
 import type { Tracker } from "../messages/tracker.ts";
@@ -38,8 +37,6 @@ import {
 } from "../command/texts.ts";
 
 const SCRIPT_ARGUMENTS_MAX = 65_536;
-/** In RESP2 a subscriber could not tell the replies of other commands from messages. */
-const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
 
 /** The connection whose commands these are. */
 interface IntakeClient extends ConnectedClient {
@@ -111,7 +108,7 @@ export class CommandIntake {
   /** Checks a contained command that its container runs. Later commands wait for it if it is exclusive. */
   acceptsInner(request: RequestArguments): boolean {
     const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
-    this.#exclusive ||= entry.exclusive;
+    this.#exclusive ||= entry.exclusive === true;
     return this.#isAcceptable(entry, request);
   }
 
@@ -144,7 +141,7 @@ export class CommandIntake {
       this.#afterSilence();
       return;
     }
-    if (this.#client.isSubscribed && this.#client.session.version === 2 && !WHILE_SUBSCRIBED.test(entry.name)) {
+    if (this.#client.isSubscribed && this.#client.session.version === 2 && !entry.whileSubscribed) {
       this.#refuse(notWhileSubscribed(fullName(entry, request)));
       return;
     }
@@ -161,7 +158,7 @@ export class CommandIntake {
   }
 
   #isExclusive({ exclusive, name }: CommandEntry): boolean {
-    return exclusive && !(name === "exec" && this.#client.transactions.isPlain);
+    return exclusive === true && !(name === "exec" && this.#client.transactions.isPlain);
   }
 
   /** Of scripts that have no answer yet. */

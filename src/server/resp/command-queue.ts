@@ -6,7 +6,6 @@ import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { QueuedCommands } from "../command/command-client.ts";
 import type { CommandInfo } from "../command/command-info.ts";
-import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { pastKeyCount } from "../commands/keys/read-past.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
@@ -20,8 +19,6 @@ const MANY_KEYS_QUEUED = `ERR too many arguments for a transaction, the limit is
 /** Reads of the past are no part of the transaction, so its limit on values does not cover them. */
 const PAST_KEYS_MAX = 64;
 const MANY_PAST_KEYS = `ERR a transaction reads at most ${PAST_KEYS_MAX} keys of the past`;
-
-const ON_KEYS: ReadonlySet<CommandInfo> = new Set(COMMANDS_ON_KEYS);
 
 export class CommandQueue implements QueuedCommands {
   readonly requests: RequestArguments[] = [];
@@ -49,14 +46,14 @@ export class CommandQueue implements QueuedCommands {
     if (problem === null) {
       const own = request.detached();
       this.requests.push(own);
-      this.isOnKeys &&= ON_KEYS.has(entry);
+      this.isOnKeys &&= entry.isOnKeys;
       this.heldBytes += COMMAND_BYTES + own.bytes.length + own.starts.byteLength + own.ends.byteLength;
     } else this.isSpoiled = true;
     return problem;
   }
 
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
-    if (entry.exclusive && !selectsBucket(entry))
+    if (entry.exclusive && !entry.selectsBucket)
       return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than keys of one shard`;
     if (entry.name === "read") this.#pastKeyCount += pastKeyCount(request);
     if (this.#pastKeyCount > PAST_KEYS_MAX) return MANY_PAST_KEYS;
@@ -69,8 +66,4 @@ export class CommandQueue implements QueuedCommands {
       ? `ERR the transaction is too large, the limit is ${this.#bytesMax} bytes`
       : null;
   }
-}
-
-export function selectsBucket({ name }: CommandInfo): boolean {
-  return name === "select" || name === "use";
 }

@@ -130,7 +130,7 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
         : "run this command or subcommand";
     return `ERR The user executing the script can't ${what}`;
   }
-  if (program.isReadOnly && (entry.flags.includes("write") || entry.name.endsWith("publish"))) {
+  if (program.isReadOnly && (entry.isWrite || entry.name.endsWith("publish"))) {
     return "ERR Write commands are not allowed from read-only scripts.";
   }
   if (host.maxMemoryBytes !== 0 && addsData(entry)) return OUT_OF_MEMORY;

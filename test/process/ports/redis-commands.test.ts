@@ -1,7 +1,7 @@
 /** Compares our tables of Redis 7.0's commands with a real server of that version, if one is installed. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
-import { detailsOf } from "../../../src/server/command/command-details.ts";
+import { detailsOf } from "../../../src/server/command/command-facts.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import groups from "../../docs/redis-7.0-commands.json" with { type: "json" };
 import { REDIS_SERVER, startRedis } from "../differential/redis-process.ts";
@@ -46,7 +46,7 @@ test.skipIf(!isThere)("flags, categories and tips of the commands that are here 
   expect(entries.length).toBeGreaterThan(80);
   for (const [at, entry] of entries.entries()) {
     const [name, , flags, , , , categories, tips, specs] = told[at];
-    const own = detailsOf(name, entry, entry.keys);
+    const own = detailsOf(entry);
     expect({ name, flags: own.flags.toSorted(), categories: own.categories.map((one) => `@${one}`).sort() }).toEqual({
       name,
       flags: flags.toSorted(),

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { ALL_RIGHTS, type Grant, Right } from "../../../src/record/system/access-format.ts";
-import { fullName, isAct, isKnown, judge } from "../../../src/server/access/command-rights.ts";
+import { fullName, isAct, judge } from "../../../src/server/access/command-rights.ts";
 import { ANYBODY, NOBODY, Principal } from "../../../src/server/access/principal.ts";
 import { BUILT_IN_ROLES, parseRights, rightsText } from "../../../src/server/access/roles.ts";
 import { commandTable } from "../../../src/server/commands.ts";
@@ -164,10 +164,6 @@ test("before the login there is nothing but the way in and the way out", () => {
   const allowed = TABLE.entries.filter(({ name }) => verdict(NOBODY, "0", `${name} 1 2 3 4 5`) === "allowed");
   expect(allowed.map(({ name }) => name).sort()).toEqual(["auth", "hello", "host:", "post", "quit", "reset"]);
   expect(TABLE.entries.every(({ name }) => verdict(ANYBODY, "0", `${name} 1 2 3 4 5`) === "allowed")).toBe(true);
-});
-
-test("every command is in the table of rights, or has keys to go by", () => {
-  expect(TABLE.entries.filter((entry) => !isKnown(entry)).map(({ name }) => name)).toEqual([]);
 });
 
 test("acts upon the cluster are recorded, looking is not", () => {

@@ -13,7 +13,8 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { ALL_RIGHTS, type Grant, type UserRecord } from "../../../record/system/access-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { aclTexts, CATEGORIES, userText } from "../../access/acl-text.ts";
-import { deniedKey, fullName, judge } from "../../access/command-rights.ts";
+import { RULES_AUDIT } from "../../access/act-details.ts";
+import { AUDITED, CLUSTER, deniedKey, fullName, judge, LOGIN, OWN_USER } from "../../access/command-rights.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { givenRoles } from "../../access/roles.ts";
 import { changeUserHere } from "../connection/user-bucket.ts";
@@ -21,34 +22,35 @@ import { removeUser } from "../../admin/user-changes.ts";
 import { NO_OPTIONS, passwordOf, type UserOptions } from "../../access/user-options.ts";
 import { bucketName } from "../../admin/bucket-name.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry } from "../../command/command-table.ts";
-import { containerCommand, hasArity, subcommand, subcommandProblem } from "../../command/subcommands.ts";
+import { type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { containerCommand, hasArity, subcommandProblem } from "../../command/subcommands.ts";
 import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, wrongArity } from "../../command/texts.ts";
 import { reply, replyLater, replyWhenDone } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const ACL_COMMANDS: readonly CommandEntry[] = [
-  {
-    ...containerCommand("acl", "Manages users in Redis's syntax", [
-      subcommand("whoami", 2, "", "The user of this connection.", (client) =>
-        reply(client, client.login.principal.name),
-      ),
-      subcommand("users", 2, "", "The names of all users.", users),
-      subcommand("list", 2, "", "All users with their rights.", list),
-      subcommand("cat", -2, "", "The categories of rights.", (client) =>
-        reply(
-          client,
-          CATEGORIES.map(([name]) => name),
-        ),
-      ),
-      subcommand("getuser", 3, "<name>", "What a user may do.", getUser),
-      subcommand("setuser", -3, "<name> [<rule> ...]", "Make or change a user.", setUser),
-      subcommand("deluser", -3, "<name> [<name> ...]", "Remove users.", deleteUsers),
-      subcommand("dryrun", -4, "<name> <command> [<arg> ...]", "Whether a user may run a command.", dryRun),
-      subcommand("log", -2, "[<count>|RESET]", "Recent refusals.", log),
-    ]),
-    flags: ["admin"],
-    exclusive: true,
-  },
+  containerCommand("acl", "Manages users in Redis's syntax",
+    { rights: CLUSTER, flags: "", exclusive: true, docs: "server 6.0.0",
+      help: { rights: LOGIN, flags: "loading stale", docs: "server 6.0.0 O(1)" } }, [
+    subcommand("whoami", 2, "The user of this connection.", (client) => reply(client, client.login.principal.name),
+      { rights: LOGIN, flags: "loading noscript stale", docs: "server 6.0.0 O(1)" }),
+    subcommand("users", 2, "The names of all users.", users,
+      { flags: "admin loading noscript stale", docs: "server 6.0.0 O(N)" }),
+    subcommand("list", 2, "All users with their rights.", list,
+      { flags: "admin loading noscript stale", docs: "server 6.0.0 O(N)" }),
+    subcommand("cat", -2, "The categories of rights.", (client) => reply(client, CATEGORIES.map(([name]) => name)),
+      { rights: LOGIN, flags: "loading noscript stale", docs: "server 6.0.0 O(1)" }),
+    subcommand("getuser <name>", 3, "What a user may do.", getUser,
+      { rights: OWN_USER, flags: "admin loading noscript stale", docs: "server 6.0.0 O(N)" }),
+    subcommand("setuser <name> [<rule> ...]", -3, "Make or change a user.", setUser,
+      { audit: RULES_AUDIT, flags: "admin loading noscript stale", docs: "server 6.0.0 O(N)" }),
+    subcommand("deluser <name> [<name> ...]", -3, "Remove users.", deleteUsers,
+      { audit: AUDITED, flags: "admin loading noscript stale", docs: "server 6.0.0 O(1)" }),
+    subcommand("dryrun <name> <command> [<arg> ...]", -4, "Whether a user may run a command.", dryRun,
+      { rights: OWN_USER, flags: "admin loading noscript stale", docs: "server 7.0.0 O(1)" }),
+    subcommand("log [<count>|RESET]", -2, "Recent refusals.", log,
+      { flags: "admin loading noscript stale", docs: "server 6.0.0 O(N)" }),
+  ]),
 ];
 
 const LOG_COUNT = 10n;

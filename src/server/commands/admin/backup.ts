@@ -5,18 +5,20 @@
 import { Feature } from "../../../cluster/api/features.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";
 import type { Stamp } from "../../../core/stamp.ts";
+import { Right } from "../../../record/system/access-format.ts";
 import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listRuns, parseRun } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry, CommandHandler } from "../../command/command-table.ts";
+import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
 /** Buckets times shards of one request. */
@@ -26,21 +28,23 @@ const REPORT_BYTES_MAX = 8 * 1024;
 const BUCKET_ID_MAX = 0x3fff_ffff;
 const PIN = /^([0-9a-f]{8})([0-9a-f]{8})-(\d{1,16})$/;
 
+// biome-ignore format: a table
 export const BACKUP_COMMANDS: readonly CommandEntry[] = [
-  {
-    ...containerCommand("backup", "Serves the subcommands backup and restore", [
-      subcommand("runs", 2, "", "The latest runs of backups and restores, as JSON.", runs),
-      subcommand("topology", 2, "", "Shards, roughly the keys, and the client addresses of the members.", topology),
-      subcommand("report", 3, "<run>", "Store the state of a run. Returns the id of the database.", agreed(report)),
-      subcommand("pin", -3, "<lease-ms> [KEEPLATER]", "Pin the present moment in every shard.", agreed(pin)),
-      subcommand("renew", 4, "<pin> <lease-ms>", "Begin the lease anew.", agreed(renew)),
-      subcommand("release", 3, "<pin>", "End a pin.", agreed(release)),
-      subcommand("probe", -5, "<pin> <since>|- <bucket-id> ...", "Which shards may have rows.", agreed(probe)),
-      subcommand("read", -6, "<pin> <since>|- <shard> <bucket-id> [<key> <ms>]", "One page of rows.", agreed(read)),
-      subcommand("users", 4, "KEEP|REPLACE <rows>", "Enter the users and roles of a backup.", agreed(users)),
-    ]),
-    exclusive: true,
-  },
+  containerCommand("backup", "Serves the subcommands backup and restore",
+    { rights: CLUSTER, flags: "loading stale", exclusive: true, help: { rights: LOGIN } }, [
+    subcommand("runs", 2, "The latest runs of backups and restores, as JSON.", runs),
+    subcommand("topology", 2, "Shards, roughly the keys, and the client addresses of the members.", topology),
+    subcommand("report <run>", 3, "Store the state of a run. Returns the id of the database.", agreed(report)),
+    subcommand("pin <lease-ms> [KEEPLATER]", -3, "Pin the present moment in every shard.", agreed(pin),
+      { audit: AUDITED }),
+    subcommand("renew <pin> <lease-ms>", 4, "Begin the lease anew.", agreed(renew)),
+    subcommand("release <pin>", 3, "End a pin.", agreed(release)),
+    subcommand("probe <pin> <since>|- <bucket-id> ...", -5, "Which shards may have rows.", agreed(probe)),
+    subcommand("read <pin> <since>|- <shard> <bucket-id> [<key> <ms>]", -6, "One page of rows.", agreed(read),
+      { rights: { kind: "everywhere", rights: Right.cluster | Right.read } }),
+    subcommand("users KEEP|REPLACE <rows>", 4, "Enter the users and roles of a backup.", agreed(users),
+      { audit: AUDITED }),
+  ]),
 ];
 
 function agreed(handler: CommandHandler): CommandHandler {

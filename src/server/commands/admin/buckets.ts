@@ -27,11 +27,13 @@ import { actorOf, replyOutcome } from "./resp-actor.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { bucketRights } from "../../access/operation-rights.ts";
+import { AUDITED, CLUSTER, LOGIN, onBucket, onNamedBucket } from "../../access/command-rights.ts";
 import { bucketName } from "../../admin/bucket-name.ts";
 import { emptyBuckets, numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry, type CommandHandler } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../../command/texts.ts";
 import { type Done, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
 
@@ -40,46 +42,46 @@ const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
 /** Released builds answer an invalid value of these options with a plain syntax error. */
 const TERSE: ReadonlySet<string> = new Set(["durability", "quota", "keys", "rate"]);
 
+// biome-ignore format: a table
 export const BUCKET_COMMANDS: readonly CommandEntry[] = [
-  bucketCommand("select", 2, "Chooses a numbered bucket, 0 to 15", select, ["fast"]),
-  bucketCommand("use", 2, "Chooses a bucket by name", use, ["fast"]),
-  bucketCommand("list", -2, "LIST BUCKETS: the names of all buckets", list),
-  {
-    ...containerCommand("bucket", "Buckets as a whole", [
-      subcommand("list", 2, "", "The names of all buckets.", listNames),
-      subcommand("info", 3, "<name>", "What the bucket holds, and its settings.", onNamed(measureBucket, infoOf)),
-      subcommand("hotkeys", 3, "<name>", "The keys that are used most, as JSON.", onNamed(hotKeys, reportText)),
-      subcommand(
-        "create",
-        -3,
-        `<name> [${usageOf(BUCKET_SETTINGS)}]`,
-        "Create a bucket.",
-        withOptions(BUCKET_SETTINGS, createBucket),
-      ),
-      subcommand(
-        "alter",
-        -5,
-        `<name> ${usageOf(ALTERABLE)}`,
-        "Change settings of the bucket.",
-        withOptions(ALTERABLE, alterBucket),
-      ),
-      subcommand("drop", 3, "<name>", "Remove a bucket with all its keys.", onNamed(dropBucket)),
-      subcommand(
-        "quota",
-        -4,
-        `<name> [<bytes>] [${usageOf(LIMITS)}]`,
-        "Limit bytes, keys or commands a second.",
-        withOptions(LIMITS, alterBucket),
-      ),
-      subcommand("number", 4, "<name> <1-15>", "Let SELECT of the number choose the bucket.", numberBucket),
-    ]),
-    exclusive: true,
-    flags: ["write"],
-  },
-  bucketCommand("flushdb", -1, "Removes all keys of the bucket", flushdb, ["write"]),
-  bucketCommand("flushall", -1, "Removes all keys of all buckets", flushall, ["write"]),
-  bucketCommand("flush", 1, "Writes the memtables of this node to tables", maintain("flush"), ["admin"]),
-  bucketCommand("merge", 1, "Compacts the tables of this node", maintain("compact"), ["admin"]),
+  command("select <number>", 2, "Chooses a numbered bucket, 0 to 15", select,
+    { rights: LOGIN, flags: "loading stale fast @connection", exclusive: true, afterBegin: true, selectsBucket: true,
+      hasNoSecrets: true, docs: "connection 1.0.0 O(1)" }),
+  command("use <bucket>", 2, "Chooses a bucket by name", use,
+    { rights: { kind: "seen", at: 1 }, flags: "fast", exclusive: true, afterBegin: true, selectsBucket: true,
+      hasNoSecrets: true }),
+  command("list BUCKETS", -2, "LIST BUCKETS: the names of all buckets", list,
+    { rights: LOGIN, flags: "readonly", exclusive: true }),
+  containerCommand("bucket", "Buckets as a whole",
+    { rights: onNamedBucket("dropBucket"), flags: "write", exclusive: true, hasNoSecrets: true,
+      help: { rights: LOGIN } }, [
+    subcommand("list", 2, "The names of all buckets.", listNames, { rights: LOGIN }),
+    subcommand("info <name>", 3, "What the bucket holds, and its settings.", onNamed(measureBucket, infoOf),
+      { rights: onNamedBucket("countKeys") }),
+    subcommand("hotkeys <name>", 3, "The keys that are used most, as JSON.", onNamed(hotKeys, reportText),
+      { rights: onNamedBucket("scan") }),
+    subcommand(`create <name> [${usageOf(BUCKET_SETTINGS)}]`, -3, "Create a bucket.",
+      withOptions(BUCKET_SETTINGS, createBucket), { rights: onNamedBucket("createBucket"), audit: AUDITED }),
+    subcommand(`alter <name> ${usageOf(ALTERABLE)}`, -5, "Change settings of the bucket.",
+      withOptions(ALTERABLE, alterBucket), { rights: onNamedBucket("configureBucket"), audit: AUDITED }),
+    subcommand("drop <name>", 3, "Remove a bucket with all its keys.", onNamed(dropBucket), { audit: AUDITED }),
+    // Limits are set by other users than those whom they affect.
+    subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
+      withOptions(LIMITS, alterBucket), { rights: CLUSTER, audit: AUDITED }),
+    subcommand("number <name> <1-15>", 4, "Let SELECT of the number choose the bucket.", numberBucket,
+      { rights: CLUSTER, audit: AUDITED }),
+  ]),
+  command("flushdb [ASYNC|SYNC]", -1, "Removes all keys of the bucket", flushdb,
+    { rights: onBucket("emptyBucket"), audit: AUDITED, flags: "write @keyspace @dangerous", exclusive: true,
+      timedAs: "write", docs: "server 1.0.0 O(N)", tips: "request_policy:all_shards response_policy:all_succeeded" }),
+  command("flushall [ASYNC|SYNC]", -1, "Removes all keys of all buckets", flushall,
+    { rights: { kind: "everywhere", rights: bucketRights("emptyBucket") }, audit: AUDITED,
+      flags: "write @keyspace @dangerous", exclusive: true, docs: "server 1.0.0 O(N)",
+      tips: "request_policy:all_shards response_policy:all_succeeded" }),
+  command("flush", 1, "Writes the memtables of this node to tables", maintain("flush"),
+    { rights: CLUSTER, audit: AUDITED, flags: "admin", exclusive: true }),
+  command("merge", 1, "Compacts the tables of this node", maintain("compact"),
+    { rights: CLUSTER, audit: AUDITED, flags: "admin", exclusive: true }),
 ];
 
 const NOT_AN_INT32 = "ERR value is out of range, value must between -2147483648 and 2147483647";

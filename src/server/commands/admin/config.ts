@@ -2,38 +2,37 @@
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
+import { AUDITED, CLUSTER } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry } from "../../command/command-table.ts";
+import { type CommandEntry, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { changeUser } from "../../admin/user-changes.ts";
 import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
 import { errorReply } from "../../command/error-reply.ts";
 import { NO_OPTIONS, passwordOf } from "../../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { echo, SYNTAX } from "../../command/texts.ts";
 import { changing, reading } from "../../command/after-commit.ts";
 import { type Done, mapOf, type ReplyValue } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("config", "Settings of this node, under their own names and under Redis's", [
-    subcommand("get", -3, "<pattern> [<pattern> ...]", "Settings whose names match.", reading(configGet)),
-    subcommand(
-      "set",
-      -4,
-      "<name> <value> [<name> <value> ...]",
-      "Change settings, and keep the change.",
+  containerCommand("config", "Settings of this node, under their own names and under Redis's",
+    { rights: CLUSTER, flags: "", docs: "server 2.0.0", help: { flags: "loading stale", docs: "server 5.0.0 O(1)" } }, [
+    subcommand("get <pattern> [<pattern> ...]", -3, "Settings whose names match.", reading(configGet),
+      { flags: "admin noscript loading stale", docs: "server 2.0.0 O(N)" }),
+    subcommand("set <name> <value> [<name> <value> ...]", -4, "Change settings, and keep the change.",
       changing(configSet),
-    ),
-    subcommand(
-      "unset",
-      -3,
-      "<name> [<name> ...]",
-      "Return settings to the values of the start.",
-      changing(configUnset),
-    ),
-    subcommand("resetstat", 2, "", "Reset the counters of INFO.", changing(resetStat)),
-    subcommand("rewrite", 2, "", "Refused: the node never writes its settings file.", changing(rewrite)),
+      { audit: SET_AUDIT, flags: "admin noscript loading stale", docs: "server 2.0.0 O(N)",
+        tips: "request_policy:all_nodes response_policy:all_succeeded" }),
+    subcommand("unset <name> [<name> ...]", -3, "Return settings to the values of the start.", changing(configUnset),
+      { audit: UNSET_AUDIT, flags: "loading stale" }),
+    subcommand("resetstat", 2, "Reset the counters of INFO.", changing(resetStat),
+      { audit: AUDITED, flags: "admin noscript loading stale", docs: "server 2.0.0 O(1)" }),
+    subcommand("rewrite", 2, "Refused: the node never writes its settings file.", changing(rewrite),
+      { audit: AUDITED, flags: "admin noscript loading stale", docs: "server 2.8.0 O(1)" }),
   ]),
 ];
 

@@ -8,15 +8,19 @@ import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { ShardStats } from "../../../cluster/coordinator.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { CommandPort, ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, sessionCommand } from "../../command/command-table.ts";
+import { command, type CommandEntry } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";
 import { portOf } from "./live-settings.ts";
 import { countBucket, numberedBucket } from "../../admin/bucket-steps.ts";
 import { reply, verbatim } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const INFO_COMMANDS: readonly CommandEntry[] = [
-  sessionCommand("info", -1, "The state of the node; counts keys when asked for keyspace", info),
+  command("info [<section> ...]", -1, "The state of the node; counts keys when asked for keyspace", info,
+    { rights: LOGIN, flags: "loading stale @dangerous", afterBegin: true, hasNoSecrets: true, docs: "server 1.0.0 O(1)",
+      tips: "nondeterministic_output request_policy:all_shards response_policy:special" }),
 ];
 
 type Fields = readonly (readonly [string, string | number])[];

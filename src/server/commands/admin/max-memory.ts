@@ -3,7 +3,6 @@
  * process exceeds acts as in Redis: commands that add data fail. Programs use that to test their handling of OOM.
  */
 import type { CommandInfo } from "../../command/command-info.ts";
-import { detailsOf } from "../../command/command-details.ts";
 
 const ALWAYS_EXCEEDED_BYTES = 1024 * 1024;
 
@@ -15,5 +14,5 @@ export function maxMemoryProblem(text: string): string | null {
 }
 
 export function addsData(entry: CommandInfo): boolean {
-  return detailsOf(entry.name, entry, entry.keys).flags.includes("denyoom");
+  return entry.flags.includes("denyoom");
 }

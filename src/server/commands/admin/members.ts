@@ -10,22 +10,28 @@
  */
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import { addMember, listMembers, listShards, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
 import type { ReplyValue } from "../../command/replies.ts";
 import { actorOf, replyOutcome } from "./resp-actor.ts";
 
+// biome-ignore format: a table
 export const MEMBER_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("member", "Manages the members of the cluster", [
-    subcommand("list", 2, "", "A map for each member.", list),
-    subcommand("shards", 2, "", "A map for each shard: its leader, voters and learners.", shards),
-    subcommand("add", 4, "<name> <host:port>", "Reserve the name for a node that will join from there.", add),
-    subcommand("remove", -3, "<name> [FORCE]", "Move the member's replicas to others, then remove it.", remove),
-    subcommand("transfer", 4, "<shard> <name>", "Let a member that votes in the shard lead it.", transfer),
-    subcommand("replicas", 3, "<count>", "Set the number of replicas of each shard.", replicas),
+  containerCommand("member", "Manages the members of the cluster",
+    { rights: CLUSTER, flags: "loading stale", hasNoSecrets: true, help: { rights: LOGIN } }, [
+    subcommand("list", 2, "A map for each member.", list, { rights: LOGIN }),
+    subcommand("shards", 2, "A map for each shard: its leader, voters and learners.", shards, { rights: LOGIN }),
+    subcommand("add <name> <host:port>", 4, "Reserve the name for a node that will join from there.", add,
+      { audit: AUDITED }),
+    subcommand("remove <name> [FORCE]", -3, "Move the member's replicas to others, then remove it.", remove,
+      { audit: AUDITED }),
+    subcommand("transfer <shard> <name>", 4, "Let a member that votes in the shard lead it.", transfer,
+      { audit: AUDITED }),
+    subcommand("replicas <count>", 3, "Set the number of replicas of each shard.", replicas, { audit: AUDITED }),
   ]),
 ];
 

@@ -2,49 +2,58 @@
 import type { ClusterReport, Reports, SlowOperation } from "../../../core/reports/node-figures.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import type { Principal } from "../../access/principal.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry, Subcommand } from "../../command/command-table.ts";
+import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { visibleClusterFigures } from "../../monitor/visible-figures.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 
 /** What a report costs its user's share of the node, in microseconds. */
 const REPORT_COST = 1000;
 
+// biome-ignore format: a table
 export const REPORT_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("slowlog", "The slow operations of this node", [
-    subcommand("get", -2, "[<count>]", "The newest entries: 10, or all with -1.", slowlogGet),
-    subcommand("len", 2, "", "The number of entries.", (client) => reply(client, client.port.operations.slow.length)),
-    subcommand("reset", 2, "", "Remove all entries.", (client) => {
-      client.port.operations.slow.reset();
-      client.replyOk();
-    }),
+  containerCommand("slowlog", "The slow operations of this node",
+    { rights: CLUSTER, flags: "", hasNoSecrets: true, docs: "server 2.2.12",
+      help: { flags: "loading stale", docs: "server 6.2.0 O(1)" } }, [
+    subcommand("get [<count>]", -2, "The newest entries: 10, or all with -1.", slowlogGet,
+      { flags: "admin loading stale", docs: "server 2.2.12 O(N)",
+        tips: "request_policy:all_nodes nondeterministic_output" }),
+    subcommand("len", 2, "The number of entries.", (client) => reply(client, client.port.operations.slow.length),
+      { flags: "admin loading stale", docs: "server 2.2.12 O(1)",
+        tips: "request_policy:all_nodes response_policy:agg_sum nondeterministic_output" }),
+    subcommand("reset", 2, "Remove all entries.",
+      (client) => {
+        client.port.operations.slow.reset();
+        client.replyOk();
+      },
+      { flags: "admin loading stale", docs: "server 2.2.12 O(N)",
+        tips: "request_policy:all_nodes response_policy:all_succeeded" }),
   ]),
-  {
-    ...containerCommand("report", "What every node reports about itself, as JSON", [
-      report("figures", "Counters, latencies and the state of the shards.", visibleClusterFigures),
-      report("slow", "Slow operations with the time of each stage."),
-      report("events", "Recent log lines."),
-      report("settings", "Settings, and which of them can change."),
-    ]),
-    exclusive: true,
-  },
+  containerCommand("report", "What every node reports about itself, as JSON",
+    { rights: CLUSTER, flags: "loading stale", exclusive: true, help: { rights: LOGIN } }, [
+    subcommand("figures", 2, "Counters, latencies and the state of the shards.",
+      report("figures", visibleClusterFigures), { rights: LOGIN }),
+    subcommand("slow", 2, "Slow operations with the time of each stage.", report("slow")),
+    subcommand("events", 2, "Recent log lines.", report("events")),
+    subcommand("settings", 2, "Settings, and which of them can change.", report("settings")),
+  ]),
 ];
 
 function report<Name extends keyof Reports>(
   name: Name,
-  summary: string,
   visible: (all: ClusterReport<Reports[Name]>, principal: Principal) => unknown = (all) => all,
-): Subcommand {
-  return subcommand(name, 2, "", summary, (client) => {
+): CommandHandler {
+  return (client) => {
     const { reports } = client.port.control;
     if (reports === null) return client.replyError("ERR this port belongs to no node");
     const answer = replyLater(client);
     client.share.worked(REPORT_COST);
     reports.ofCluster(name, (all) => answer(null, visibleJson(JSON.stringify(visible(all, client.login.principal)))));
-  });
+  };
 }
 
 function slowlogGet(client: ConnectedClient, request: RequestArguments): void {

@@ -1,9 +1,10 @@
 /** Redis's commands about the server: replication, saving, shutdown. */
 import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, sessionCommand } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { reply, status, verbatim } from "../../command/replies.ts";
 
@@ -11,41 +12,64 @@ const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
 const refuseClusterMode: CommandHandler = (client) => client.replyError(NO_CLUSTER_MODE);
 const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "force", "abort"]);
 
+// biome-ignore format: a table
 export const SERVER_COMMANDS: readonly CommandEntry[] = [
   // Exclusive, because they concern or end all earlier commands.
-  { ...sessionCommand("wait", 3, "How many other nodes surely have what was written before", wait), exclusive: true },
-  { ...sessionCommand("waitaof", 4, "Whether it is on this disk, and on how many others", waitaof), exclusive: true },
-  sessionCommand("lastsave", 1, "Now: every answered write is saved", (client) =>
-    reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
-  ),
-  {
-    ...sessionCommand("save", 1, "Accepted: every answered write is saved", (client) => client.replyOk()),
-    exclusive: true,
-  },
-  sessionCommand("bgsave", -1, "Accepted: every answered write is saved", (client) =>
-    reply(client, status("Background saving started")),
-  ),
-  sessionCommand("bgrewriteaof", 1, "Accepted: the log is kept short by itself", (client) =>
-    reply(client, status("Background append only file rewriting started")),
-  ),
-  { ...sessionCommand("shutdown", -1, "Stops the node", shutdown), exclusive: true },
-  sessionCommand("readonly", 1, "Refused: for Redis Cluster", refuseClusterMode),
-  sessionCommand("readwrite", 1, "Refused: for Redis Cluster", refuseClusterMode),
-  sessionCommand("asking", 1, "Refused: for Redis Cluster", refuseClusterMode),
-  containerCommand(
-    "cluster",
-    "Refused: for Redis Cluster",
-    ["info", "nodes", "slots", "shards", "myid", "keyslot"].map((name) =>
-      subcommand(name, name === "keyslot" ? 3 : 2, name === "keyslot" ? "<key>" : "", "Refused.", refuseClusterMode),
-    ),
-  ),
-  containerCommand("latency", "Nothing: latencies are not kept by event", [
-    subcommand("latest", 2, "", "No events.", (client) => reply(client, [])),
-    subcommand("history", 3, "<event>", "No samples.", (client) => reply(client, [])),
-    subcommand("reset", -2, "[<event> ...]", "0.", (client) => reply(client, 0)),
-    subcommand("doctor", 2, "", "Where latencies are to be found.", (client) =>
-      reply(client, verbatim("Latencies are not kept by event here; see SLOWLOG and /metrics.\n")),
-    ),
+  command("wait <replicas> <timeout-ms>", 3, "How many other nodes surely have what was written before", wait,
+    { rights: LOGIN, flags: "noscript @connection", exclusive: true, docs: "generic 3.0.0 O(1)",
+      tips: "request_policy:all_shards response_policy:agg_min" }),
+  command("waitaof <local> <replicas> <timeout-ms>", 4, "Whether it is on this disk, and on how many others", waitaof,
+    { rights: LOGIN, flags: "loading stale", exclusive: true }),
+  command("lastsave", 1, "Now: every answered write is saved",
+    (client) => reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
+    { rights: LOGIN, flags: "loading stale fast @admin @dangerous", docs: "server 1.0.0 O(1)",
+      tips: "nondeterministic_output" }),
+  command("save", 1, "Accepted: every answered write is saved", (client) => client.replyOk(),
+    { rights: LOGIN, flags: "admin no_async_loading no_multi noscript", exclusive: true, docs: "server 1.0.0 O(N)" }),
+  command("bgsave [SCHEDULE]", -1, "Accepted: every answered write is saved",
+    (client) => reply(client, status("Background saving started")),
+    { rights: LOGIN, flags: "admin no_async_loading noscript", docs: "server 1.0.0 O(1)" }),
+  command("bgrewriteaof", 1, "Accepted: the log is kept short by itself",
+    (client) => reply(client, status("Background append only file rewriting started")),
+    { rights: LOGIN, flags: "admin no_async_loading noscript", docs: "server 1.0.0 O(1)" }),
+  command("shutdown [NOSAVE|SAVE] [NOW] [FORCE]", -1, "Stops the node", shutdown,
+    { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale no_multi allow_busy", exclusive: true,
+      docs: "server 1.0.0 O(N)" }),
+  command("readonly", 1, "Refused: for Redis Cluster", refuseClusterMode,
+    { rights: LOGIN, flags: "loading stale fast @connection", docs: "cluster 3.0.0 O(1)" }),
+  command("readwrite", 1, "Refused: for Redis Cluster", refuseClusterMode,
+    { rights: LOGIN, flags: "loading stale fast @connection", docs: "cluster 3.0.0 O(1)" }),
+  command("asking", 1, "Refused: for Redis Cluster", refuseClusterMode,
+    { rights: LOGIN, flags: "fast @connection", docs: "cluster 3.0.0 O(1)" }),
+  containerCommand("cluster", "Refused: for Redis Cluster",
+    { rights: LOGIN, flags: "", docs: "cluster 3.0.0", help: { flags: "loading stale", docs: "cluster 5.0.0 O(1)" } }, [
+    subcommand("info", 2, "Refused.", refuseClusterMode,
+      { flags: "stale", docs: "cluster 3.0.0 O(1)", tips: "nondeterministic_output" }),
+    subcommand("nodes", 2, "Refused.", refuseClusterMode,
+      { flags: "stale", docs: "cluster 3.0.0 O(N)", tips: "nondeterministic_output" }),
+    subcommand("slots", 2, "Refused.", refuseClusterMode,
+      { flags: "stale", docs: "cluster 3.0.0 O(N)", tips: "nondeterministic_output" }),
+    subcommand("shards", 2, "Refused.", refuseClusterMode,
+      { flags: "stale", docs: "cluster 7.0.0 O(N)", tips: "nondeterministic_output" }),
+    subcommand("myid", 2, "Refused.", refuseClusterMode, { flags: "stale", docs: "cluster 3.0.0 O(1)" }),
+    subcommand("keyslot <key>", 3, "Refused.", refuseClusterMode, { flags: "stale", docs: "cluster 3.0.0 O(N)" }),
+  ]),
+  containerCommand("latency", "Nothing: latencies are not kept by event",
+    { rights: CLUSTER, flags: "", docs: "server 2.8.13",
+      help: { flags: "loading stale", docs: "server 2.8.13 O(1)" } }, [
+    subcommand("latest", 2, "No events.", (client) => reply(client, []),
+      { flags: "admin noscript loading stale", docs: "server 2.8.13 O(1)",
+        tips: "nondeterministic_output request_policy:all_nodes response_policy:special" }),
+    subcommand("history <event>", 3, "No samples.", (client) => reply(client, []),
+      { flags: "admin noscript loading stale", docs: "server 2.8.13 O(1)",
+        tips: "nondeterministic_output request_policy:all_nodes response_policy:special" }),
+    subcommand("reset [<event> ...]", -2, "0.", (client) => reply(client, 0),
+      { flags: "admin noscript loading stale", docs: "server 2.8.13 O(1)",
+        tips: "request_policy:all_nodes response_policy:all_succeeded" }),
+    subcommand("doctor", 2, "Where latencies are to be found.",
+      (client) => reply(client, verbatim("Latencies are not kept by event here; see SLOWLOG and /metrics.\n")),
+      { flags: "admin noscript loading stale", docs: "server 2.8.13 O(1)",
+        tips: "nondeterministic_output request_policy:all_nodes response_policy:special" }),
   ]),
 ];
 

@@ -12,27 +12,30 @@
 import { isAccessName, type TokenKeyRecord } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { Access } from "../../access/access.ts";
+import { ISSUE_AUDIT, REVOKE_AUDIT } from "../../access/act-details.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import { revocationText, revokeToken, revokeTokensOf } from "../../access/token-revocations.ts";
 import { readToken, signingKey, signToken, TOKEN_BYTES_MAX, TOKEN_SECONDS_MAX } from "../../access/tokens.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { parseGrants } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { SYNTAX, wrongArity } from "../../command/texts.ts";
 import { type Done, reply, replyLater, replyWhenDone } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const TOKEN_COMMANDS: readonly CommandEntry[] = [
-  {
-    ...containerCommand("token", "Manages temporary credentials of users", [
-      subcommand("issue", -4, "<user> <seconds> [GRANT <bucket> <prefix>* <rights> ...]", "Make a token.", issue),
-      subcommand("revoke", -3, "<token or id> | USER <user>", "End a token, or all that a user has.", revokeAny),
-      subcommand("rotate", -2, "[NOW]", "Sign with a new key; NOW: tokens of older keys become invalid.", rotate),
-      subcommand("list", 2, "", "The ids of the keys, and what is revoked.", list),
-    ]),
-    exclusive: true,
-    flags: ["admin"],
-  },
+  containerCommand("token", "Manages temporary credentials of users",
+    { rights: CLUSTER, flags: "admin", exclusive: true, help: { rights: LOGIN } }, [
+    subcommand("issue <user> <seconds> [GRANT <bucket> <prefix>* <rights> ...]", -4, "Make a token.", issue,
+      { audit: ISSUE_AUDIT }),
+    subcommand("revoke <token or id> | USER <user>", -3, "End a token, or all that a user has.", revokeAny,
+      { audit: REVOKE_AUDIT }),
+    subcommand("rotate [NOW]", -2, "Sign with a new key; NOW: tokens of older keys become invalid.", rotate,
+      { audit: AUDITED }),
+    subcommand("list", 2, "The ids of the keys, and what is revoked.", list),
+  ]),
 ];
 
 const SECRET_BYTES = 32;

@@ -14,6 +14,8 @@
  */
 import type { Grant, UserRecord } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../access/command-rights.ts";
+import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { BUILT_IN_ROLES, givenRoles } from "../../access/roles.ts";
 import { hostOf } from "../../access/access.ts";
 import { hashesOf } from "../../access/password-checks.ts";
@@ -30,38 +32,42 @@ import {
   type UserOptions,
 } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
-import { containerCommand, replyHelp, subcommand } from "../../command/subcommands.ts";
+import { command, type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { containerCommand, replyHelp } from "../../command/subcommands.ts";
 import { SYNTAX, unknownSubcommand, wrongArity } from "../../command/texts.ts";
 import { reply, replyWhenDone } from "../../command/replies.ts";
 
 const USER_OPTIONS =
   "[ROLES <role>,...] [GRANT <bucket> <prefix>* <rights> ...|NOGRANTS] [ENABLED|DISABLED] [RATE <commands a second>] [BUCKET <name>|NOBUCKET]";
 
+// biome-ignore format: a table
 const ROLE_FORMS = [
-  subcommand("list", 2, "", "The names of all roles.", role),
-  subcommand("info", -3, "<name>", "The rights of a role.", role),
-  subcommand("add", -3, "<name> GRANT <bucket> <prefix>* <rights> ...", "Add a role.", role),
-  subcommand("set", -3, "<name> GRANT <bucket> <prefix>* <rights> ...", "Replace the rights of a role.", role),
-  subcommand("del", -3, "<name> [FORCE]", "Remove a role.", role),
+  subcommand("list", 2, "The names of all roles.", role),
+  subcommand("info <name>", -3, "The rights of a role.", role),
+  subcommand("add <name> GRANT <bucket> <prefix>* <rights> ...", -3, "Add a role.", role, { audit: ROLE_AUDIT }),
+  subcommand("set <name> GRANT <bucket> <prefix>* <rights> ...", -3, "Replace the rights of a role.", role,
+    { audit: ROLE_AUDIT }),
+  subcommand("del <name> [FORCE]", -3, "Remove a role.", role, { audit: AUDITED }),
 ];
 
+// biome-ignore format: a table
 export const USER_COMMANDS: readonly CommandEntry[] = [
-  {
-    ...containerCommand("user", "Manages users", [
-      subcommand("list", -2, "", "The names of all users.", user),
-      subcommand("info", -3, "<name>", "Describe a user.", user),
-      subcommand("rights", -2, "[<name>]", "All rights of a user, those of roles among them.", user),
-      subcommand("add", -3, `<name> PASSWORD <password> ${USER_OPTIONS}`, "Add a user.", user),
-      subcommand("set", -3, `<name> [PASSWORD <password>] ${USER_OPTIONS}`, "Change a user.", user),
-      subcommand("del", -3, "<name>", "Remove a user.", user),
-      subcommand("unlock", -3, "<name>", "Forget failed logins.", user),
-      subcommand("password", -4, "<old> <new> [KEEPOLD] [REVOKETOKENS]", "Change your own password.", user),
-    ]),
-    exclusive: true,
-    flags: ["admin"],
-  },
-  bucketCommand("role", -1, "The role of this node; with arguments, manages roles of users", role, ["admin"]),
+  containerCommand("user", "Manages users",
+    { rights: CLUSTER, flags: "admin", exclusive: true, help: { rights: LOGIN } }, [
+    subcommand("list", -2, "The names of all users.", user),
+    subcommand("info <name>", -3, "Describe a user.", user, { rights: OWN_USER }),
+    subcommand("rights [<name>]", -2, "All rights of a user, those of roles among them.", user, { rights: OWN_USER }),
+    subcommand(`add <name> PASSWORD <password> ${USER_OPTIONS}`, -3, "Add a user.", user, { audit: USER_AUDIT }),
+    subcommand(`set <name> [PASSWORD <password>] ${USER_OPTIONS}`, -3, "Change a user.", user, { audit: USER_AUDIT }),
+    subcommand("del <name>", -3, "Remove a user.", user, { audit: AUDITED }),
+    subcommand("unlock <name>", -3, "Forget failed logins.", user, { audit: AUDITED }),
+    subcommand("password <old> <new> [KEEPOLD] [REVOKETOKENS]", -4, "Change your own password.", user,
+      { rights: LOGIN, audit: { hidesTarget: true } }),
+  ]),
+  command("role [<subcommand> ...] (ROLE HELP lists them)", -1,
+    "The role of this node; with arguments, manages roles of users", role,
+    { rights: CLUSTER, flags: "fast loading noscript stale @admin @dangerous", exclusive: true, forms: ROLE_FORMS,
+      docs: "server 2.8.12 O(1)" }),
 ];
 
 function user(client: ConnectedClient, request: RequestArguments): void {

@@ -1,10 +1,11 @@
 /** CLIENT: names and options of connections, and the list of them. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import { clientLines, describe } from "./client-list.ts";
 import { killFilter } from "./client-kill.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../../command/texts.ts";
 import { reply, verbatim } from "../../command/replies.ts";
 import { TRACKING_SUBCOMMANDS } from "./tracking-subcommands.ts";
@@ -12,23 +13,42 @@ import { TRACKING_SUBCOMMANDS } from "./tracking-subcommands.ts";
 const NAME_LENGTH_MAX = 1_024;
 const PAUSE_REFUSED = "ERR CLIENT PAUSE is not supported: clients of the other nodes would continue to write";
 
+// biome-ignore format: a table
 export const CLIENT_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("client", "About this connection and the others", [
-    subcommand("id", 2, "", "The number of this connection.", (self) => reply(self, self.id)),
-    subcommand("getname", 2, "", "The name of this connection.", (self) => reply(self, self.session.name || null)),
-    subcommand("setname", 3, "<name>", "Give this connection a name.", setName),
-    subcommand("setinfo", 4, "<LIB-NAME|LIB-VER> <value>", "Say which library this is.", setInfo),
-    subcommand("info", 2, "", "Describe this connection.", (self) =>
-      reply(self, verbatim(`${describe(self.port, self)}\n`)),
-    ),
-    subcommand("list", -2, "[TYPE <type>] [ID <id> ...]", "Describe all connections.", list),
-    subcommand("kill", -3, "<addr:port>|<filter> <value> ...", "Close connections.", kill),
-    subcommand("reply", 3, "(ON|OFF|SKIP)", "Whether commands are answered.", setReplies),
-    subcommand("no-evict", 3, "(ON|OFF)", "Accepted: nothing is evicted here.", acceptSwitch),
-    subcommand("no-touch", 3, "(ON|OFF)", "Accepted: keys have no time of last use here.", acceptSwitch),
-    subcommand("unblock", -3, "<id> [TIMEOUT|ERROR]", "0: no command blocks here.", unblock),
-    subcommand("pause", -3, "<timeout> [WRITE|ALL]", "Refused.", pause),
-    subcommand("unpause", 2, "", "Accepted: clients are never paused.", (self) => self.replyOk()),
+  containerCommand("client", "About this connection and the others",
+    { rights: LOGIN, flags: "", afterBegin: true, hasNoSecrets: true, docs: "connection 2.4.0",
+      help: { flags: "loading stale @connection", docs: "connection 5.0.0 O(1)" } }, [
+    subcommand("id", 2, "The number of this connection.", (self) => reply(self, self.id),
+      { flags: "noscript loading stale @connection", docs: "connection 5.0.0 O(1)" }),
+    subcommand("getname", 2, "The name of this connection.", (self) => reply(self, self.session.name || null),
+      { flags: "noscript loading stale @connection", docs: "connection 2.6.9 O(1)" }),
+    subcommand("setname <name>", 3, "Give this connection a name.", setName,
+      { flags: "noscript loading stale @connection", docs: "connection 2.6.9 O(1)" }),
+    subcommand("setinfo <LIB-NAME|LIB-VER> <value>", 4, "Say which library this is.", setInfo,
+      { flags: "loading stale" }),
+    subcommand("info", 2, "Describe this connection.",
+      (self) => reply(self, verbatim(`${describe(self.port, self)}\n`)),
+      { flags: "noscript loading stale @connection", docs: "connection 6.2.0 O(1)", tips: "nondeterministic_output" }),
+    subcommand("list [TYPE <type>] [ID <id> ...]", -2, "Describe all connections.", list,
+      { rights: CLUSTER, flags: "admin noscript loading stale @connection", docs: "connection 2.4.0 O(N)",
+        tips: "nondeterministic_output" }),
+    subcommand("kill <addr:port>|<filter> <value> ...", -3, "Close connections.", kill,
+      { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale @connection",
+        docs: "connection 2.4.0 O(N)" }),
+    subcommand("reply (ON|OFF|SKIP)", 3, "Whether commands are answered.", setReplies,
+      { flags: "noscript loading stale @connection", docs: "connection 3.2.0 O(1)" }),
+    subcommand("no-evict (ON|OFF)", 3, "Accepted: nothing is evicted here.", acceptSwitch,
+      { flags: "admin noscript loading stale @connection", docs: "connection 7.0.0 O(1)" }),
+    subcommand("no-touch (ON|OFF)", 3, "Accepted: keys have no time of last use here.", acceptSwitch,
+      { flags: "loading stale" }),
+    subcommand("unblock <id> [TIMEOUT|ERROR]", -3, "0: no command blocks here.", unblock,
+      { flags: "admin noscript loading stale @connection", docs: "connection 5.0.0" }),
+    subcommand("pause <timeout> [WRITE|ALL]", -3, "Refused.", pause,
+      { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale @connection",
+        docs: "connection 2.9.50 O(1)" }),
+    subcommand("unpause", 2, "Accepted: clients are never paused.", (self) => self.replyOk(),
+      { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale @connection",
+        docs: "connection 6.2.0 O(N)" }),
     ...TRACKING_SUBCOMMANDS,
   ]),
 ];

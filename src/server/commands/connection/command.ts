@@ -1,28 +1,33 @@
-/** COMMAND, derived from the command table and Redis's metadata (command-details.ts). */
+/** COMMAND, derived from the rows of the command table. */
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { detailsOf } from "../../command/command-details.ts";
-import { type CommandInfo, type CommandKeys, type SubcommandInfo, scriptKeys } from "../../command/command-info.ts";
-import { type CommandEntry, NO_KEYS, withList } from "../../command/command-table.ts";
+import { detailsOf } from "../../command/command-facts.ts";
+import { type CommandInfo, type CommandKeys, scriptKeys } from "../../command/command-info.ts";
+import { type CommandEntry, NO_KEYS, subcommand } from "../../command/command-table.ts";
 import { HELP_COMMAND } from "../../command/help.ts";
-import { containerCommand, hasArity, subcommand } from "../../command/subcommands.ts";
+import { containerCommand, hasArity } from "../../command/subcommands.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
 
-const INFO = subcommand("info", -2, "[<command-name> ...]", "What clients need to know about commands.", info);
-const CONTAINER = containerCommand("command", "The commands and their forms", [
-  subcommand("count", 2, "", "How many commands there are.", (client) =>
-    reply(client, client.port.commands.entries.length),
-  ),
-  subcommand("list", -2, "[FILTERBY (MODULE|ACLCAT|PATTERN) <value>]", "The names of the commands.", list),
-  INFO,
-  subcommand("docs", -2, "[<command-name> ...]", "What commands do.", docs),
-  withList(subcommand("getkeys", -4, "<full-command>", "The keys in a command.", getKeys)),
-  withList(
-    subcommand("getkeysandflags", -4, "<full-command>", "The keys in a command, and what happens to them.", getKeys),
-  ),
+// biome-ignore format: a table
+const CONTAINER = containerCommand("command", "The commands and their forms",
+  { rights: LOGIN, flags: "loading stale @connection", afterBegin: true, docs: "server 2.8.13 O(N)",
+    tips: "nondeterministic_output_order", help: { docs: "server 5.0.0 O(1)" } }, [
+  subcommand("count", 2, "How many commands there are.", (client) => reply(client, client.port.commands.entries.length),
+    { docs: "server 2.8.13 O(1)" }),
+  subcommand("list [FILTERBY (MODULE|ACLCAT|PATTERN) <value>]", -2, "The names of the commands.", list,
+    { docs: "server 7.0.0 O(N)", tips: "nondeterministic_output_order" }),
+  subcommand("info [<command-name> ...]", -2, "What clients need to know about commands.", info,
+    { docs: "server 2.8.13 O(N)", tips: "nondeterministic_output_order" }),
+  subcommand("docs [<command-name> ...]", -2, "What commands do.", docs,
+    { docs: "server 7.0.0 O(N)", tips: "nondeterministic_output_order" }),
+  subcommand("getkeys <full-command>", -4, "The keys in a command.", getKeys,
+    { takesList: true, docs: "server 2.8.13 O(N)" }),
+  subcommand("getkeysandflags <full-command>", -4, "The keys in a command, and what happens to them.", getKeys,
+    { takesList: true, docs: "server 7.0.0 O(N)" }),
 ]);
 
 /** COMMAND alone is COMMAND INFO. */
@@ -30,7 +35,7 @@ export const COMMAND_COMMANDS: readonly CommandEntry[] = [
   {
     ...CONTAINER,
     arity: -1,
-    handler: (client, request) => (request.count === 1 ? INFO : CONTAINER).handler(client, request),
+    handler: (client, request) => (request.count === 1 ? info : CONTAINER.handler)(client, request),
   },
   HELP_COMMAND,
 ];
@@ -40,17 +45,17 @@ function list(client: ConnectedClient, request: RequestArguments): void {
   const kind = isFiltered ? request.word(3) : "";
   if ((request.count > 2 && !isFiltered) || (isFiltered && !["module", "aclcat", "pattern"].includes(kind)))
     return client.replyError(SYNTAX);
-  const isChosen = (name: string, entry: CommandInfo, keys: CommandKeys): boolean => {
+  const isChosen = (name: string, entry: CommandInfo): boolean => {
     if (kind === "module") return false;
     if (kind === "pattern") return globMatches(utf8(request.word(4)), utf8(name));
-    return kind === "" || detailsOf(name, entry, keys).categories.includes(request.word(4));
+    return kind === "" || detailsOf(entry).categories.includes(request.word(4));
   };
   const chosen: string[] = [];
   for (const entry of client.port.commands.entries) {
-    if (isChosen(entry.name, entry, entry.keys)) chosen.push(entry.name);
-    for (const { name, keys } of entry.subcommands) {
-      const full = `${entry.name}|${name}`;
-      if (isChosen(full, entry, keys)) chosen.push(full);
+    if (isChosen(entry.name, entry)) chosen.push(entry.name);
+    for (const inner of entry.subcommands) {
+      const full = `${entry.name}|${inner.name}`;
+      if (isChosen(full, inner)) chosen.push(full);
     }
   }
   reply(client, chosen);
@@ -79,11 +84,11 @@ function chosenEntries(client: ConnectedClient, request: RequestArguments): read
 
 function infoOf(entry: CommandInfo): ReplyValue {
   const subcommands = entry.subcommands.map((inner) => [
-    ...infoFields(entry, `${entry.name}|${inner.name}`, inner.arity, inner.keys),
+    ...infoFields(inner, `${entry.name}|${inner.name}`, inner.keys),
     setOf([]),
   ]);
-  if (subcommands.length > 0) return [...infoFields(entry, entry.name, entry.arity, NO_KEYS), subcommands];
-  return [...infoFields(entry, entry.name, entry.arity, entry.keys), setOf([])];
+  if (subcommands.length > 0) return [...infoFields(entry, entry.name, NO_KEYS), subcommands];
+  return [...infoFields(entry, entry.name, entry.keys), setOf([])];
 }
 
 const COUNTED_KEYS = {
@@ -92,8 +97,8 @@ const COUNTED_KEYS = {
 };
 
 /** The first nine fields of Redis 7. The tenth has the subcommands. */
-function infoFields(entry: CommandInfo, name: string, arity: number, keys: CommandKeys): ReplyValue[] {
-  const { flags, categories, tips, keySpecs } = detailsOf(name, entry, keys);
+function infoFields(entry: CommandInfo, name: string, keys: CommandKeys): ReplyValue[] {
+  const { flags, categories, tips, keySpecs } = detailsOf(entry);
   const marked = categories.map((category) => status(`@${category}`));
   const specs = keySpecs.map((spec) => ({
     notes: spec.notes ?? undefined,
@@ -102,19 +107,16 @@ function infoFields(entry: CommandInfo, name: string, arity: number, keys: Comma
     find_keys: { type: "range", spec: { lastkey: spec.last, keystep: spec.step, limit: 0 } },
     ...(entry.isScript === true && COUNTED_KEYS),
   }));
-  return [name, arity, setOf(flags.map(status)), ...keys, setOf(marked), setOf(tips), setOf(specs)];
+  return [name, entry.arity, setOf(flags.map(status)), ...keys, setOf(marked), setOf(tips), setOf(specs)];
 }
 
 function docsOf(entry: CommandInfo): ReplyMap {
-  const fields = (name: string, { summary, keys }: CommandInfo | SubcommandInfo): ReplyMap => {
-    const { since, group, complexity } = detailsOf(name, entry, keys);
-    return { summary, since: since || undefined, group: group || undefined, complexity: complexity || undefined };
+  const { since, group, complexity } = detailsOf(entry);
+  const subcommands = entry.subcommands.map((inner) => [`${entry.name}|${inner.name}`, docsOf(inner)] as const);
+  return {
+    ...{ summary: entry.summary, since: since || undefined, group, complexity: complexity || undefined },
+    subcommands: subcommands.length > 0 ? mapOf(subcommands) : undefined,
   };
-  const subcommands = entry.subcommands.map((inner) => {
-    const name = `${entry.name}|${inner.name}`;
-    return [name, fields(name, inner)] as const;
-  });
-  return { ...fields(entry.name, entry), subcommands: subcommands.length > 0 ? mapOf(subcommands) : undefined };
 }
 
 /** The arguments of the command after GETKEYS, one object for each thread. */
@@ -124,8 +126,8 @@ function getKeys(client: ConnectedClient, request: RequestArguments): void {
   INNER.take(request, 2);
   const found = innerCommand(client);
   if (typeof found === "string") return client.replyError(found);
-  const { keys, name, entry } = found;
-  const flags = detailsOf(name, entry, keys).keySpecs.map((spec) => spec.flags);
+  const keys = found.isScript === true ? scriptKeys(INNER) : found.keys;
+  const flags = detailsOf(found).keySpecs.map((spec) => spec.flags);
   const [first, end, step] = keys;
   const last = end < 0 ? INNER.count + end : end;
   const withFlags = request.word(1) === "getkeysandflags";
@@ -141,14 +143,13 @@ function getKeys(client: ConnectedClient, request: RequestArguments): void {
   client.end();
 }
 
-/** The command in `INNER` and the positions of its keys, or an error reply. */
-function innerCommand(client: ConnectedClient): { entry: CommandInfo; name: string; keys: CommandKeys } | string {
+/** The command or subcommand in `INNER`, or an error reply. */
+function innerCommand(client: ConnectedClient): CommandInfo | string {
   const entry = client.port.commands.find(INNER.bytes, INNER.starts[0]!, INNER.ends[0]!);
-  const inner: SubcommandInfo | null = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;
+  const inner = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;
   if (entry === null || (entry.subcommands.length > 0 && inner === null)) return "ERR Invalid command specified";
   const { keys, arity } = inner ?? entry;
   if (keys[0] === 0 && entry.isScript !== true) return "ERR The command has no key arguments";
   if (!hasArity(INNER, arity)) return "ERR Invalid number of arguments specified for command";
-  if (entry.isScript === true) return { entry, keys: scriptKeys(INNER), name: entry.name };
-  return { entry, keys, name: inner === null ? entry.name : `${entry.name}|${inner.name}` };
+  return inner ?? entry;
 }

@@ -1,7 +1,8 @@
 /** Commands about the connection itself: greetings, PING, ECHO, QUIT. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN, NO_LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, controlCommand, sessionCommand } from "../../command/command-table.ts";
+import { command, type CommandEntry } from "../../command/command-table.ts";
 import { FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";
 import { wrongArity } from "../../command/texts.ts";
 import { reply, status } from "../../command/replies.ts";
@@ -10,17 +11,30 @@ import { reply, status } from "../../command/replies.ts";
 export const REDIS_VERSION = "7.0.15";
 const PONG = status("PONG");
 
+// biome-ignore format: a table
 export const CONNECTION_COMMANDS: readonly CommandEntry[] = [
-  sessionCommand("ping", -1, "PONG, or the argument", ping),
-  sessionCommand("echo", 2, "The argument", (client, request) => reply(client, request.view(1))),
-  controlCommand("quit", -1, "Closes the connection", (client) => {
-    client.replyOk();
-    client.finish();
-  }),
-  controlCommand("reset", 1, "The connection as if it were new", reset),
-  sessionCommand("time", 1, "The wall clock of this node", time),
-  sessionCommand("post", -1, "Closes the connection of an HTTP client", (client) => client.finish()),
-  sessionCommand("host:", -1, "Closes the connection of an HTTP client", (client) => client.finish()),
+  command("ping [<message>]", -1, "PONG, or the argument", ping,
+    { rights: LOGIN, flags: "fast @connection", afterBegin: true, whileSubscribed: true, docs: "connection 1.0.0 O(1)",
+      tips: "request_policy:all_shards response_policy:all_succeeded" }),
+  command("echo <message>", 2, "The argument", (client, request) => reply(client, request.view(1)),
+    { rights: LOGIN, flags: "loading stale fast @connection", afterBegin: true, docs: "connection 1.0.0 O(1)" }),
+  command("quit", -1, "Closes the connection",
+    (client) => {
+      client.replyOk();
+      client.finish();
+    },
+    { rights: NO_LOGIN, flags: "noscript loading stale fast no_auth allow_busy @connection", immediate: true,
+      afterBegin: true, whileSubscribed: true, docs: "connection 1.0.0 O(1)" }),
+  command("reset", 1, "The connection as if it were new", reset,
+    { rights: NO_LOGIN, flags: "noscript loading stale fast no_auth allow_busy @connection", immediate: true,
+      afterBegin: true, whileSubscribed: true, docs: "connection 6.2.0 O(1)" }),
+  command("time", 1, "The wall clock of this node", time,
+    { rights: LOGIN, flags: "loading stale fast", afterBegin: true, docs: "server 2.6.0 O(1)",
+      tips: "nondeterministic_output" }),
+  command("post", -1, "Closes the connection of an HTTP client", (client) => client.finish(),
+    { rights: NO_LOGIN, flags: "loading stale", hidden: true }),
+  command("host:", -1, "Closes the connection of an HTTP client", (client) => client.finish(),
+    { rights: NO_LOGIN, flags: "loading stale", hidden: true }),
 ];
 
 function ping(client: ConnectedClient, request: RequestArguments): void {

@@ -12,17 +12,24 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import type { LoginOutcome } from "../../access/access.ts";
+import { NO_LOGIN } from "../../access/command-rights.ts";
 import { startInBucketOf } from "./user-bucket.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, sessionCommand } from "../../command/command-table.ts";
+import { command, type CommandEntry } from "../../command/command-table.ts";
 import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
 import { nameProblem } from "./client.ts";
 import { REDIS_VERSION } from "./connection.ts";
 import { type Done, reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const LOGIN_COMMANDS: readonly CommandEntry[] = [
-  { ...sessionCommand("hello", -1, "Chooses the protocol, RESP2 or RESP3; may log in", hello), exclusive: true },
-  { ...sessionCommand("auth", -2, "Logs in, with a password or a token", auth), exclusive: true },
+  command("hello [2|3 [AUTH <user> <password>] [SETNAME <name>]]", -1,
+    "Chooses the protocol, RESP2 or RESP3; may log in", hello,
+    { rights: NO_LOGIN, flags: "noscript loading stale fast no_auth allow_busy @connection", exclusive: true,
+      docs: "connection 6.0.0 O(1)" }),
+  command("auth [<user>] <password>", -2, "Logs in, with a password or a token", auth,
+    { rights: NO_LOGIN, flags: "noscript loading stale fast no_auth allow_busy @connection", exclusive: true,
+      docs: "connection 1.0.0 O(N)" }),
 ];
 
 /** The user of logins without a name. */

@@ -5,13 +5,14 @@ import { Right } from "../../../record/system/access-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { mayKnowOf } from "../../access/channel-rights.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, sessionCommand, withList } from "../../command/command-table.ts";
+import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { reply, replyLater } from "../../command/replies.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 
 /**
  * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
@@ -27,25 +28,43 @@ const WILD_BYTES_MAX = 8192;
 const TOO_WILD = `ERR the patterns of a connection have at most ${WILD_BYTES_MAX} bytes after their first wildcards`;
 const TOO_MANY = `ERR too many subscriptions, the limit for a connection is ${ASSURED_SUBSCRIPTIONS} or half of clientMemoryBytes`;
 
+// biome-ignore format: a table
 export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
-  withList(sessionCommand("subscribe", -2, "Listens to channels", subscribe("channel"))),
-  withList(sessionCommand("psubscribe", -2, "Listens to all channels that match", subscribe("pattern"))),
-  withList(sessionCommand("ssubscribe", -2, "Listens to sharded channels", subscribe("sharded"))),
-  withList(sessionCommand("unsubscribe", -1, "Stops listening to channels", unsubscribe("channel"))),
-  withList(sessionCommand("punsubscribe", -1, "Stops listening to patterns", unsubscribe("pattern"))),
-  withList(sessionCommand("sunsubscribe", -1, "Stops listening to sharded channels", unsubscribe("sharded"))),
-  { ...sessionCommand("publish", 3, "Sends a message to subscribers on all nodes", publish(false)), ordered: true },
-  { ...sessionCommand("spublish", 3, "The same for a sharded channel", publish(true)), ordered: true },
-  containerCommand("pubsub", "The subscriptions on this node", [
-    subcommand("channels", -2, "[<pattern>]", "Channels with subscribers.", listChannels("channel")),
-    withList(
-      subcommand("numsub", -2, "[<channel> ...]", "The subscribers of each channel.", countSubscribers("channel")),
-    ),
-    subcommand("numpat", 2, "", "The number of patterns.", (client) =>
-      reply(client, seenTopics(client, "pattern").length),
-    ),
-    subcommand("shardchannels", -2, "[<pattern>]", "Sharded channels with subscribers.", listChannels("sharded")),
-    withList(subcommand("shardnumsub", -2, "[<channel> ...]", "The subscribers of each.", countSubscribers("sharded"))),
+  command("subscribe <channel> [<channel> ...]", -2, "Listens to channels", subscribe("channel"),
+    { rights: { kind: "subscribe" }, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 2.0.0 O(N)" }),
+  command("psubscribe <pattern> [<pattern> ...]", -2, "Listens to all channels that match", subscribe("pattern"),
+    { rights: { kind: "psubscribe" }, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 2.0.0 O(N)" }),
+  command("ssubscribe <channel> [<channel> ...]", -2, "Listens to sharded channels", subscribe("sharded"),
+    { rights: { kind: "subscribe" }, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 7.0.0 O(N)", keySpecs: "not_key" }),
+  command("unsubscribe [<channel> ...]", -1, "Stops listening to channels", unsubscribe("channel"),
+    { rights: LOGIN, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 2.0.0 O(N)" }),
+  command("punsubscribe [<pattern> ...]", -1, "Stops listening to patterns", unsubscribe("pattern"),
+    { rights: LOGIN, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 2.0.0 O(N)" }),
+  command("sunsubscribe [<channel> ...]", -1, "Stops listening to sharded channels", unsubscribe("sharded"),
+    { rights: LOGIN, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
+      docs: "pubsub 7.0.0 O(N)", keySpecs: "not_key" }),
+  command("publish <channel> <message>", 3, "Sends a message to subscribers on all nodes", publish(false),
+    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", ordered: true, docs: "pubsub 2.0.0 O(N)" }),
+  command("spublish <channel> <message>", 3, "The same for a sharded channel", publish(true),
+    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", ordered: true, docs: "pubsub 7.0.0 O(N)",
+      keySpecs: "not_key" }),
+  containerCommand("pubsub", "The subscriptions on this node",
+    { rights: LOGIN, flags: "", docs: "pubsub 2.8.0", help: { flags: "loading stale", docs: "pubsub 6.2.0 O(1)" } }, [
+    subcommand("channels [<pattern>]", -2, "Channels with subscribers.", listChannels("channel"),
+      { flags: "pubsub loading stale", docs: "pubsub 2.8.0 O(N)" }),
+    subcommand("numsub [<channel> ...]", -2, "The subscribers of each channel.", countSubscribers("channel"),
+      { flags: "pubsub loading stale", takesList: true, docs: "pubsub 2.8.0 O(N)" }),
+    subcommand("numpat", 2, "The number of patterns.", (client) => reply(client, seenTopics(client, "pattern").length),
+      { flags: "pubsub loading stale", docs: "pubsub 2.8.0 O(N)" }),
+    subcommand("shardchannels [<pattern>]", -2, "Sharded channels with subscribers.", listChannels("sharded"),
+      { flags: "pubsub loading stale", docs: "pubsub 7.0.0 O(N)" }),
+    subcommand("shardnumsub [<channel> ...]", -2, "The subscribers of each.", countSubscribers("sharded"),
+      { flags: "pubsub loading stale", takesList: true, docs: "pubsub 7.0.0 O(N)" }),
   ]),
 ];
 

@@ -3,13 +3,14 @@ import { byteString } from "../../../core/bytes/bytes.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, sessionCommand } from "../../command/command-table.ts";
+import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
 import type { Invocation, Script } from "../../scripts/scripting.ts";
 import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
 import { reply, replyLater, replyWhenDone } from "../../command/replies.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 const FIRST_KEY = 3;
@@ -18,29 +19,65 @@ const SHA_BYTES = 40;
 const ARGUMENT_BYTES = 48;
 const refuse: CommandHandler = (client) => client.replyError("ERR functions are not supported: use EVAL");
 
+// biome-ignore format: a table
 export const SCRIPTING_COMMANDS: readonly CommandEntry[] = [
-  scriptCommand("eval", "Runs a Lua script atomically"),
-  scriptCommand("eval_ro", "Runs a Lua script that only reads"),
-  scriptCommand("evalsha", "Runs a loaded script atomically"),
-  scriptCommand("evalsha_ro", "Runs a loaded script that only reads"),
-  containerCommand("script", "The scripts that the nodes know", [
-    subcommand("flush", -2, "[ASYNC|SYNC]", "Forget all scripts.", flushScripts),
-    subcommand("exists", -3, "<sha1> [<sha1> ...]", "1 for each script that is known, else 0.", exists),
-    subcommand("kill", 2, "", "End the slow scripts that are running.", kill),
-    subcommand("load", 3, "<script>", "Make a script known to all nodes.", load),
+  command("eval <script> <key-count> [<key> ...] [<argument> ...]", -3, "Runs a Lua script atomically",
+    evaluating("eval"),
+    { rights: { kind: "script" }, flags: "noscript stale skip_monitor no_mandatory_keys movablekeys @scripting",
+      isScript: true, timedAs: "write", docs: "scripting 2.6.0", keySpecs: "RW access update" }),
+  command("eval_ro <script> <key-count> [<key> ...] [<argument> ...]", -3, "Runs a Lua script that only reads",
+    evaluating("eval_ro"),
+    { rights: { kind: "script" },
+      flags: "readonly noscript stale skip_monitor no_mandatory_keys movablekeys @scripting", isScript: true,
+      timedAs: "read", docs: "scripting 7.0.0", keySpecs: "RO access" }),
+  command("evalsha <sha1> <key-count> [<key> ...] [<argument> ...]", -3, "Runs a loaded script atomically",
+    evaluating("evalsha"),
+    { rights: { kind: "script" }, flags: "noscript stale skip_monitor no_mandatory_keys movablekeys @scripting",
+      isScript: true, timedAs: "write", docs: "scripting 2.6.0", keySpecs: "RW access update" }),
+  command("evalsha_ro <sha1> <key-count> [<key> ...] [<argument> ...]", -3, "Runs a loaded script that only reads",
+    evaluating("evalsha_ro"),
+    { rights: { kind: "script" },
+      flags: "readonly noscript stale skip_monitor no_mandatory_keys movablekeys @scripting", isScript: true,
+      timedAs: "read", docs: "scripting 7.0.0", keySpecs: "RO access" }),
+  containerCommand("script", "The scripts that the nodes know",
+    { rights: LOGIN, flags: "", docs: "scripting 2.6.0",
+      help: { flags: "loading stale @scripting", docs: "scripting 5.0.0 O(1)" } }, [
+    subcommand("flush [ASYNC|SYNC]", -2, "Forget all scripts.", flushScripts,
+      { flags: "noscript @scripting", docs: "scripting 2.6.0 O(N)",
+        tips: "request_policy:all_nodes response_policy:all_succeeded" }),
+    subcommand("exists <sha1> [<sha1> ...]", -3, "1 for each script that is known, else 0.", exists,
+      { flags: "noscript @scripting", docs: "scripting 2.6.0 O(N)",
+        tips: "request_policy:all_shards response_policy:agg_logical_and" }),
+    subcommand("kill", 2, "End the slow scripts that are running.", kill,
+      { flags: "allow_busy noscript @scripting", docs: "scripting 2.6.0 O(1)",
+        tips: "request_policy:all_shards response_policy:one_succeeded" }),
+    subcommand("load <script>", 3, "Make a script known to all nodes.", load,
+      { flags: "noscript stale @scripting", docs: "scripting 2.6.0 O(N)",
+        tips: "request_policy:all_nodes response_policy:all_succeeded" }),
   ]),
-  containerCommand("function", "No libraries of functions, and none can be loaded", [
-    subcommand("flush", -2, "[ASYNC|SYNC]", "Accepted: there are none.", flushFunctions),
-    subcommand("list", -2, "[LIBRARYNAME pattern] [WITHCODE]", "None.", listFunctions),
-    subcommand("kill", 2, "", "Nothing runs.", (client) => client.replyError(NOT_BUSY)),
-    subcommand("load", -3, "[REPLACE] <code>", "Refused.", refuse),
-    subcommand("restore", -3, "<dump>", "Refused.", refuse),
+  containerCommand("function", "No libraries of functions, and none can be loaded",
+    { rights: LOGIN, flags: "", docs: "scripting 7.0.0",
+      help: { flags: "loading stale @scripting", docs: "scripting 7.0.0 O(1)" } }, [
+    subcommand("flush [ASYNC|SYNC]", -2, "Accepted: there are none.", flushFunctions,
+      { flags: "noscript write @scripting", docs: "scripting 7.0.0 O(N)",
+        tips: "request_policy:all_shards response_policy:all_succeeded" }),
+    subcommand("list [LIBRARYNAME pattern] [WITHCODE]", -2, "None.", listFunctions,
+      { flags: "noscript @scripting", docs: "scripting 7.0.0 O(N)", tips: "nondeterministic_output_order" }),
+    subcommand("kill", 2, "Nothing runs.", (client) => client.replyError(NOT_BUSY),
+      { flags: "allow_busy noscript @scripting", docs: "scripting 7.0.0 O(1)",
+        tips: "request_policy:all_shards response_policy:one_succeeded" }),
+    subcommand("load [REPLACE] <code>", -3, "Refused.", refuse,
+      { flags: "denyoom noscript write @scripting", docs: "scripting 7.0.0 O(1)",
+        tips: "request_policy:all_shards response_policy:all_succeeded" }),
+    subcommand("restore <dump>", -3, "Refused.", refuse,
+      { flags: "denyoom noscript write @scripting", docs: "scripting 7.0.0 O(N)",
+        tips: "request_policy:all_shards response_policy:all_succeeded" }),
   ]),
 ];
 
-function scriptCommand(name: string, summary: string): CommandEntry {
+function evaluating(name: string): CommandHandler {
   const [isBySha, isReadOnly] = [name.includes("sha"), name.endsWith("_ro")];
-  const handler: CommandHandler = (client, request) => {
+  return (client, request) => {
     const invocation = invocationIn(client, request, isBySha, isReadOnly);
     if (typeof invocation === "string") client.replyError(invocation);
     else
@@ -50,7 +87,6 @@ function scriptCommand(name: string, summary: string): CommandEntry {
         request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES,
       );
   };
-  return { ...sessionCommand(name, -3, summary, handler), isScript: true };
 }
 
 function invocationIn(

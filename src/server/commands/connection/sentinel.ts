@@ -5,9 +5,10 @@
 import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { hostOf } from "../../access/access.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { CommandEntry, CommandHandler } from "../../command/command-table.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command/replies.ts";
 
 /** The name of the service, which the examples of all clients use. */
@@ -15,21 +16,17 @@ const MASTER = "mymaster";
 const NO_MASTER = "ERR No such master with that name";
 const THIS_MACHINE = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/;
 
+// biome-ignore format: a table
 export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("sentinel", "The nodes, as Redis clients ask Sentinels for them", [
-    subcommand("get-master-addr-by-name", 3, "<master>", "Host and port of a live node.", masterAddress),
-    subcommand("masters", 2, "", "The only service.", (client) => reply(client, [masterFields(client)])),
-    subcommand("master", 3, "<master>", "The service.", aboutMaster(masterFields)),
-    subcommand("replicas", 3, "<master>", "The other nodes.", aboutMaster(replicas)),
-    subcommand("slaves", 3, "<master>", "The other nodes.", aboutMaster(replicas)),
-    subcommand("sentinels", 3, "<master>", "The other nodes.", aboutMaster(sentinels)),
-    subcommand(
-      "ckquorum",
-      3,
-      "<master>",
-      "Always OK.",
-      aboutMaster(() => status("OK")),
-    ),
+  containerCommand("sentinel", "The nodes, as Redis clients ask Sentinels for them",
+    { rights: LOGIN, flags: "loading stale" }, [
+    subcommand("get-master-addr-by-name <master>", 3, "Host and port of a live node.", masterAddress),
+    subcommand("masters", 2, "The only service.", (client) => reply(client, [masterFields(client)])),
+    subcommand("master <master>", 3, "The service.", aboutMaster(masterFields)),
+    subcommand("replicas <master>", 3, "The other nodes.", aboutMaster(replicas)),
+    subcommand("slaves <master>", 3, "The other nodes.", aboutMaster(replicas)),
+    subcommand("sentinels <master>", 3, "The other nodes.", aboutMaster(sentinels)),
+    subcommand("ckquorum <master>", 3, "Always OK.", aboutMaster(() => status("OK"))),
   ]),
 ];
 

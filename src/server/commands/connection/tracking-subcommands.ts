@@ -4,13 +4,12 @@ import { EMPTY_BYTES, text } from "../../../core/bytes/bytes.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import type { Subcommand } from "../../command/command-table.ts";
+import { subcommand, type Subcommand } from "../../command/command-table.ts";
 import type { Receiver } from "../../messages/push.ts";
 import { Tracker, type TrackingOptions } from "../../messages/tracker.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { redirectOf } from "./client-list.ts";
 import { reply, replyWhenDone, setOf } from "../../command/replies.ts";
-import { subcommand } from "../../command/subcommands.ts";
 
 const PREFIXES_MAX = 128;
 const PREFIX_BYTES_MAX = 256;
@@ -21,11 +20,16 @@ const TRACKING_NEEDED =
   "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled";
 const OFF_FIRST = "before disabling tracking for this client, and then re-enabling it with a different mode.";
 
+// biome-ignore format: a table
 export const TRACKING_SUBCOMMANDS: readonly Subcommand[] = [
-  subcommand("tracking", -3, "(ON|OFF) ...", SUMMARY, tracking),
-  subcommand("trackinginfo", 2, "", "The options of tracking.", trackingInfo),
-  subcommand("getredir", 2, "", "The connection that gets the invalidations.", (self) => reply(self, redirectOf(self))),
-  subcommand("caching", 3, "(YES|NO)", "Whether the keys of the next command are tracked.", caching),
+  subcommand("tracking (ON|OFF) ...", -3, SUMMARY, tracking,
+    { flags: "noscript loading stale @connection", docs: "connection 6.0.0 O(1)" }),
+  subcommand("trackinginfo", 2, "The options of tracking.", trackingInfo,
+    { flags: "noscript loading stale @connection", docs: "connection 6.2.0 O(1)" }),
+  subcommand("getredir", 2, "The connection that gets the invalidations.", (self) => reply(self, redirectOf(self)),
+    { flags: "noscript loading stale @connection", docs: "connection 6.0.0 O(1)" }),
+  subcommand("caching (YES|NO)", 3, "Whether the keys of the next command are tracked.", caching,
+    { flags: "noscript loading stale @connection", docs: "connection 6.0.0 O(1)" }),
 ];
 
 interface Choices {

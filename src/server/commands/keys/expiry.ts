@@ -1,32 +1,44 @@
 /** Commands that set, read and remove the expiry of keys. */
 import { CommandType, MODIFIER_GT, MODIFIER_LT, MODIFIER_NX, MODIFIER_XX } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand, type KeyHandler } from "../../command/command-table.ts";
 import { absoluteExpiry, type ExpiryOption } from "./expiry-time.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { echo } from "../../command/texts.ts";
 
+// biome-ignore format: a table
 export const EXPIRY_COMMANDS: readonly KeyCommand[] = [
-  expireCommand("expire", "ex", "Sets the expiry, in seconds from now"),
-  expireCommand("pexpire", "px", "Sets the expiry, in milliseconds from now"),
-  expireCommand("expireat", "exat", "Sets the expiry, in seconds since 1970"),
-  expireCommand("pexpireat", "pxat", "Sets the expiry, in milliseconds since 1970"),
-  readCommand("ttl", 2, "Seconds until a key expires", (client, request) =>
-    client.read(request, 1, ReplyShape.ttlSeconds),
-  ),
-  readCommand("pttl", 2, "Milliseconds until a key expires", (client, request) =>
-    client.read(request, 1, ReplyShape.ttlMs),
-  ),
-  readCommand("expiretime", 2, "When a key expires, in seconds since 1970", (client, request) =>
-    client.read(request, 1, ReplyShape.expirySeconds),
-  ),
-  readCommand("pexpiretime", 2, "When a key expires, in milliseconds since 1970", (client, request) =>
-    client.read(request, 1, ReplyShape.expiryMs),
-  ),
-  writeCommand("persist", 2, "Removes the expiry of a key", (client, request) =>
-    client.write(CommandType.persist, 0, request, 1, 0, 0, ReplyShape.plain),
-  ),
+  keyCommand("expire <key> <seconds> [NX|XX|GT|LT]", -3, "Sets the expiry, in seconds from now",
+    expiring("expire", "ex"),
+    { rights: onKeys("expire"), flags: "write fast @keyspace", docs: "generic 1.0.0 O(1)", keySpecs: "RW update" }),
+  keyCommand("pexpire <key> <ms> [NX|XX|GT|LT]", -3, "Sets the expiry, in milliseconds from now",
+    expiring("pexpire", "px"),
+    { rights: onKeys("expire"), flags: "write fast @keyspace", docs: "generic 2.6.0 O(1)", keySpecs: "RW update" }),
+  keyCommand("expireat <key> <unix-seconds> [NX|XX|GT|LT]", -3, "Sets the expiry, in seconds since 1970",
+    expiring("expireat", "exat"),
+    { rights: onKeys("expire"), flags: "write fast @keyspace", docs: "generic 1.2.0 O(1)", keySpecs: "RW update" }),
+  keyCommand("pexpireat <key> <unix-ms> [NX|XX|GT|LT]", -3, "Sets the expiry, in milliseconds since 1970",
+    expiring("pexpireat", "pxat"),
+    { rights: onKeys("expire"), flags: "write fast @keyspace", docs: "generic 2.6.0 O(1)", keySpecs: "RW update" }),
+  keyCommand("ttl <key>", 2, "Seconds until a key expires",
+    (client, request) => client.read(request, 1, ReplyShape.ttlSeconds),
+    { rights: READ_KEYS, flags: "readonly fast @keyspace", docs: "generic 1.0.0 O(1)",
+      tips: "nondeterministic_output" }),
+  keyCommand("pttl <key>", 2, "Milliseconds until a key expires",
+    (client, request) => client.read(request, 1, ReplyShape.ttlMs),
+    { rights: READ_KEYS, flags: "readonly fast @keyspace", docs: "generic 2.6.0 O(1)",
+      tips: "nondeterministic_output" }),
+  keyCommand("expiretime <key>", 2, "When a key expires, in seconds since 1970",
+    (client, request) => client.read(request, 1, ReplyShape.expirySeconds),
+    { rights: READ_KEYS, flags: "readonly fast @keyspace", docs: "generic 7.0.0 O(1)" }),
+  keyCommand("pexpiretime <key>", 2, "When a key expires, in milliseconds since 1970",
+    (client, request) => client.read(request, 1, ReplyShape.expiryMs),
+    { rights: READ_KEYS, flags: "readonly fast @keyspace", docs: "generic 7.0.0 O(1)" }),
+  keyCommand("persist <key>", 2, "Removes the expiry of a key",
+    (client, request) => client.write(CommandType.persist, 0, request, 1, 0, 0, ReplyShape.plain),
+    { rights: onKeys("persist"), flags: "write fast @keyspace", docs: "generic 2.2.0 O(1)", keySpecs: "RW update" }),
 ];
 
 const MODIFIERS: ReadonlyMap<string, number> = new Map([
@@ -36,8 +48,8 @@ const MODIFIERS: ReadonlyMap<string, number> = new Map([
   ["lt", MODIFIER_LT],
 ]);
 
-function expireCommand(name: string, option: ExpiryOption, summary: string): KeyCommand {
-  return writeCommand(name, -3, summary, (client, request) => expire(client, request, name, option));
+function expiring(name: string, option: ExpiryOption): KeyHandler {
+  return (client, request) => expire(client, request, name, option);
 }
 
 function expire(client: CommandClient, request: RequestArguments, name: string, option: ExpiryOption): void {

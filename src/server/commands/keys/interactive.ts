@@ -9,24 +9,30 @@ import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/i
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { TRANSACTION_MS_MAX } from "../../../wire/transaction-request-format.ts";
+import { LOGIN, onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { command, type CommandEntry, ONE_KEY } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const INTERACTIVE_COMMANDS: readonly CommandEntry[] = [
-  bucketCommand("begin", -1, "Begins an interactive transaction", begin, ["fast"]),
-  bucketCommand("commit", 1, "Commits the interactive transaction", commit, ["write"]),
-  bucketCommand("rollback", 1, "Ends the interactive transaction without its writes", rollBack, ["fast"]),
-  {
-    ...bucketCommand("lock", -3, "Locks keys until the interactive transaction ends", lock, ["write"]),
-    keys: [2, -1, 1],
-  },
+  command("begin [TIMEOUT <ms>] [RETRY]", -1, "Begins an interactive transaction", begin,
+    { rights: LOGIN, flags: "fast", exclusive: true, afterBegin: true }),
+  command("commit", 1, "Commits the interactive transaction", commit,
+    { rights: LOGIN, flags: "write", exclusive: true, afterBegin: true, timedAs: "write" }),
+  command("rollback", 1, "Ends the interactive transaction without its writes", rollBack,
+    { rights: LOGIN, flags: "fast", exclusive: true, afterBegin: true }),
+  command("lock SHARED|EXCLUSIVE <key> [<key> ...]", -3, "Locks keys until the interactive transaction ends", lock,
+    { rights: onKeys("lock"), flags: "write", keys: [2, -1, 1], exclusive: true, afterBegin: true }),
   // The right to a prefix is checked like that to a key.
-  { ...bucketCommand("range", -2, "A page of keys and values in an interactive transaction", range), keys: [1, 1, 1] },
-  bucketCommand("locks", 1, "The locks of transactions, and who waits for whom", locks),
+  command("range <prefix> [AFTER <key>] [LIMIT <count>] [REV]", -2,
+    "A page of keys and values in an interactive transaction", range,
+    { rights: READ_KEYS, flags: "readonly", keys: ONE_KEY, exclusive: true, afterBegin: true }),
+  command("locks", 1, "The locks of transactions, and who waits for whom", locks,
+    { rights: LOGIN, flags: "readonly", exclusive: true, afterBegin: true }),
 ];
 
 const TIMEOUT_MS = 10_000;

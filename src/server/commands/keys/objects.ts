@@ -2,33 +2,48 @@
 import type { Result, VersionResult } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { parseI64 } from "../../../wire/resp-integer.ts";
+import { LOGIN, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { CommandKeys } from "../../command/command-info.ts";
-import type { CommandEntry, KeyHandler } from "../../command/command-table.ts";
+import { type CommandEntry, type KeyHandler, subcommand } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { reply, replyLater, type ReplyValue, verbatim } from "../../command/replies.ts";
 
 const SECOND: CommandKeys = [2, 2, 1];
 
+// biome-ignore format: a table
 export const OBJECT_COMMANDS: readonly CommandEntry[] = [
-  containerCommand("object", "How the value of a key is kept", [
-    subcommand("encoding", 3, "<key>", "int, embstr or raw, by the value alone.", about(false, encoding), SECOND),
-    subcommand("freq", 3, "<key>", "Refused: accesses are not counted.", about(true, noFrequency), SECOND),
-    subcommand("idletime", 3, "<key>", "0: times of access are not kept.", about(true, constant(0)), SECOND),
-    subcommand("refcount", 3, "<key>", "1: values are not shared.", about(true, constant(1)), SECOND),
+  containerCommand("object", "How the value of a key is kept",
+    { rights: READ_KEYS, flags: "", docs: "generic 2.2.3",
+      help: { rights: LOGIN, flags: "loading stale @keyspace", docs: "generic 6.2.0 O(1)" } }, [
+    subcommand("encoding <key>", 3, "int, embstr or raw, by the value alone.", about(false, encoding),
+      { flags: "readonly @keyspace", keys: SECOND, docs: "generic 2.2.3 O(1)", keySpecs: "RO",
+        tips: "nondeterministic_output" }),
+    subcommand("freq <key>", 3, "Refused: accesses are not counted.", about(true, noFrequency),
+      { flags: "readonly @keyspace", keys: SECOND, docs: "generic 4.0.0 O(1)", keySpecs: "RO",
+        tips: "nondeterministic_output" }),
+    subcommand("idletime <key>", 3, "0: times of access are not kept.", about(true, constant(0)),
+      { flags: "readonly @keyspace", keys: SECOND, docs: "generic 2.2.3 O(1)", keySpecs: "RO",
+        tips: "nondeterministic_output" }),
+    subcommand("refcount <key>", 3, "1: values are not shared.", about(true, constant(1)),
+      { flags: "readonly @keyspace", keys: SECOND, docs: "generic 2.2.3 O(1)", keySpecs: "RO",
+        tips: "nondeterministic_output" }),
   ]),
-  containerCommand("memory", "Memory use of keys and of the node", [
-    subcommand("usage", -3, "<key> [SAMPLES <count>]", "Bytes of a key in a memtable.", usage, SECOND),
-    subcommand("doctor", 2, "", "Whether memory is in order.", (client) =>
-      reply(
-        client,
-        verbatim("Memory is planned and bounded: see memoryBytes in the settings, and the figures of INFO.\n"),
-      ),
-    ),
-    subcommand("stats", 2, "", "Memory use of the process.", stats),
-    subcommand("purge", 2, "", "Accepted: memory is given back as it becomes free.", (client) => client.replyOk()),
+  containerCommand("memory", "Memory use of keys and of the node",
+    { rights: LOGIN, flags: "", docs: "server 4.0.0", help: { flags: "loading stale", docs: "server 4.0.0 O(1)" } }, [
+    subcommand("usage <key> [SAMPLES <count>]", -3, "Bytes of a key in a memtable.", usage,
+      { rights: READ_KEYS, flags: "readonly", keys: SECOND, docs: "server 4.0.0 O(N)", keySpecs: "RO" }),
+    subcommand("doctor", 2, "Whether memory is in order.",
+      (client) =>
+        reply(client, verbatim(
+          "Memory is planned and bounded: see memoryBytes in the settings, and the figures of INFO.\n")),
+      { docs: "server 4.0.0 O(1)", tips: "nondeterministic_output request_policy:all_shards response_policy:special" }),
+    subcommand("stats", 2, "Memory use of the process.", stats,
+      { docs: "server 4.0.0 O(1)", tips: "nondeterministic_output request_policy:all_shards response_policy:special" }),
+    subcommand("purge", 2, "Accepted: memory is given back as it becomes free.", (client) => client.replyOk(),
+      { docs: "server 4.0.0", tips: "request_policy:all_shards response_policy:all_succeeded" }),
   ]),
 ];
 

@@ -54,7 +54,7 @@ export function readPast(
   if (typeof point === "string") return client.replyError(point);
   const inner = innerRequest(request, FIRST_INNER);
   const name = inner.word(0);
-  const command = onKeys.find((one) => one.name === name && one.flags.includes("readonly"));
+  const command = onKeys.find((one) => one.name === name && one.isRead);
   if (command === undefined && name !== "scan" && name !== "dbsize") return client.replyError(NO_READ);
   if (!client.acceptsInner(inner)) return;
   const view = viewAt(coordinator.moments, point, client.login.sessionOwner);

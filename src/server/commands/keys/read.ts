@@ -8,10 +8,11 @@
  *   mode:  linearizable | lease | follower | stale <milliseconds>
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, type KeyCommand, withList } from "../../command/command-table.ts";
+import { type CommandEntry, type CommandHandler, type KeyCommand, subcommand } from "../../command/command-table.ts";
 import type { ReadChoice } from "../../port/session.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
 import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
 
@@ -24,18 +25,13 @@ export function readCommands(onKeys: readonly KeyCommand[]): readonly CommandEnt
     if (kind !== null) readPast(client, request, kind, onKeys);
     else read(client, request);
   };
+  // biome-ignore format: a table
   return [
-    containerCommand("read", "Whether reads are linearizable, or how old they may be", [
-      subcommand("mode", -2, MODE_USAGE, "All reads of single keys of this connection from now on.", read),
-      withList(
-        subcommand(
-          "at",
-          -2,
-          `${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`,
-          "The reads of one command.",
-          at,
-        ),
-      ),
+    containerCommand("read", "Whether reads are linearizable, or how old they may be",
+      { rights: LOGIN, flags: "loading stale", timedAs: "read" }, [
+      subcommand(`mode ${MODE_USAGE}`, -2, "All reads of single keys of this connection from now on.", read),
+      subcommand(`at ${MODE_USAGE}|time <time>|version <version>|snapshot <token> <command> [<arg> ...]`, -2,
+        "The reads of one command.", at, { takesList: true }),
     ]),
   ];
 }
@@ -74,7 +70,7 @@ function readAt(client: ConnectedClient, request: RequestArguments, first: numbe
   if (first >= request.count) return client.replyError(wrongArity("read|at"));
   const inner = innerRequest(request, first);
   const entry = client.port.commands.find(inner.bytes, inner.starts[0]!, inner.ends[0]!);
-  if (entry === null || entry.exclusive || !entry.flags.includes("readonly")) {
+  if (entry === null || entry.exclusive || !entry.isRead) {
     return client.replyError("ERR READ AT takes a command that reads keys, such as GET");
   }
   const usual = client.session.read;

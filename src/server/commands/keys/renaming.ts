@@ -3,23 +3,30 @@ import { equalBytes } from "../../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../../record/command-format.ts";
 import { type TransactionOperation, TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
 
+// biome-ignore format: a table
 export const RENAMING_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("rename", 3, "Gives a key another name", (client, request) => rename(client, request, 0), [1, 2, 1]),
-  writeCommand(
-    "renamenx",
-    3,
-    "Gives a key another name, if that name is free",
+  keyCommand("rename <key> <new-key>", 3, "Gives a key another name", (client, request) => rename(client, request, 0),
+    { rights: onKeys("rename"), flags: "write @keyspace", keys: [1, 2, 1], docs: "generic 1.0.0 O(1)",
+      keySpecs: "RW access delete; OW update" }),
+  keyCommand("renamenx <key> <new-key>", 3, "Gives a key another name, if that name is free",
     (client, request) => rename(client, request, MODIFIER_NX),
-    [1, 2, 1],
-  ),
-  writeCommand("copy", -3, "Copies a key", copy, [1, 2, 1]),
-  writeCommand("move", 3, "Moves a key to another database", move),
-  writeCommand("msetnx", -3, "Sets several keys, if none of them is there", setAllAbsent, [1, -1, 2]),
+    { rights: onKeys("rename"), flags: "write fast @keyspace", keys: [1, 2, 1], docs: "generic 1.0.0 O(1)",
+      keySpecs: "RW access delete; OW insert" }),
+  keyCommand("copy <key> <destination> [DB <number>] [REPLACE]", -3, "Copies a key", copy,
+    { rights: { kind: "copy" }, flags: "write denyoom @keyspace", keys: [1, 2, 1], docs: "generic 6.2.0 O(N)",
+      keySpecs: "RO access; OW update" }),
+  keyCommand("move <key> <number>", 3, "Moves a key to another database", move,
+    { rights: { kind: "move" }, flags: "write fast @keyspace", docs: "generic 1.0.0 O(1)" }),
+  keyCommand("msetnx <key> <value> [<key> <value> ...]", -3, "Sets several keys, if none of them is there",
+    setAllAbsent,
+    { rights: onKeys("put"), flags: "write denyoom @string", keys: [1, -1, 2], docs: "string 1.0.1 O(N)",
+      keySpecs: "OW insert", tips: "request_policy:multi_shard response_policy:agg_min" }),
 ];
 
 const SAME_OBJECT = "ERR source and destination objects are the same";

@@ -3,8 +3,9 @@ import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult, Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onBucket } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { command, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { hashPage, LeastHashes } from "../../scan/hash-page.ts";
 import { KeyWalk, pagedKeys } from "../../scan/key-walk.ts";
@@ -15,11 +16,21 @@ import { countBucket } from "../../admin/bucket-steps.ts";
 import { randomKey } from "../../scan/random-key.ts";
 import { reply, replyLater } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
-  bucketCommand("scan", -2, "A page of keys, and the cursor of the next", scan),
-  bucketCommand("keys", 2, "All keys that match a pattern", keys),
-  bucketCommand("dbsize", 1, "How many keys there are, counted", dbsize),
-  bucketCommand("randomkey", 1, "A random key", randomKey),
+  command("scan <cursor> [MATCH <pattern>] [COUNT <count>] [TYPE <type>]", -2,
+    "A page of keys, and the cursor of the next", scan,
+    { rights: { kind: "pattern", at: 0 }, flags: "readonly @keyspace", exclusive: true, timedAs: "read",
+      docs: "generic 2.8.0 O(1)", tips: "nondeterministic_output request_policy:special" }),
+  command("keys <pattern>", 2, "All keys that match a pattern", keys,
+    { rights: { kind: "pattern", at: 1 }, flags: "readonly @keyspace @dangerous", exclusive: true, timedAs: "read",
+      docs: "generic 1.0.0 O(N)", tips: "request_policy:all_shards nondeterministic_output_order" }),
+  command("dbsize", 1, "How many keys there are, counted", dbsize,
+    { rights: onBucket("countKeys"), flags: "readonly fast @keyspace", exclusive: true, timedAs: "read",
+      docs: "server 1.0.0 O(1)", tips: "request_policy:all_shards response_policy:agg_sum" }),
+  command("randomkey", 1, "A random key", randomKey,
+    { rights: onBucket("scan"), flags: "readonly @keyspace", exclusive: true, timedAs: "read",
+      docs: "generic 1.0.0 O(1)", tips: "request_policy:all_shards nondeterministic_output" }),
 ];
 
 const U64_RANGE = 2n ** 64n;

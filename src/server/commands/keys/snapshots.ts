@@ -3,28 +3,31 @@ import { stampMs, stampNumber, stampOfNumber } from "../../../core/stamp-order.t
 import { type Stamp, ZERO_STAMP } from "../../../core/stamp.ts";
 import type { Result, ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { command, type CommandEntry, ONE_KEY, subcommand } from "../../command/command-table.ts";
 import { errorOf, withGoneNamed } from "../../command/error-reply.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX } from "../../scan/past-points.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { INVALID_TOKEN, INVALID_VERSION, parseToken, parseVersion, tokenOf } from "./past-arguments.ts";
 import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
-import { containerCommand, subcommand } from "../../command/subcommands.ts";
+import { containerCommand } from "../../command/subcommands.ts";
 
 const LEASE_MS = 60_000;
 const VERSIONS_DEFAULT = 100;
 
+// biome-ignore format: a table
 export const SNAPSHOT_COMMANDS: readonly CommandEntry[] = [
-  {
-    ...containerCommand("snapshot", "A moment of all buckets, for READ AT SNAPSHOT", [
-      subcommand("take", -2, "[<lease milliseconds>]", "Take a snapshot and return its token.", take),
-      subcommand("renew", -3, "<token> [<lease milliseconds>]", "Begin its lease anew.", renewOrRelease),
-      subcommand("release", 3, "<token>", "End a snapshot.", renewOrRelease),
-    ]),
-    exclusive: true,
-  },
-  { ...bucketCommand("versions", -2, "The kept versions of a key, newest first", versions), keys: [1, 1, 1] },
+  containerCommand("snapshot", "A moment of all buckets, for READ AT SNAPSHOT",
+    { rights: LOGIN, flags: "loading stale", exclusive: true }, [
+    subcommand("take [<lease milliseconds>]", -2, "Take a snapshot and return its token.", take,
+      { rights: ANY_RIGHT }),
+    subcommand("renew <token> [<lease milliseconds>]", -3, "Begin its lease anew.", renewOrRelease,
+      { rights: ANY_RIGHT }),
+    subcommand("release <token>", 3, "End a snapshot.", renewOrRelease),
+  ]),
+  command("versions <key> [COUNT <count>] [BEFORE <version>]", -2, "The kept versions of a key, newest first", versions,
+    { rights: READ_KEYS, flags: "readonly", keys: ONE_KEY, exclusive: true }),
 ];
 
 function take(client: ConnectedClient, request: RequestArguments): void {

@@ -9,9 +9,10 @@ import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { keyRights } from "../../access/operation-rights.ts";
+import { AUDITED } from "../../access/command-rights.ts";
+import { bucketRights, keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { bucketCommand, type CommandEntry } from "../../command/command-table.ts";
+import { command, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
 import { type Done, replyWhenDone } from "../../command/replies.ts";
@@ -21,8 +22,11 @@ const KEYS_MAX = 5_000;
 const TIMEOUT_MS = 10_000;
 const ATTEMPTS_MAX = 8;
 
+// biome-ignore format: a table
 export const SWAP_COMMANDS: readonly CommandEntry[] = [
-  bucketCommand("swapdb", 3, "Exchanges the keys of two small databases", swapdb, ["write"]),
+  command("swapdb <number> <number>", 3, "Exchanges the keys of two small databases", swapdb,
+    { rights: { kind: "everywhere", rights: bucketRights("emptyBucket") | keyRights("rename") }, audit: AUDITED,
+      flags: "write fast @keyspace @dangerous", exclusive: true, docs: "server 4.0.0 O(N)" }),
 ];
 
 function swapdb(client: ConnectedClient, request: RequestArguments): void {

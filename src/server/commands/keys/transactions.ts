@@ -5,22 +5,34 @@
 import type { Waiter } from "../../../cluster/api/request.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { LOGIN, READ_KEYS } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { ALL_KEYS, type CommandEntry, controlCommand, sessionCommand } from "../../command/command-table.ts";
+import { ALL_KEYS, command, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { addsData, OUT_OF_MEMORY } from "../admin/max-memory.ts";
 import { WatchList } from "../../command/watch-list.ts";
 import { NULL_ARRAY, reply, replyWhenDone } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [
-  controlCommand("multi", 1, "Begins a transaction: commands are queued until EXEC", multi),
-  { ...controlCommand("exec", 1, "Carries out what is queued, all or nothing", exec), exclusive: true },
-  controlCommand("discard", 1, "Forgets what is queued", discard),
-  { ...controlCommand("watch", -2, "EXEC does nothing if one of these keys has changed", watch), keys: ALL_KEYS },
-  sessionCommand("unwatch", 1, "Watches no key any more", (client) => {
-    client.transactions.watches = null;
-    client.replyOk();
-  }),
+  command("multi", 1, "Begins a transaction: commands are queued until EXEC", multi,
+    { rights: LOGIN, flags: "noscript loading stale fast allow_busy @transaction", immediate: true,
+      docs: "transactions 1.2.0 O(1)" }),
+  command("exec", 1, "Carries out what is queued, all or nothing", exec,
+    { rights: LOGIN, flags: "noscript loading stale skip_slowlog @transaction", exclusive: true, immediate: true,
+      timedAs: "write", docs: "transactions 1.2.0" }),
+  command("discard", 1, "Forgets what is queued", discard,
+    { rights: LOGIN, flags: "noscript loading stale fast allow_busy @transaction", immediate: true,
+      docs: "transactions 2.0.0 O(N)" }),
+  command("watch <key> [<key> ...]", -2, "EXEC does nothing if one of these keys has changed", watch,
+    { rights: READ_KEYS, flags: "noscript loading stale fast allow_busy @transaction", keys: ALL_KEYS, immediate: true,
+      docs: "transactions 2.2.0 O(1)", keySpecs: "RO" }),
+  command("unwatch", 1, "Watches no key any more",
+    (client) => {
+      client.transactions.watches = null;
+      client.replyOk();
+    },
+    { rights: LOGIN, flags: "noscript loading stale fast allow_busy @transaction", docs: "transactions 2.2.0 O(1)" }),
 ];
 
 const ABORTED = "EXECABORT Transaction discarded because of previous errors.";

@@ -16,16 +16,24 @@ import {
 } from "../../../record/strings/bit-field-format.ts";
 import { runBitFields } from "../../../record/strings/bit-fields.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { NOT_AGREED, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { I64_MAX } from "../../../wire/resp-integer.ts";
 
+const BITS_GET = "GET <type> <offset>";
+const BITS_CHANGE = "SET <type> <offset> <value>|INCRBY <type> <offset> <amount>|OVERFLOW WRAP|SAT|FAIL";
+
+// biome-ignore format: a table
 export const BIT_FIELD_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("bitfield", -2, "Reads and changes integers inside a value", (client, request) =>
-    run(client, request, false),
-  ),
-  readCommand("bitfield_ro", -2, "Reads integers inside a value", (client, request) => run(client, request, true)),
+  keyCommand(`bitfield <key> [${BITS_GET}|${BITS_CHANGE}] ...`, -2,
+    "Reads and changes integers inside a value", (client, request) => run(client, request, false),
+    { rights: onKeys("bitField"), flags: "denyoom write @bitmap", docs: "bitmap 3.2.0 O(1)",
+      keySpecs: "RW access update variable_flags (This command allows both access and modification of the key)" }),
+  keyCommand(`bitfield_ro <key> [${BITS_GET}] ...`, -2, "Reads integers inside a value",
+    (client, request) => run(client, request, true),
+    { rights: READ_KEYS, flags: "fast readonly @bitmap", docs: "bitmap 6.0.0 O(1)" }),
 ];
 
 const NO_TYPE = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";

@@ -4,13 +4,18 @@ import { BitCombination, encodeCombinedBits } from "../../../record/strings/bit-
 import { CommandType } from "../../../record/command-format.ts";
 import { TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { manyKeysAtOnce, NOT_AGREED, SYNTAX } from "../../command/texts.ts";
 
+// biome-ignore format: a table
 export const BIT_OPERATION_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("bitop", -4, "Combines the bits of values into another one", bitOperation, [2, -1, 1]),
+  keyCommand("bitop AND|OR|XOR|NOT <destination> <key> [<key> ...]", -4, "Combines the bits of values into another one",
+    bitOperation,
+    { rights: onKeys("combineBits"), flags: "denyoom write @bitmap", keys: [2, -1, 1], docs: "bitmap 2.6.0 O(N)",
+      keySpecs: "OW update; RO access" }),
 ];
 
 const COMBINATIONS: ReadonlyMap<string, BitCombination> = new Map(Object.entries(BitCombination));

@@ -5,17 +5,24 @@
 import { CommandType } from "../../../record/command-format.ts";
 import { encodeBit } from "../../../record/strings/part-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import { bitAt, countBits, findBit } from "./bit-search.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { isBackwards, partBetween, type ValuePart } from "./value-part.ts";
 
+// biome-ignore format: a table
 export const BIT_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("setbit", 4, "Sets a bit of a value and returns what it was", setBit),
-  readCommand("getbit", 3, "A bit of a value", getBit),
-  readCommand("bitcount", -2, "How many bits of a value, or of a part of it, are one", bitCount),
-  readCommand("bitpos", -3, "The first bit of a value, or of a part of it, that is one or zero", bitPosition),
+  keyCommand("setbit <key> <offset> 0|1", 4, "Sets a bit of a value and returns what it was", setBit,
+    { rights: onKeys("setBit"), flags: "write denyoom @bitmap", docs: "bitmap 2.2.0 O(1)" }),
+  keyCommand("getbit <key> <offset>", 3, "A bit of a value", getBit,
+    { rights: READ_KEYS, flags: "readonly fast @bitmap", docs: "bitmap 2.2.0 O(1)" }),
+  keyCommand("bitcount <key> [<start> <end> [BYTE|BIT]]", -2, "How many bits of a value, or of a part of it, are one",
+    bitCount, { rights: READ_KEYS, flags: "readonly @bitmap", docs: "bitmap 2.6.0 O(N)" }),
+  keyCommand("bitpos <key> 0|1 [<start> [<end> [BYTE|BIT]]]", -3,
+    "The first bit of a value, or of a part of it, that is one or zero", bitPosition,
+    { rights: READ_KEYS, flags: "readonly @bitmap", docs: "bitmap 2.8.7 O(N)" }),
 ];
 
 const NO_BIT_OFFSET = "ERR bit offset is not an integer or out of range";

@@ -1,12 +1,15 @@
 /** JGET: one field of a JSON value. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { errorReply } from "../../command/error-reply.ts";
 import { fieldOf, parsePath } from "../../../core/text/json-path.ts";
 
+// biome-ignore format: a table
 export const JSON_COMMANDS: readonly KeyCommand[] = [
-  readCommand("jget", 3, "A field of a JSON value, by path: name, address.city, tags[0]", jget),
+  keyCommand("jget <key> <path>", 3, "A field of a JSON value, by path: name, address.city, tags[0]", jget,
+    { rights: READ_KEYS, flags: "readonly fast" }),
 ];
 
 function jget(client: CommandClient, request: RequestArguments): void {

@@ -5,18 +5,19 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { commonSubsequence, tableBytes } from "./common-subsequence.ts";
 import { GatherValues } from "../keys/gather.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { writeReply } from "../../command/replies.ts";
 
+// biome-ignore format: a table
 export const LCS_COMMANDS: readonly KeyCommand[] = [
-  {
-    ...readCommand("lcs", -3, "The longest common subsequence of two values", lcs, [1, 2, 1]),
-    exclusive: true,
-  },
+  keyCommand("lcs <key> <key> [LEN] [IDX] [MINMATCHLEN <length>] [WITHMATCHLEN]", -3,
+    "The longest common subsequence of two values", lcs,
+    { rights: READ_KEYS, flags: "readonly @string", keys: [1, 2, 1], exclusive: true, docs: "string 7.0.0 O(N*M)" }),
 ];
 
 /** Cells of the table that are calculated in a microsecond. */

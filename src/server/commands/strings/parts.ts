@@ -2,16 +2,21 @@
 import { CommandType } from "../../../record/command-format.ts";
 import { encodeRange } from "../../../record/strings/part-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import { ArgumentRange } from "../../port/argument-range.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand, writeCommand } from "../../command/command-table.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, VALUE_TOO_LARGE } from "../../command/texts.ts";
 import { isBackwards, partBetween } from "./value-part.ts";
 
+// biome-ignore format: a table
 export const PART_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("setrange", 4, "Writes over a part of a value", setRange),
-  readCommand("getrange", 4, "A part of a value", getRange),
-  readCommand("substr", 4, "A part of a value", getRange),
+  keyCommand("setrange <key> <offset> <value>", 4, "Writes over a part of a value", setRange,
+    { rights: onKeys("setRange"), flags: "write denyoom @string", docs: "string 2.2.0 O(1)", keySpecs: "RW update" }),
+  keyCommand("getrange <key> <start> <end>", 4, "A part of a value", getRange,
+    { rights: READ_KEYS, flags: "readonly @string", docs: "string 2.4.0 O(N)" }),
+  keyCommand("substr <key> <start> <end>", 4, "A part of a value", getRange,
+    { rights: READ_KEYS, flags: "readonly @string", docs: "string 1.0.0 O(N)" }),
 ];
 
 const NEGATIVE_OFFSET = "ERR offset is out of range";

@@ -8,35 +8,49 @@ import {
   MODIFIER_XX,
 } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
-import { type KeyCommand, readCommand, writeCommand } from "../../command/command-table.ts";
+import type { Need } from "../../command/command-info.ts";
+import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry-time.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { SYNTAX } from "../../command/texts.ts";
 
+const EXPIRY = "EX <seconds>|PX <ms>|EXAT <unix-seconds>|PXAT <unix-ms>";
+
+// biome-ignore format: a table
 export const STRING_COMMANDS: readonly KeyCommand[] = [
-  writeCommand("set", -3, "Sets a key to a value", set),
-  readCommand("get", 2, "The value of a key", (client, request) => client.read(request, 1, ReplyShape.plain)),
-  writeCommand("getdel", 2, "The value of a key, which is removed", (client, request) =>
-    client.write(CommandType.getDelete, 0, request, 1, 0, 0, ReplyShape.plain),
-  ),
-  writeCommand("getex", -2, "The value of a key, whose expiry may change", getex),
-  writeCommand("getset", 3, "Sets a key and returns its old value", (client, request) =>
-    client.write(CommandType.conditionalPut, MODIFIER_GET, request, 1, 2, 0, ReplyShape.plain),
-  ),
-  writeCommand("setnx", 3, "Sets a key that is not there", (client, request) =>
-    client.write(CommandType.conditionalPut, MODIFIER_NX, request, 1, 2, 0, ReplyShape.flag),
-  ),
-  writeCommand("setex", 4, "Sets a key with an expiry in seconds", (client, request) =>
-    setWithExpiry(client, request, "ex", "setex"),
-  ),
-  writeCommand("psetex", 4, "Sets a key with an expiry in milliseconds", (client, request) =>
-    setWithExpiry(client, request, "px", "psetex"),
-  ),
-  writeCommand("append", 3, "Appends to a value", (client, request) =>
-    client.write(CommandType.append, 0, request, 1, 2, 0, ReplyShape.plain),
-  ),
-  readCommand("strlen", 2, "The length of a value", (client, request) => client.read(request, 1, ReplyShape.length)),
+  keyCommand(`set <key> <value> [NX|XX] [GET] [${EXPIRY}|KEEPTTL]`, -3, "Sets a key to a value", set,
+    { rights: setRights, flags: "write denyoom @string", docs: "string 1.0.0 O(1)",
+      keySpecs: "RW access update variable_flags (RW and ACCESS due to the optional `GET` argument)" }),
+  keyCommand("get <key>", 2, "The value of a key", (client, request) => client.read(request, 1, ReplyShape.plain),
+    { rights: READ_KEYS, flags: "readonly fast @string", docs: "string 1.0.0 O(1)" }),
+  keyCommand("getdel <key>", 2, "The value of a key, which is removed",
+    (client, request) => client.write(CommandType.getDelete, 0, request, 1, 0, 0, ReplyShape.plain),
+    { rights: onKeys("delete", true), flags: "write fast @string", docs: "string 6.2.0 O(1)",
+      keySpecs: "RW access delete" }),
+  keyCommand(`getex <key> [${EXPIRY}|PERSIST]`, -2, "The value of a key, whose expiry may change", getex,
+    { rights: onKeys("expire", true), flags: "write fast @string", docs: "string 6.2.0 O(1)",
+      keySpecs: "RW access update (RW and UPDATE because it changes the TTL)" }),
+  keyCommand("getset <key> <value>", 3, "Sets a key and returns its old value",
+    (client, request) => client.write(CommandType.conditionalPut, MODIFIER_GET, request, 1, 2, 0, ReplyShape.plain),
+    { rights: onKeys("put", true), flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)" }),
+  keyCommand("setnx <key> <value>", 3, "Sets a key that is not there",
+    (client, request) => client.write(CommandType.conditionalPut, MODIFIER_NX, request, 1, 2, 0, ReplyShape.flag),
+    { rights: onKeys("put"), flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)", keySpecs: "OW insert" }),
+  keyCommand("setex <key> <seconds> <value>", 4, "Sets a key with an expiry in seconds",
+    (client, request) => setWithExpiry(client, request, "ex", "setex"),
+    { rights: onKeys("put"), flags: "write denyoom @string", docs: "string 2.0.0 O(1)", keySpecs: "OW update" }),
+  keyCommand("psetex <key> <ms> <value>", 4, "Sets a key with an expiry in milliseconds",
+    (client, request) => setWithExpiry(client, request, "px", "psetex"),
+    { rights: onKeys("put"), flags: "write denyoom @string", docs: "string 2.6.0 O(1)", keySpecs: "OW update" }),
+  keyCommand("append <key> <value>", 3, "Appends to a value",
+    (client, request) => client.write(CommandType.append, 0, request, 1, 2, 0, ReplyShape.plain),
+    { rights: onKeys("append"), flags: "write denyoom fast @string", docs: "string 2.0.0 O(1)",
+      keySpecs: "RW insert" }),
+  keyCommand("strlen <key>", 2, "The length of a value",
+    (client, request) => client.read(request, 1, ReplyShape.length),
+    { rights: READ_KEYS, flags: "readonly fast @string", docs: "string 2.2.0 O(1)", keySpecs: "RO" }),
 ];
 
 type Modifiers = ReadonlyMap<string, number>;
@@ -78,6 +92,15 @@ function optionsFrom(request: RequestArguments, first: number, known: Modifiers)
 function contradicts(modifiers: number, hasExpiry: boolean): boolean {
   if ((modifiers & MODIFIER_NX) !== 0 && (modifiers & MODIFIER_XX) !== 0) return true;
   return hasExpiry && (modifiers & (MODIFIER_KEEPTTL | MODIFIER_PERSIST)) !== 0;
+}
+
+const [PUT, PUT_AND_GET] = [onKeys("put"), onKeys("put", true)];
+
+function setRights(request: RequestArguments): Need {
+  for (let i = 3; i < request.count; i++) {
+    if (request.byteCount(i) === 3 && request.word(i) === "get") return PUT_AND_GET;
+  }
+  return PUT;
 }
 
 function set(client: CommandClient, request: RequestArguments): void {
