@@ -97,6 +97,7 @@ export const STATS = record({
   runCount: u64,
   /** Bytes of the oldest run: `tableBytes` divided by these is an upper bound of space amplification. */
   oldestRunBytes: u64,
+  companionBytes: u64,
   tableEntries: u64,
   segmentCount: u64,
   segmentBytes: u64,

@@ -30,25 +30,6 @@ export const SYSTEM_BUCKET = 0 as BucketId;
 export const EMPTY_BUCKET = 0xffff_ff00 as BucketId;
 /** Holds the client sessions of a shard (record/system/session-format.ts). */
 export const SESSION_BUCKET = 0xffff_ffff as BucketId;
-/** Ids from here on are hidden buckets with change feeds (record/feed-format.ts). */
-const FEED_BUCKETS = 0x4000_0000;
-
-export function feedBucket(bucket: number): number {
-  return FEED_BUCKETS + bucket;
-}
-
-export function isFeedBucket(bucket: number): boolean {
-  return bucket >= FEED_BUCKETS && bucket < 2 * FEED_BUCKETS;
-}
-
-export function isUserBucket(bucket: number): boolean {
-  return bucket !== SYSTEM_BUCKET && bucket < FEED_BUCKETS;
-}
-
-/** The bucket whose fence also ends this one. */
-export function owningBucket(bucket: number): number {
-  return isFeedBucket(bucket) ? bucket - FEED_BUCKETS : bucket;
-}
 
 export function nodeId(value: number): NodeId {
   assert(Number.isInteger(value) && value >= 0 && value <= 0xffff, "a node id is a u16");

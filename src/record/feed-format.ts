@@ -1,5 +1,5 @@
 /**
- * The change feed of one bucket in one shard. It is a hidden bucket (`feedBucket` in core/ids.ts). Numbers in keys are big-endian.
+ * The change feed of one bucket in one shard. It is a companion space (core/companions.ts). Numbers in keys are big-endian.
  *
  *   key                          value
  *   1                            head: u64 sequence of the last change

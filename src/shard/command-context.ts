@@ -4,7 +4,7 @@
  *
  * Writes return false if the arena is full. Then nothing was written, and the command runs again after a rotation. A command
  * that writes more than once checks `hasRoom` first. A command must not read what it has written, because its writes may be
- * staged (changes/feed-writer.ts). Shard thread.
+ * staged (companion-writes.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
 import { copyBytes } from "../core/bytes/copy-bytes.ts";

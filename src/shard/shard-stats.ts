@@ -15,6 +15,7 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     tableBytes: tables.tableBytes,
     runCount: tables.runCount,
     oldestRunBytes: tables.oldestRunBytes,
+    companionBytes: tables.companionBytes,
     tableEntries: tables.tableEntries,
     segmentCount: segments.segmentCount,
     segmentBytes: segments.segmentBytes,

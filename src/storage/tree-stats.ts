@@ -1,6 +1,8 @@
 /** Statistics of a tree. */
 import { bytesOf, type Layout } from "./layout.ts";
 import type { ValueStats } from "./tree-values.ts";
+import { companionKindOf } from "../core/companions.ts";
+import { tableKeyBucket } from "./table/block-format.ts";
 
 export interface TreeStats extends LayoutStats, ValueStats {
   /** Since the tree was opened. */
@@ -19,6 +21,8 @@ interface LayoutStats {
   readonly runCount: number;
   /** Bytes of the oldest run. All other bytes are an upper bound of space amplification: newer runs may have new keys. */
   readonly oldestRunBytes: number;
+  /** Bytes of the tables that hold only companion spaces. In each run at most two further tables hold some. */
+  readonly companionBytes: number;
   /** Versions, including tombstones. */
   readonly tableEntries: number;
   /** Filters and indexes, which are in memory. */
@@ -36,9 +40,14 @@ export function layoutStats({ tables, levels, runs }: Layout): LayoutStats {
     tableBytes: bytesOf(tables),
     runCount: runs.length,
     oldestRunBytes: bytesOf(runs.at(-1) ?? []),
+    companionBytes: bytesOf(tables.filter(({ footer }) => isCompanion(footer.smallest) && isCompanion(footer.largest))),
     tableEntries,
     tableIndexBytes: tables.reduce((sum, { record }) => sum + record.headerBytes, 0),
     bytesPerLevel: levels.map((runsOf) => bytesOf(runsOf.flat())),
     tablesPerLevel: levels.map((runsOf) => runsOf.flat().length),
   };
+}
+
+function isCompanion(tableKey: Uint8Array): boolean {
+  return companionKindOf(tableKeyBucket(tableKey, 0)) !== undefined;
 }

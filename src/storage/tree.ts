@@ -10,6 +10,7 @@
  * Length: this class is the interface to the set of tables; the work is done in other files.
  */
 import { assert } from "../core/assert.ts";
+import { companionIdsOf } from "../core/companions.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import type { FileNumber } from "../core/ids.ts";
 import { MAX_STAMP, type Stamp } from "../core/stamp.ts";
@@ -316,7 +317,7 @@ export class Tree {
 
   /** The bucket has been dropped: rules of later jobs drop its versions, and compactions free its space. */
   noteFence(bucket: number): void {
-    this.#remains.noteFence(bucket);
+    for (const id of [bucket, ...companionIdsOf(bucket)]) this.#remains.noteFence(id);
     this.#mayBeDue = true;
   }
 

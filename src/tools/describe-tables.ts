@@ -3,6 +3,7 @@
  * table is read block by block. Any thread.
  */
 import { readU32 } from "../core/bytes/bytes.ts";
+import { companionKindOf, owningBucket } from "../core/companions.ts";
 import { escapeBytes, type FilePart, type PartVisitor } from "../core/reports/file-report.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { corruption } from "../core/errors.ts";
@@ -108,9 +109,11 @@ function describeBlock(
 function versionFields(cursor: BlockCursor): FilePart["fields"] {
   const { kind, stampHigh, stampLow, origin, expiryMs } = cursor.entry;
   const { bucket, key, value } = cursor;
+  const companion = companionKindOf(bucket);
   return {
     kind: KIND_NAMES[kind],
     bucket,
+    ...(companion === undefined ? {} : { companion: `${companion.name} of ${owningBucket(bucket)}` }),
     key: escapeBytes(key),
     ...(kind === VersionKind.pointer ? pointerFields(value) : { valueBytes: value.length, value: escapeBytes(value) }),
     stamp: shownStamp({ high: stampHigh, low: stampLow }),

@@ -199,6 +199,7 @@ const stats: fc.Arbitrary<ShardStats> = fc.record({
   tableBytes: safe,
   runCount: safe,
   oldestRunBytes: safe,
+  companionBytes: safe,
   tableEntries: safe,
   segmentCount: safe,
   segmentBytes: safe,

@@ -60,6 +60,7 @@ import { applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
+import { CompanionWrites } from "../companion-writes.ts";
 
 const FENCED = errorResult("FENCED", "the bucket was dropped or emptied; use its name again");
 
@@ -67,6 +68,7 @@ const YES = (): boolean => true;
 
 export class Applier {
   readonly #context: CommandContext;
+  readonly #companions: CompanionWrites;
   readonly changes: ShardChanges;
   /** Term of the entry begun last. */
   entryTerm = 0 as Term;
@@ -99,7 +101,8 @@ export class Applier {
 
   constructor(context: CommandContext) {
     this.#context = context;
-    this.changes = new ShardChanges(context, this);
+    this.#companions = new CompanionWrites(context, this);
+    this.changes = new ShardChanges(context, this.#companions, this);
   }
 
   /** The tables contain all entries up to an index, and the commands of the next one up to a stamp. */
@@ -142,7 +145,7 @@ export class Applier {
           command.type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (command.flags & FLAG_SESSION) === 0;
         const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
         let isDone: boolean;
-        if (this.changes.recordsCommand) isDone = this.changes.writer.apply(this.#applyStaged);
+        if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
         else isDone = isPut ? fences.has(command.bucket) || context.putCommand(hash) : this.#applyOne();
         if (!isDone) return false;
         if (isPut) store.places?.note(command, this.#offset, next - this.#offset);
@@ -229,7 +232,7 @@ export class Applier {
       const { command } = this.#context;
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
-      this.changes.damaged(bucket, cause);
+      this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }
   }

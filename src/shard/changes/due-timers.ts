@@ -3,7 +3,7 @@
  * command has been applied, so a change of leader loses none. Shard thread.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
-import { feedBucket } from "../../core/ids.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { dueKey, FEED_END, userKeyOfDue } from "../../record/feed-format.ts";
 import { isVisible } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -36,7 +36,7 @@ export class DueTimers {
     const floor = this.#floors.get(bucket) ?? FIRST_DUE;
     const end = dueKey(nowMs + 1, EMPTY_BYTES);
     if (compareBytes(floor, end) >= 0) return null;
-    const feed = feedBucket(bucket);
+    const feed = companionId(COMPANIONS.feed, bucket);
     this.#store.undecided.checkBucket(feed);
     const keys: Uint8Array[] = [];
     let byteCount = 0;

@@ -5,8 +5,8 @@
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { isUserBucket } from "../../core/companions.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
-import { isUserBucket } from "../../core/ids.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import type { VersionStore } from "../store/version-store.ts";
 

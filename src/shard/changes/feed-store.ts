@@ -1,7 +1,7 @@
 /** Look-ups in the feeds of a shard (record/feed-format.ts). They throw CORRUPTION at damage. Shard thread. */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { feedBucket } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { HEAD_KEY } from "../../record/feed-format.ts";
 import { isVisible } from "../../record/version.ts";
@@ -11,7 +11,7 @@ const READER = new ByteReader("CORRUPTION", "a change feed");
 
 /** A reader over the value, valid until the next call; null if there is none. The store describes the version. */
 export function findInFeed(store: VersionStore, bucket: number, key: Uint8Array, nowMs: number): ByteReader | null {
-  const feed = feedBucket(bucket);
+  const feed = companionId(COMPANIONS.feed, bucket);
   const isFound = store.find(feed, key, 0, key.length, murmur3(key, 0, key.length, feed));
   if (!isFound || !isVisible(store.kind, store.expiryMs, nowMs)) return null;
   return READER.over(store.valueBytes, store.valueStart, store.valueEnd);

@@ -1,24 +1,15 @@
 /**
  * Records what a command changes in the feeds of its buckets (record/feed-format.ts).
  *
- * The records may need many memtables: a transaction can delete a thousand values of the largest size. So room for them cannot be
- * reserved. Instead the store *stages* the command's versions, and they are inserted last:
- *
- *   for each bucket: changes → head → timers        then all staged versions together
- *
- * A memtable may be frozen between any two steps. The flushed position is then before the command, so after a crash the command
- * runs again, on unchanged keys. It writes the same changes again, unless the head has its stamp. Writing timers is idempotent.
+ * For each bucket it writes the changes, then the head, then the timers. After a crash it writes the same changes again,
+ * unless the head has the command's stamp. Writing timers is idempotent.
  *
  * A compaction drops an expired value at different times on different replicas. A timer keeps it until its expiry is recorded: by
  * the next write of the key, or by the command `noteExpiry` (due-timers.ts). Shard thread.
  */
-import { NewVersion } from "../../bridge/memtable/new-version.ts";
-import { assert } from "../../core/assert.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import { feedBucket } from "../../core/ids.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { compareStamps, stampMilliseconds } from "../../core/stamp.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -29,11 +20,13 @@ import {
   changeKey,
   dueKey,
   encodeChange,
+  FEED_END,
   HEAD_KEY,
   timerKey,
 } from "../../record/feed-format.ts";
 import { isVisible, VersionKind } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
+import type { Companion, CompanionSteps, CompanionWrites } from "../companion-writes.ts";
 import type { ShardVersion } from "../store/open-versions.ts";
 import type { DueTimers } from "./due-timers.ts";
 import { epochOf, findInFeed, headOf } from "./feed-store.ts";
@@ -45,9 +38,6 @@ const TOGETHER_BYTES_MAX = 4096;
 const TIMER_GRACE_MS = 30 * 86_400_000;
 const KEPT_BYTES_MAX = 16 * 1024;
 
-/** Pauses whenever the memtable is full. */
-type Steps = Generator<void, void, undefined>;
-
 /** A key of the command with its new version; null if the command only notes its expiry. */
 interface TouchedKey {
   readonly key: Uint8Array;
@@ -56,79 +46,41 @@ interface TouchedKey {
   mayHaveTimer: boolean;
 }
 
-export class FeedWriter {
+export class FeedWriter implements Companion {
+  readonly kind = COMPANIONS.feed;
+  readonly bounds = [HEAD_KEY, FEED_END] as const;
+  readonly buckets = new Map<number, ShardSettings>();
   readonly #context: CommandContext;
-  readonly #settings: ReadonlyMap<number, ShardSettings>;
+  readonly #writes: CompanionWrites;
   readonly #tap: Tap;
   readonly #timers: DueTimers;
-  readonly #onDamage: (bucket: number, cause: EnvelopeError) => void;
-  readonly #version: ShardVersion = new NewVersion();
   readonly #bytes = new ByteWriter();
-  #steps: Steps | null = null;
 
-  /** `onDamage`: this replica cannot tell what the command has changed in the bucket. It may throw to end the shard. */
-  constructor(
-    context: CommandContext,
-    settings: ReadonlyMap<number, ShardSettings>,
-    tap: Tap,
-    timers: DueTimers,
-    onDamage: (bucket: number, cause: EnvelopeError) => void,
-  ) {
+  constructor(context: CommandContext, writes: CompanionWrites, tap: Tap, timers: DueTimers) {
     this.#context = context;
-    this.#settings = settings;
+    this.#writes = writes;
     this.#tap = tap;
     this.#timers = timers;
-    this.#onDamage = onDamage;
   }
 
-  /** Runs the command by `execute`, and records it. False if the memtable is full: the next call continues. */
-  apply(execute: () => boolean): boolean {
-    if (this.#steps === null) {
-      const staged = this.#context.store.stage(execute);
-      if (staged === null) return false;
-      this.#steps = this.#write(staged);
-    }
-    if (this.#steps.next().done !== true) return false;
-    this.#steps = null;
-    return true;
-  }
-
-  *#write(staged: readonly ShardVersion[]): Steps {
+  *follow(bucket: number, versions: readonly ShardVersion[]): CompanionSteps {
     const { store, command } = this.#context;
-    if (command.type === CommandType.noteExpiry) {
-      yield* this.#record(command.bucket, [{ key: command.key(), version: null, mayHaveTimer: true }]);
-    } else if (staged.length === 1) yield* this.#record(staged[0]!.bucket, staged.map(touchedKey));
-    else {
-      for (const [bucket, versions] of Map.groupBy(staged, (version) => version.bucket)) {
-        yield* this.#record(bucket, versions.map(touchedKey));
-      }
-    }
-    const byteCount = staged.reduce((sum, version) => sum + version.byteCount, 0);
-    while (!store.hasRoom(byteCount, staged.length)) yield;
-    const insert = (): void => {
-      for (const version of staged) assert(store.write(version), "staged versions have room");
-    };
-    if (staged.length > 1) store.insertTogether(insert);
-    else insert();
-  }
-
-  *#record(bucket: number, keys: readonly TouchedKey[]): Steps {
-    const setting = this.#settings.get(bucket);
-    if (setting === undefined) return;
-    const { store, command } = this.#context;
-    try {
-      const head = headOf(store, bucket);
-      const isRecorded = head > 0 && store.stampHigh === command.stampHigh && store.stampLow === command.stampLow;
-      if (!isRecorded) yield* this.#writeChanges(bucket, setting, head, keys);
-      for (const touched of keys) {
-        if (touched.mayHaveTimer || (touched.version?.expiryMs ?? 0) !== 0) yield* this.#writeTimer(bucket, touched);
-      }
-    } catch (cause) {
-      this.#damaged(bucket, cause);
+    const isExpiry = command.type === CommandType.noteExpiry;
+    const keys = isExpiry ? [{ key: command.key(), version: null, mayHaveTimer: true }] : versions.map(touchedKey);
+    if (keys.length === 0) return;
+    const head = headOf(store, bucket);
+    const isRecorded = head > 0 && store.stampHigh === command.stampHigh && store.stampLow === command.stampLow;
+    if (!isRecorded) yield* this.#writeChanges(bucket, this.buckets.get(bucket)!, head, keys);
+    for (const touched of keys) {
+      if (touched.mayHaveTimer || (touched.version?.expiryMs ?? 0) !== 0) yield* this.#writeTimer(bucket, touched);
     }
   }
 
-  *#writeChanges(bucket: number, setting: ShardSettings, head: number, keys: readonly TouchedKey[]): Steps {
+  forget(bucket: number): void {
+    this.#timers.forget(bucket);
+  }
+
+  *#writeChanges(bucket: number, setting: ShardSettings, head: number, keys: readonly TouchedKey[]): CompanionSteps {
     const endMs = this.#context.nowMs + setting.changesMs;
     const bytes = this.#bytes;
     let sequence = head;
@@ -152,7 +104,7 @@ export class FeedWriter {
         }
       }
     } catch (cause) {
-      this.#damaged(bucket, cause);
+      this.#writes.damaged(bucket, cause);
       // Without another replica the changes are lost. The gap ends the watches with an error.
       sequence += 1;
     }
@@ -162,7 +114,7 @@ export class FeedWriter {
     while (!this.#put(bucket, HEAD_KEY, bytes.written(), 0)) yield;
   }
 
-  *#writeApart(bucket: number, sequence: number, { value, previous }: Change, endMs: number): Steps {
+  *#writeApart(bucket: number, sequence: number, { value, previous }: Change, endMs: number): CompanionSteps {
     while (value !== null && !this.#put(bucket, changeKey(sequence, ChangePart.value), value, endMs)) yield;
     while (previous !== null && !this.#put(bucket, changeKey(sequence, ChangePart.previous), previous, endMs)) yield;
   }
@@ -206,7 +158,7 @@ export class FeedWriter {
   }
 
   /** The timer itself is written last, because a replay finds the old entry of the order through it. */
-  *#writeTimer(bucket: number, { key, version }: TouchedKey): Steps {
+  *#writeTimer(bucket: number, { key, version }: TouchedKey): CompanionSteps {
     const { store, nowMs } = this.#context;
     const name = timerKey(key);
     const oldMs = findInFeed(store, bucket, name, nowMs)?.u64() ?? 0;
@@ -229,16 +181,7 @@ export class FeedWriter {
   }
 
   #put(bucket: number, key: Uint8Array, value: Uint8Array | null, expiryMs: number): boolean {
-    const { store, command } = this.#context;
-    const feed = feedBucket(bucket);
-    const version = this.#version.setKey(feed, key, 0, key.length, murmur3(key, 0, key.length, feed));
-    version.setStamp(command.stampHigh, command.stampLow, command.origin);
-    return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, expiryMs));
-  }
-
-  #damaged(bucket: number, cause: unknown): void {
-    if (!(cause instanceof EnvelopeError)) throw cause;
-    this.#onDamage(bucket, cause);
+    return this.#writes.writeAhead(companionId(this.kind, bucket), key, value, expiryMs);
   }
 }
 

@@ -1,38 +1,31 @@
 /** Joins the parts of a shard that report changes: the stored feeds, the tap for listeners, and expiry. Shard thread. */
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { feedBucket } from "../../core/ids.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { FEED_END, HEAD_KEY } from "../../record/feed-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { DueTimers } from "./due-timers.ts";
 import { FeedWriter } from "./feed-writer.ts";
 import { Tap } from "./tap.ts";
+import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
 
 type Swept = Omit<Extract<ShardReply, { type: "swept" }>, "type" | "requestId">;
 
-/** See Applier. */
-interface DamageRecords {
-  onDamage(cause: EnvelopeError): boolean;
-  onUndecided(bucket: number, keys: readonly Uint8Array[]): boolean;
-}
-
 export class ShardChanges {
   readonly tap: Tap;
-  readonly writer: FeedWriter;
   readonly #context: CommandContext;
   readonly #damage: DamageRecords;
   readonly #timers: DueTimers;
   /** The buckets with a feed. The one that was swept last is at the end. */
-  readonly #feeds = new Map<number, ShardSettings>();
+  readonly #feeds: Map<number, ShardSettings>;
 
-  constructor(context: CommandContext, damage: DamageRecords) {
+  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords) {
     this.#context = context;
     this.#damage = damage;
     this.#timers = new DueTimers(context.store);
     this.tap = new Tap(context);
-    this.writer = new FeedWriter(context, this.#feeds, this.tap, this.#timers, (...met) => this.damaged(...met));
+    const writer = new FeedWriter(context, companions, this.tap, this.#timers);
+    companions.add(writer);
+    this.#feeds = writer.buckets;
     context.store.settings.onChange((bucket, settings) => {
       if (settings.changesMs > 0 && !context.fences.has(bucket)) this.#feeds.set(bucket, settings);
       else this.#endFeed(bucket);
@@ -41,21 +34,6 @@ export class ShardChanges {
       this.#endFeed(bucket);
       this.tap.emptied(bucket);
     };
-  }
-
-  /** Whether the present command may write keys of a bucket with a feed. */
-  get recordsCommand(): boolean {
-    if (this.#feeds.size === 0) return false;
-    const { bucket, type } = this.#context.command;
-    return this.#feeds.has(bucket) || type === CommandType.decideCommit || type === CommandType.finishPart;
-  }
-
-  /** This replica's feed lacks a change from now on. Reads of it fail until another replica has repaired it. */
-  damaged(bucket: number, cause: EnvelopeError): void {
-    if (!this.#feeds.has(bucket)) return;
-    this.#timers.forget(bucket);
-    if (!this.#damage.onDamage(cause) || !this.#damage.onUndecided(feedBucket(bucket), [HEAD_KEY, FEED_END]))
-      throw cause;
   }
 
   /** One bounded step: reports expired keys to listeners, and returns some of one feed. */

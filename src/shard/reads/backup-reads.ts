@@ -4,6 +4,7 @@
  * that sign tokens never leave the cluster. Shard thread.
  */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
+import { companionKindOf } from "../../core/companions.ts";
 import { beginPage, encodeRow, endPage, type RowPlace } from "../../core/reports/backup-row-format.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes, text } from "../../core/bytes/bytes.ts";
@@ -23,12 +24,14 @@ const NEIGHBOURS_MAX = 8;
 const SAVED_SYSTEM_KEY = /^(bucket|user|role)\//;
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
+const NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");
 
 /** Throws CORRUPTION. */
 export function answerBackupRead(store: VersionStore, read: BackupRead, nowMs: number): Result {
   const { bucket, stamp, since } = read;
   const { pins } = store;
   if (!pins.has(stamp, nowMs) || (since !== null && !pins.keepsFrom(since, nowMs))) return PIN_GONE;
+  if (companionKindOf(bucket)?.isData === false) return NOT_DATA;
   store.undecided.checkBucket(bucket);
   using cursor = store.cursor({ bucket, prefix: EMPTY_BYTES, newerThan: since ?? ZERO_STAMP });
   if (read.bytesMax === 0) {

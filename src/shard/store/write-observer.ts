@@ -2,7 +2,7 @@
  * The attachment point for features that follow the writes of a bucket (`VersionStore.observe`). An observer sees every version
  * once, in the order of the log, and again when a restart replays it. Versions that arrive in tables (snapshots, repairs) and
  * expiry are not writes. Observers are registered where a store is made (recovery.ts), before the replay. An observer must not
- * write: a feature with versions of its own stages the command instead (changes/feed-writer.ts). Shard thread.
+ * write: a feature with versions of its own is a companion (companion-writes.ts). Shard thread.
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import type { EnvelopeError } from "../../core/errors.ts";

@@ -15,7 +15,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import { text, viewOf } from "../../core/bytes/bytes.ts";
-import { feedBucket } from "../../core/ids.ts";
+import { COMPANIONS, companionId } from "../../core/companions.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { decodeLock } from "../../record/system/commit-format.ts";
@@ -252,7 +252,7 @@ function contentsOf(entry: Uint8Array): Contents {
     contents.buckets.push(bucket);
     if (isWatched(command)) {
       contents.watched.push(loggedCommand(command));
-      contents.buckets.push(feedBucket(WATCHED_BUCKET.id));
+      contents.buckets.push(companionId(COMPANIONS.feed, WATCHED_BUCKET.id));
     }
     if (command.type === CommandType.lockPart)
       contents.buckets.push(...decodeLock(command.value()).keys.map((key) => key.bucket));

@@ -1,7 +1,8 @@
 /** The applied state of a replica, in a form that can be compared with that of another. */
 import { byteString, EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { isFeedBucket, SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { companionKindOf } from "../../core/companions.ts";
+import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { FENCE_PREFIX } from "../../shard/apply/apply-catalog.ts";
 import type { ShardReader } from "../../shard/reads/shard-reader.ts";
@@ -23,7 +24,10 @@ export function replicaState(reader: ShardReader, stamp: Stamp, buckets: Readonl
     const isInternal = bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
     if (isInternal || state.has(`system/${FENCE_PREFIX}${bucket}`)) continue;
     for (const [key, value] of entriesOf(reader, bucket, at))
-      state.set(`${bucket}/${byteString(key)}`, isFeedBucket(bucket) ? String(crc32(value)) : text(value));
+      state.set(
+        `${bucket}/${byteString(key)}`,
+        companionKindOf(bucket) !== undefined ? String(crc32(value)) : text(value),
+      );
   }
   return state;
 }

@@ -2,7 +2,7 @@
  * A long task of a tree, divided into bounded steps that its thread runs between batches. A job reads immutable files or a frozen
  * memtable and writes new files, which are invisible until its last step has published them.
  */
-import { owningBucket } from "../../core/ids.ts";
+import { owningBucket } from "../../core/companions.ts";
 import type { Retention } from "../table/retention.ts";
 
 export interface Job {

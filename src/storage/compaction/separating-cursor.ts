@@ -5,7 +5,8 @@
  * one thread.
  */
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { isFeedBucket, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { companionKindOf } from "../../core/companions.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { FOREIGN_ORIGIN, type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { KeyHashes } from "../values/hot-reads.ts";
@@ -57,7 +58,7 @@ export class SeparatingCursor extends PassingCursor {
     this.#isSeparate =
       source.kind === VersionKind.value &&
       source.bucket !== SYSTEM_BUCKET &&
-      !isFeedBucket(source.bucket) &&
+      companionKindOf(source.bucket) === undefined &&
       source.value.length >= this.#thresholdBytes &&
       source.origin !== FOREIGN_ORIGIN &&
       this.#locator.find(source.stampHigh, source.stampLow);

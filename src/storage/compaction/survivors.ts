@@ -13,7 +13,8 @@
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
  */
-import { isUserBucket, SYSTEM_BUCKET } from "../../core/ids.ts";
+import { isUserBucket } from "../../core/companions.ts";
+import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, stampMs } from "../../core/stamp-order.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { isCommitKey } from "../../record/system/commit-format.ts";

@@ -20,7 +20,7 @@ setDefaultTimeout(30_000);
 const KEPT_MS = 60_000;
 const SWITCH_ON = command(CommandType.setBucket, "", {
   bucket: 0,
-  value: encodeWhole(SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs: 0, changesMs: KEPT_MS }),
+  value: encodeWhole(SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs: 0, changesMs: KEPT_MS, more: {} }),
 });
 
 function withFeed(options = {}) {
@@ -123,6 +123,7 @@ test.each(["age", "fence"])("changes leave the disk by their %s", (cause) => {
   for (let i = 0; i < 100; i++) apply(shard, put("k", "x".repeat(2000)));
   shard.maintain("compact");
   const before = shard.stats().tableBytes;
+  expect(shard.stats().companionBytes).toBeGreaterThan(before / 2);
   if (cause === "age") shard.stamps.pass(2 * KEPT_MS);
   apply(shard, cause === "age" ? put("k", "1") : command(CommandType.fence, "", { bucket: 0, value: u32(BUCKET) }));
   shard.maintain("flush");
@@ -130,6 +131,19 @@ test.each(["age", "fence"])("changes leave the disk by their %s", (cause) => {
   expect(shard.stats().tableBytes).toBeLessThan(before / 5);
   if (cause === "age")
     expect([changesOf(shard, 99), changesOf(shard, 100)]).toEqual(["HISTORY_GONE", ["put k 2000 1"]]);
+});
+
+test("a fence frees a feed that shares its table with other buckets", () => {
+  const { shard } = withFeed();
+  apply(shard, put("k", "x".repeat(3000)), command(CommandType.delete, "k"), put("k", "1", { bucket: BUCKET + 1 }));
+  shard.maintain("compact");
+  expect(shard.stats()).toMatchObject({ tableCount: 1, companionBytes: 0 });
+  const before = shard.stats().tableEntries;
+  apply(shard, command(CommandType.fence, "", { bucket: 0, value: u32(BUCKET) }));
+  shard.maintain("flush");
+  shard.settle();
+  // The fence is a new entry; the head and two changes are gone.
+  expect(shard.stats().tableEntries).toBe(before + 1 - 3);
 });
 
 test("a replica that cannot tell what a command changes refuses watches until it is repaired", () => {

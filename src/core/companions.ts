@@ -1,0 +1,58 @@
+/**
+ * Companion spaces: versions that commands write beside the keys of a bucket. A space lies in the shards of its bucket
+ * under a hidden bucket id, which names its kind and its owner. shard/companion-writes.ts writes them. Any thread.
+ *
+ *   0               the system bucket
+ *   1 … 2³⁰ − 1     the buckets of users
+ *   2³⁰ … 2³¹ − 1   change feeds
+ *   2³¹ …           free for further kinds, up to EMPTY_BUCKET (ids.ts)
+ *
+ * For every kind: the fence of the owner ends the space, a Raft snapshot carries it, and a command that meets damage
+ * leaves it undecided until one repair has replaced it together with the owner's keys.
+ */
+import { SYSTEM_BUCKET } from "./ids.ts";
+
+const USER_BUCKETS_END = 0x4000_0000;
+
+export interface CompanionKind {
+  /** As `inspect` shows it. */
+  readonly name: string;
+  /** The space of a bucket has the id `firstId + bucket`. Ids are stored, so a range is never reused. */
+  readonly firstId: number;
+  readonly idCount: number;
+  /** Data belong to the bucket's content: backups read them. Derived versions begin anew in a restored bucket. */
+  readonly isData: boolean;
+  /** Whether keys expire in their order, so that a table is obsolete when its last version has expired. */
+  readonly expiresInOrder: boolean;
+}
+
+export const COMPANIONS = {
+  /** record/feed-format.ts */
+  feed: { name: "feed", firstId: 0x4000_0000, idCount: 0x4000_0000, isData: false, expiresInOrder: true },
+} as const satisfies Record<string, CompanionKind>;
+
+const KINDS: readonly CompanionKind[] = Object.values(COMPANIONS);
+
+export function isUserBucket(id: number): boolean {
+  return id !== SYSTEM_BUCKET && id < USER_BUCKETS_END;
+}
+
+export function companionId(kind: CompanionKind, bucket: number): number {
+  return kind.firstId + bucket;
+}
+
+/** The kind of a companion space; undefined for any other bucket. */
+export function companionKindOf(id: number): CompanionKind | undefined {
+  if (id < USER_BUCKETS_END) return undefined;
+  return KINDS.find(({ firstId, idCount }) => id >= firstId && id < firstId + idCount);
+}
+
+/** The owner of a companion space. Any other bucket is its own owner. */
+export function owningBucket(id: number): number {
+  return id - (companionKindOf(id)?.firstId ?? 0);
+}
+
+/** The ids of all spaces that a bucket may have. */
+export function companionIdsOf(bucket: number): readonly number[] {
+  return KINDS.filter(({ idCount }) => bucket < idCount).map((kind) => companionId(kind, bucket));
+}
