@@ -1,37 +1,11 @@
-/**
- * The progress of an import: a small JSON file, replaced atomically. `lines` is the number of lines from the start of the input
- * that all have a final answer, and `crc` the CRC-32 of exactly these lines. So a resumed import can verify that it continues the
- * same input (which may have grown at its end).
- */
+/** The progress of an import: a small JSON file, replaced atomically. Each kind of task has its own fields. */
+import type { Destination } from "../load/key-link.ts";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { z } from "zod";
+import type { z } from "zod";
 import { EnvelopeError } from "../../core/errors.ts";
 
-const SCHEMA = z.object({
-  format: z.literal("envelopedb-import/1"),
-  bucket: z.string().nullable(),
-  key: z.string(),
-  /** The destination of the records (destination.ts); absent in old checkpoints. */
-  database: z.string().nullable().optional(),
-  bucketId: z.int().nullable().optional(),
-  lines: z.int().min(0),
-  crc: z.int().min(0),
-  acknowledged: z.int().min(0),
-  skipped: z.int().min(0),
-  failedCount: z.int().min(0),
-  /** Line numbers and reasons of the first failures. */
-  failed: z.array(z.object({ line: z.int(), reason: z.string() })),
-});
-
-export type Checkpoint = z.infer<typeof SCHEMA>;
-
 /** Null if the file does not exist. Throws CORRUPTION if it is no checkpoint. */
-export function readCheckpoint(path: string): Checkpoint | null {
-  return readCheckpointAs(path, SCHEMA);
-}
-
-/** The same for a checkpoint with other fields. */
-export function readCheckpointAs<Fields>(path: string, schema: z.ZodType<Fields>): Fields | null {
+export function readCheckpoint<Fields>(path: string, schema: z.ZodType<Fields>): Fields | null {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
@@ -52,7 +26,7 @@ export function readCheckpointAs<Fields>(path: string, schema: z.ZodType<Fields>
 }
 
 /** Throws IO when the file cannot be written. */
-export function writeCheckpoint(path: string, checkpoint: { readonly format: string }): void {
+export function writeCheckpoint(path: string, checkpoint: object): void {
   const next = `${path}.next`;
   try {
     writeFileSync(next, `${JSON.stringify(checkpoint)}\n`);
@@ -64,4 +38,12 @@ export function writeCheckpoint(path: string, checkpoint: { readonly format: str
 
 export function removeCheckpoint(path: string): void {
   rmSync(path, { force: true });
+}
+
+/** Why the destination may lack the entries of a checkpoint; null if nothing suggests that. */
+export function whyElsewhere(saved: Destination | null, destination: Destination): string | null {
+  if (saved === null) return null;
+  if (saved.database !== destination.database)
+    return "it belongs to another database, or to one that was made anew since";
+  return saved.bucketId === destination.bucketId ? null : "the bucket has been emptied or made anew since";
 }

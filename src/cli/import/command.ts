@@ -86,7 +86,9 @@ async function loadRecords(file: string, key: string, flags: ImportFlags, interr
     );
   }
   const { runImport } = await import("./import.ts");
-  return runImport({ ...optionsOf(file, flags), key }, interrupted);
+  const { recordsTask } = await import("./records-task.ts");
+  const options = optionsOf(file, flags);
+  return runImport(recordsTask(options, key), options, interrupted);
 }
 
 async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSignal): Promise<number> {
@@ -95,11 +97,13 @@ async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSign
     throw new EnvelopeError("CONFIG", "--source-certificate and --source-key are given together or not at all");
   }
   const tls = { authority: readPem(sourceAuthority), certificate: readPem(sourceCertificate), key: readPem(sourceKey) };
-  const { importKeys } = await import("./sources/import-keys.ts");
-  return importKeys({ ...optionsOf(file, flags), source: { prefix: utf8(prefix), database, tls } }, interrupted);
+  const { runImport } = await import("./import.ts");
+  const { keysTask } = await import("./sources/keys-task.ts");
+  const options = optionsOf(file, flags);
+  return runImport(keysTask(options, { prefix: utf8(prefix), database, tls }), options, interrupted);
 }
 
-function optionsOf(file: string, flags: ImportFlags): Omit<ImportOptions, "key"> {
+function optionsOf(file: string, flags: ImportFlags): ImportOptions {
   const { bucket, checkpoint, format, encoding, separator, types, giveUpAfter, ...rest } = flags;
   return {
     ...rest,

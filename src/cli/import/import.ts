@@ -1,276 +1,264 @@
 /**
- * `import FILE`: stores each record as JSON text under its key. A KeyLink sends each one until a server has
- * acknowledged it. The checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window
- * and the keys' hashes are in memory.
- *
- * Every record is counted once: acknowledged, skipped (blank), failed (no key, or refused for good), or not reached because of an
- * interruption. The exit code is 0 only if all were acknowledged or blank.
+ * The importer. It sends each entry of its input (import-task.ts) until a server has acknowledged or refused it. The
+ * checkpoint follows the acknowledgements, so an interrupted import can continue. Only the window and the hashes of the
+ * keys are in memory. `--verify` then reads the input again, and compares it with each target in turn.
  */
-
-import { utf8 } from "../../core/bytes/bytes.ts";
-import { crc32 } from "../../core/bytes/crc32.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
+import { shownKey } from "../export/escaped-bytes.ts";
+import { differences } from "../load/differences.ts";
+import { type Destination, KeyLink } from "../load/key-link.ts";
+import { Rounds } from "../load/rounds.ts";
 import { ProgressLine } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
-import { shownKey } from "../export/escaped-bytes.ts";
-import { KeyLink } from "./sources/key-link.ts";
-import { Rounds } from "./sources/rounds.ts";
-import { type Checkpoint, readCheckpoint, removeCheckpoint, writeCheckpoint } from "./checkpoint.ts";
-import { whyElsewhere } from "./destination.ts";
+import { removeCheckpoint, whyElsewhere, writeCheckpoint } from "./checkpoint.ts";
+import {
+  type Checkpoint,
+  type Comparison,
+  type ImportTask,
+  type OpenInput,
+  type Problem,
+  problemLines,
+  type Step,
+  type Tally,
+} from "./import-task.ts";
 import { isPipe } from "./input-file.ts";
-import type { InputRecord } from "./input-record.ts";
-import { type InputReader, openRecords } from "./input-records.ts";
 import type { ImportOptions } from "./options.ts";
-import { type KeyTemplate, keyOf, keyTemplate } from "./record-key.ts";
 import { ReplacedRecords } from "./replaced-records.ts";
-import { verifyImport } from "./verify.ts";
 
 const CHECKPOINT_EVERY_MS = 1_000;
-const FAILURES_KEPT = 100;
-const FAILURES_SHOWN = 20;
-const NEWLINE = utf8("\n");
+const PROBLEMS_KEPT = 100;
+/** Beyond so many wrong keys, a later entry with the same key no longer corrects the count. */
+const WRONG_KEYS_MAX = 1_000_000;
 
-interface Sent {
-  readonly key: Uint8Array;
-  /** Line number of its start, from 1. */
-  readonly line: number;
-  /** Number of records up to this one. */
-  readonly count: number;
-  /** CRC-32 of all records up to this one. */
-  readonly crc: number;
-  readonly before: Unsent;
+/** One walk over the input. */
+interface Pass<Position> {
+  readonly options: ImportOptions;
+  readonly input: OpenInput<Position>;
+  readonly progress: ProgressLine;
+  readonly link: KeyLink;
+  readonly interrupted: AbortSignal;
+  retryCount: number;
 }
 
-/** Records that are not sent to a server. They are counted with the next record. */
-interface Unsent {
-  skipped: number;
-  failedCount: number;
-  readonly failed: { line: number; reason: string }[];
-}
-
-/** Runs the command; returns the exit code. Throws INVALID_ARGUMENT, MISSING_FILE, CORRUPTION. */
-export async function runImport(options: ImportOptions, interrupted: AbortSignal): Promise<number> {
-  const key = keyTemplate(options.key);
-  const isReadOnce = await isPipe(options.file);
-  if (options.verify && isReadOnce) {
-    throw new EnvelopeError(
-      "INVALID_ARGUMENT",
-      "--verify reads the input again, which standard input and pipes do not allow",
+/** Returns the exit code: 0 if every entry was stored, and if asked for was read back unchanged from every target. */
+export async function runImport<Position>(
+  task: ImportTask<Position>,
+  options: ImportOptions,
+  interrupted: AbortSignal,
+): Promise<number> {
+  const { verify, verifyOnly } = options;
+  const passes = [...(verifyOnly ? [] : [null]), ...(verify || verifyOnly ? options.targets : [])];
+  const isReadOnce = task.isFile && (await isPipe(options.file));
+  if (isReadOnce && passes.length > 1) {
+    const why = verifyOnly
+      ? "a pipe can be compared with one target only"
+      : "--verify reads the input again, which standard input and pipes do not allow";
+    throw new EnvelopeError("INVALID_ARGUMENT", why);
+  }
+  let code = 0;
+  for (const target of passes) {
+    const progress = new ProgressLine(
+      target === null ? "import" : `verify ${target.address}`,
+      task.unit,
+      process.stderr,
     );
+    const input = await task.open((text) => progress.note(text));
+    const onRetry = (reason: string): void => {
+      pass.retryCount += 1;
+      progress.noteRetry(reason);
+    };
+    await using link = new KeyLink({ ...options, targets: target === null ? options.targets : [target], onRetry });
+    const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
+    try {
+      if (target !== null) code = (await compare(pass, target.address)) ? code : 1;
+      else if (!(await new Load(pass, isReadOnce, task.isFile).run())) return 1;
+    } finally {
+      progress.endLine();
+      await input.close();
+    }
   }
-  if (!options.verifyOnly) {
-    const checkpoint = options.checkpoint ?? (isReadOnce ? null : `${options.file}.checkpoint`);
-    const code = await new Import(options, checkpoint).run(interrupted);
-    if (code !== 0 || !options.verify) return code;
-  }
-  return verifyImport(options, key, interrupted);
+  return code;
 }
 
-class Import {
-  readonly #options: ImportOptions;
-  readonly #key: KeyTemplate;
-  #checkpointPath: string | null;
-  readonly #progress = new ProgressLine("import", "records", process.stderr);
-  readonly #replaced = new ReplacedRecords();
-  readonly #link: KeyLink;
+class Load<Position> {
+  readonly #pass: Pass<Position>;
   readonly #rounds: Rounds<string | null>;
+  readonly #replaced: ReplacedRecords | null;
+  #path: string | null;
+  #tally: Tally = { doneCount: 0, failedCount: 0, problems: [] };
+  #destination: Destination | null = null;
   /** Changes only with acknowledgements, so it can be saved at any time. */
-  #state: Checkpoint;
-  #readCount = 0;
-  #crc = 0;
-  #unsent: Unsent = { skipped: 0, failedCount: 0, failed: [] };
-  #retries = 0;
-  #savedLines = 0;
-  /** Never resolves; rejects if the checkpoint file that the user named cannot be written. */
+  #reached: { readonly position: Position; readonly doneCount: number; readonly failedCount: number } | null = null;
+  /** Never resolves; rejects if a checkpoint that is needed cannot be written. */
   readonly #saveFailure = Promise.withResolvers<never>();
 
-  constructor(options: ImportOptions, checkpointPath: string | null) {
-    this.#options = options;
-    this.#key = keyTemplate(options.key, (text) => this.#progress.note(text));
-    this.#checkpointPath = checkpointPath;
-    this.#state = this.#firstState();
-    this.#link = new KeyLink({ ...options, onRetry: (reason) => this.#noticeRetry(reason) });
-    this.#rounds = new Rounds(options.pipeline, this.#link.write);
+  constructor(pass: Pass<Position>, isReadOnce: boolean, isFile: boolean) {
+    const { options, input, link } = pass;
+    this.#pass = pass;
+    this.#rounds = new Rounds(options.pipeline, link.write);
+    this.#replaced = isFile ? new ReplacedRecords() : null;
+    this.#path = options.checkpoint ?? (isReadOnce ? null : `${input.checkpointStem}.checkpoint`);
   }
 
-  async run(interrupted: AbortSignal): Promise<number> {
+  /** Returns whether every entry was stored. */
+  async run(): Promise<boolean> {
+    const { options, input, progress } = this.#pass;
+    if (options.resume && this.#path === null)
+      throw new EnvelopeError("INVALID_ARGUMENT", "--resume of a pipe needs --checkpoint FILE");
+    const found = options.resume ? input.readCheckpoint(this.#path!) : null;
     const startedAt = performance.now();
-    const note = (text: string): void => this.#progress.note(text);
-    const input = await openRecords(this.#options, this.#key, note);
-    const stop = whenAborted(interrupted).then(() => "interrupted" as const);
     const saving = setInterval(() => this.#save(), CHECKPOINT_EVERY_MS);
     try {
-      const load = this.#load(input);
-      // After an interruption the load still fails or ends by itself, and its result is ignored.
-      load.catch(() => undefined);
-      const outcome = await Promise.race([load, stop, this.#saveFailure.promise]);
-      if (outcome === "interrupted") return this.#cutOff("interrupted");
-      this.#progress.finish(this.#state.acknowledged);
+      await unlessInterrupted(Promise.race([this.#load(found), this.#saveFailure.promise]), this.#pass.interrupted);
     } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      return this.#cutOff(cause.message);
+      const isReported = input.reportsStop && cause instanceof EnvelopeError;
+      if (isReported) {
+        progress.note(`import stopped: ${cause.code === "CANCELLED" ? "interrupted" : cause.message}`);
+        this.#report(null);
+      }
+      if (this.#save()) progress.note(`continue with the same command and --resume (checkpoint: ${this.#path})`);
+      if (isReported) return false;
+      throw cause;
     } finally {
       clearInterval(saving);
-      await this.#link[Symbol.asyncDispose]();
     }
-    if (this.#checkpointPath !== null) removeCheckpoint(this.#checkpointPath);
+    if (this.#path !== null) removeCheckpoint(this.#path);
     this.#report((performance.now() - startedAt) / 1000);
-    if (this.#state.acknowledged + this.#state.failedCount === 0) note("warning: the input has no records");
-    return this.#state.failedCount === 0 ? 0 : 1;
+    const { doneCount, failedCount } = this.#tally;
+    if (doneCount + failedCount === 0) progress.note(`warning: ${input.emptyWarning}`);
+    return failedCount === 0;
   }
 
-  #firstState(): Checkpoint {
-    const { bucket, key, resume, file } = this.#options;
-    const fresh = emptyCheckpoint(this.#options);
-    if (!resume) return fresh;
-    if (this.#checkpointPath === null) {
-      throw new EnvelopeError("INVALID_ARGUMENT", "--resume of a pipe needs --checkpoint FILE");
-    }
-    const found = readCheckpoint(this.#checkpointPath);
-    if (found === null) return fresh;
-    if (found.bucket === bucket && found.key === key) return found;
-    const was = `bucket ${found.bucket ?? "(default)"}, key ${found.key}`;
-    throw new EnvelopeError("INVALID_ARGUMENT", `${this.#checkpointPath} is of another import of ${file} (${was})`);
-  }
-
-  /** Number of records that are done; 0 if the checkpoint belongs to another destination. */
-  async #resume(): Promise<number> {
-    if (this.#state.lines === 0) return 0;
-    const why = whyElsewhere(this.#state, await this.#link.destination());
-    if (why === null) this.#progress.note(`resuming behind line ${this.#state.lines}`);
-    else {
-      this.#progress.note(`starting over instead of resuming behind line ${this.#state.lines}: ${why}`);
-      this.#state = emptyCheckpoint(this.#options);
-    }
-    return this.#state.lines;
-  }
-
-  /** Waits for the first record's acknowledgement, because that creates the bucket. */
-  async #noteDestination(): Promise<void> {
-    await this.#rounds.drained();
-    Object.assign(this.#state, await this.#link.destination());
-  }
-
-  async #load(input: InputReader): Promise<"done"> {
-    const resumedAt = await this.#resume();
-    for await (const batch of input.records()) {
-      for (const record of batch) {
-        if (!this.#rounds.hasRoom) await this.#rounds.room();
-        const isSent = this.#take(record, resumedAt);
-        if (isSent && this.#state.database === undefined) await this.#noteDestination();
+  async #load(found: Checkpoint<Position> | null): Promise<void> {
+    const { input, link, progress } = this.#pass;
+    const rounds = this.#rounds;
+    this.#adopt(found);
+    if (found !== null && !(await input.resumes(found, whyElsewhere(found.destination, await link.destination()))))
+      this.#adopt(null);
+    for await (const steps of input.steps(this.#reached?.position ?? null)) {
+      for (const step of steps) {
+        if (!rounds.hasRoom) await rounds.room();
+        if (step.entry === undefined || step.isStored === true)
+          rounds.after(() => this.#count(step, step.problem ?? null));
+        else {
+          rounds.push(step.entry, (refusal) => this.#count(step, refusal));
+          if (this.#destination !== null) continue;
+          // The first write creates the bucket, and so gives it its id.
+          await rounds.drained();
+          this.#destination = await link.destination();
+        }
       }
-      this.#progress.update(this.#state.acknowledged, input.fraction());
+      const { doneCount, failedCount } = this.#tally;
+      progress.update(doneCount, input.fraction(doneCount + failedCount));
     }
-    await this.#rounds.drained();
-    if (this.#readCount < resumedAt) throw otherInput(this.#checkpointPath);
-    this.#advance(this.#readCount, this.#crc, this.#unsent);
-    return "done";
+    await rounds.drained();
+    progress.finish(this.#tally.doneCount);
   }
 
-  /** Returns whether the record is sent to a server. */
-  #take(record: InputRecord, resumedAt: number): boolean {
-    const { line, bytes } = record;
-    this.#readCount += 1;
-    this.#crc = crc32(NEWLINE, crc32(bytes, this.#crc));
-    const key = keyOf(record, this.#key);
-    if (this.#readCount <= resumedAt) {
-      if (this.#readCount === resumedAt && this.#crc !== this.#state.crc) throw otherInput(this.#checkpointPath);
-      if (typeof key === "string") this.#stored(utf8(key), line);
-      return false;
+  /** Null starts from the beginning. */
+  #adopt(checkpoint: Checkpoint<Position> | null): void {
+    const { doneCount = 0, failedCount = 0, problems = [] } = checkpoint ?? {};
+    this.#tally = { doneCount, failedCount, problems };
+    this.#reached = checkpoint;
+    this.#destination = checkpoint?.destination ?? null;
+  }
+
+  #count({ entry, isStored, line, position }: Step<Position>, reason: string | null): void {
+    const tally = this.#tally;
+    if (reason !== null) fail(tally, this.#pass.input.describe({ ...entry, line, reason }));
+    else if (entry !== undefined) {
+      if (isStored !== true) tally.doneCount += 1;
+      this.#replaced?.add(entry.key, () =>
+        line === undefined ? shownKey(entry.key) : `line ${line} (${shownKey(entry.key)})`,
+      );
     }
-    if (key === null) {
-      this.#unsent.skipped += 1;
-      return false;
-    }
-    if (typeof key !== "string") {
-      this.#unsent.failedCount += 1;
-      if (this.#unsent.failed.length < FAILURES_KEPT) this.#unsent.failed.push({ line, reason: key.problem });
-      return false;
-    }
-    const before = this.#unsent;
-    this.#unsent = { skipped: 0, failedCount: 0, failed: [] };
-    const sent = { key: utf8(key), line, count: this.#readCount, crc: this.#crc, before };
-    this.#rounds.push({ key: sent.key, value: bytes, expiryMs: 0 }, (problem) => this.#answer(sent, problem));
-    return true;
+    if (position !== undefined)
+      this.#reached = { position, doneCount: tally.doneCount, failedCount: tally.failedCount };
   }
 
-  #answer({ key, line, count, crc, before }: Sent, problem: string | null): void {
-    this.#advance(count, crc, before);
-    if (problem === null) {
-      this.#state.acknowledged += 1;
-      this.#stored(key, line);
-      return;
-    }
-    this.#state.failedCount += 1;
-    this.#keepFailures([{ line, reason: problem }]);
-  }
-
-  #stored(key: Uint8Array, line: number): void {
-    this.#replaced.add(key, () => `line ${line} (${shownKey(key)})`);
-  }
-
-  #advance(count: number, crc: number, before: Unsent): void {
-    this.#state.lines = count;
-    this.#state.crc = crc;
-    this.#state.skipped += before.skipped;
-    this.#state.failedCount += before.failedCount;
-    this.#keepFailures(before.failed);
-  }
-
-  #keepFailures(failures: readonly { line: number; reason: string }[]): void {
-    this.#state.failed.push(...failures.slice(0, FAILURES_KEPT - this.#state.failed.length));
-  }
-
-  #save(): void {
-    if (this.#checkpointPath === null || this.#state.lines === this.#savedLines) return;
+  /** Returns whether a checkpoint was written. */
+  #save(): boolean {
+    const { options, input, progress } = this.#pass;
+    if (this.#path === null || this.#reached === null) return false;
+    const problems = this.#tally.problems.slice(0, this.#reached.failedCount);
     try {
-      writeCheckpoint(this.#checkpointPath, this.#state);
-      this.#savedLines = this.#state.lines;
+      writeCheckpoint(this.#path, input.fileOf({ ...this.#reached, problems, destination: this.#destination }));
+      return true;
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#checkpointPath = null;
-      if (this.#options.checkpoint !== null || this.#options.resume) this.#saveFailure.reject(cause);
-      else this.#progress.note(`going on without a checkpoint: ${cause.message}`);
+      this.#path = null;
+      if (input.needsCheckpoint && (options.checkpoint !== null || options.resume)) this.#saveFailure.reject(cause);
+      else progress.note(`going on without a checkpoint: ${cause.message}`);
+      return false;
     }
-  }
-
-  #noticeRetry(reason: string): void {
-    this.#retries += 1;
-    this.#progress.noteRetry(reason);
-  }
-
-  #cutOff(why: string): number {
-    this.#save();
-    this.#progress.note(`import stopped: ${why}`);
-    this.#report(null);
-    if (this.#checkpointPath !== null && this.#state.lines > 0) {
-      process.stderr.write(`continue with the same command and --resume (checkpoint: ${this.#checkpointPath})\n`);
-    }
-    return 1;
   }
 
   #report(seconds: number | null): void {
-    const { acknowledged, skipped, failedCount, failed } = this.#state;
-    const rate = seconds === null ? "" : ` in ${seconds.toFixed(1)} s`;
-    process.stdout.write(
-      `${this.#readCount} lines read, ${acknowledged} acknowledged, ${skipped} blank, ${failedCount} failed${rate}` +
-        `${this.#retries > 0 ? `, ${this.#retries} retries` : ""}\n`,
-    );
-    for (const { line, reason } of failed.slice(0, FAILURES_SHOWN)) {
-      process.stdout.write(visibleLines(`  line ${line}: ${reason}\n`));
-    }
-    if (failedCount > FAILURES_SHOWN) process.stdout.write(`  and ${failedCount - FAILURES_SHOWN} more\n`);
-    for (const line of this.#replaced.summary()) process.stdout.write(`${line}\n`);
+    const { input, retryCount } = this.#pass;
+    const summary = input.summary(this.#tally, this.#reached?.position ?? null, { seconds, retryCount });
+    print([summary, ...problemLines(this.#tally.problems, this.#tally.failedCount)]);
+    for (const line of this.#replaced?.summary() ?? []) process.stdout.write(`${line}\n`);
   }
 }
 
-function emptyCheckpoint({ bucket, key }: ImportOptions): Checkpoint {
-  const counts = { lines: 0, crc: 0, acknowledged: 0, skipped: 0, failedCount: 0, failed: [] };
-  return { format: "envelopedb-import/1", bucket, key, ...counts };
+/**
+ * Returns whether the target has every entry. The last entry with a key decides whether that key is right, so only the
+ * keys that are wrong so far stay in memory.
+ */
+async function compare<Position>(
+  { options, input, progress, link, interrupted }: Pass<Position>,
+  address: string,
+): Promise<boolean> {
+  const unread = { doneCount: 0, failedCount: 0, problems: [] };
+  const found: Comparison = { readCount: 0, rightCount: 0, wrongCount: 0, missingCount: 0, wrong: [], unread };
+  const wrongSoFar = new Map<string, Problem>();
+  const countWrong = (problem: Problem): void => {
+    found.wrongCount += 1;
+    if (problem.reason === "missing") found.missingCount += 1;
+    if (found.wrong.length < PROBLEMS_KEPT) found.wrong.push(problem);
+  };
+  const check = (key: Uint8Array, line: number | undefined, reason: string | null): void => {
+    found.readCount += 1;
+    if (wrongSoFar.size > 0) wrongSoFar.delete(byteString(key));
+    if (reason === null) found.rightCount += 1;
+    else if (wrongSoFar.size === WRONG_KEYS_MAX) countWrong({ key, line, reason });
+    // A copy, because the key may be a view of a large buffer.
+    else wrongSoFar.set(byteString(key), { key: Uint8Array.from(key), line, reason });
+  };
+  const rounds = new Rounds(options.pipeline, (round) => differences(link, round));
+  const walk = async (): Promise<void> => {
+    for await (const steps of input.steps(null)) {
+      for (const { entry, line, problem } of steps) {
+        if (!rounds.hasRoom) await rounds.room();
+        if (entry !== undefined) rounds.push(entry, (reason) => check(entry.key, line, reason));
+        if (problem !== undefined) fail(unread, problem);
+      }
+      progress.update(found.readCount, input.fraction(found.readCount));
+    }
+    await rounds.drained();
+  };
+  await unlessInterrupted(walk(), interrupted);
+  progress.finish(found.readCount);
+  wrongSoFar.forEach(countWrong);
+  const [summary, ...details] = input.compared(found);
+  print([`${address}: ${summary}`, ...details]);
+  return found.wrongCount + unread.failedCount === 0;
 }
 
-function otherInput(checkpoint: string | null): EnvelopeError {
-  const why = "the input is not the one it was written for (its acknowledged lines differ)";
-  return new EnvelopeError("INVALID_ARGUMENT", `${checkpoint ?? "the checkpoint"}: ${why}`);
+function fail(tally: Tally, problem: string): void {
+  tally.failedCount += 1;
+  if (tally.problems.length < PROBLEMS_KEPT) tally.problems.push(problem);
+}
+
+/** All lines after the first are indented. */
+function print(lines: readonly string[]): void {
+  process.stdout.write(visibleLines(`${lines.join("\n  ")}\n`));
+}
+
+/** After an interruption the work still fails or ends by itself, and its result is ignored. */
+async function unlessInterrupted(work: Promise<void>, interrupted: AbortSignal): Promise<void> {
+  const signal = await Promise.race([work, whenAborted(interrupted)]);
+  if (signal !== undefined) throw new EnvelopeError("CANCELLED", "the import was interrupted");
 }

@@ -27,8 +27,6 @@ export interface ImportInput {
 export interface ImportOptions extends ImportInput {
   /** Null: the server's default bucket. */
   readonly bucket: string | null;
-  /** See record-key.ts. */
-  readonly key: string;
   readonly targets: readonly Target[];
   /** Limit of unacknowledged records. */
   readonly pipeline: number;

@@ -1,5 +1,5 @@
 /**
- * A tool that loads keys as `import` and `restore` do (cli/import/sources/session-writer.ts): in atomic batches under a
+ * A tool that loads keys as `import` and `restore` do (cli/load/session-writer.ts): in atomic batches under a
  * session, each repeated until it is acknowledged. Some attempts are held up, and arrive only after the tool has
  * finished and another client has overwritten the keys. They must have no effect then.
  */

@@ -3,8 +3,8 @@
  * its answers. A round takes half of the window, so the caller can fill the other half meanwhile. Each key is answered
  * once, in the order in which it was added.
  */
-import { EnvelopeError } from "../../../core/errors.ts";
-import type { KeyWrite } from "../../export/key-entry.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { KeyWrite } from "../export/key-entry.ts";
 
 const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -13,7 +13,9 @@ export type SendRound<Answer> = (round: readonly KeyWrite[]) => Promise<readonly
 
 interface Queued<Answer> {
   readonly write: KeyWrite;
-  answered: (answer: Answer) => void;
+  readonly answered: (answer: Answer) => void;
+  /** The callbacks of `after` that wait for this key. */
+  readonly followers: (() => void)[];
 }
 
 export class Rounds<Answer> {
@@ -22,6 +24,7 @@ export class Rounds<Answer> {
   /** All keys without an answer. The running round is at the front. */
   readonly #window: Queued<Answer>[] = [];
   #windowBytes = 0;
+  #followerCount = 0;
   /** Stays set after a failure, which every later wait then throws. */
   #running: Promise<void> | null = null;
 
@@ -31,25 +34,22 @@ export class Rounds<Answer> {
   }
 
   get hasRoom(): boolean {
-    return this.#window.length < this.#windowMax && this.#windowBytes < WINDOW_BYTES_MAX;
+    return this.#window.length + this.#followerCount < this.#windowMax && this.#windowBytes < WINDOW_BYTES_MAX;
   }
 
   /** The caller checks `hasRoom` first. */
   push(write: KeyWrite, answered: (answer: Answer) => void): void {
-    this.#window.push({ write, answered });
+    this.#window.push({ write, answered, followers: [] });
     this.#windowBytes += bytesOf(write);
     if (this.#running === null) this.#begin();
   }
 
-  /** Calls `reached` when all keys that were added so far have their answers. */
+  /** Calls `reached` when all keys that were added so far have their answers. Until then it takes room like a key. */
   after(reached: () => void): void {
     const last = this.#window.at(-1);
     if (last === undefined) return reached();
-    const { answered } = last;
-    last.answered = (answer) => {
-      answered(answer);
-      reached();
-    };
+    last.followers.push(reached);
+    this.#followerCount += 1;
   }
 
   async room(): Promise<void> {
@@ -73,9 +73,11 @@ export class Rounds<Answer> {
     const answers = await this.#send(round.map(({ write }) => write));
     if (answers.length !== round.length) throw new EnvelopeError("PROTOCOL", "the server has not answered every key");
     this.#window.splice(0, round.length);
-    for (const [i, { write, answered }] of round.entries()) {
+    for (const [i, { write, answered, followers }] of round.entries()) {
       this.#windowBytes -= bytesOf(write);
+      this.#followerCount -= followers.length;
       answered(answers[i]!);
+      for (const reached of followers) reached();
     }
     if (this.#window.length > 0) this.#begin();
     else this.#running = null;

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
 import { ClusterLink } from "../../../src/cli/resp/cluster-link.ts";
-import { KeyLink } from "../../../src/cli/import/sources/key-link.ts";
-import { Rounds } from "../../../src/cli/import/sources/rounds.ts";
+import { KeyLink } from "../../../src/cli/load/key-link.ts";
+import { Rounds } from "../../../src/cli/load/rounds.ts";
 import { type Login, parseTargets } from "../../../src/client/target.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { FakeServer } from "../fake-server.ts";
-import { contents, serve } from "./served-database.ts";
+import { contents, serve } from "../import/served-database.ts";
 
 const TIMES = { connectTimeoutMs: 2_000, replyTimeoutMs: 2_000, giveUpAfterMs: 10_000 };
 

@@ -4,20 +4,27 @@
  *
  * A Redis server can be the target too. It has no sessions, so a write whose answer is lost is not repeated there.
  */
-import { type Reply, replyText } from "../../resp/reply.ts";
-import type { Argument } from "../../resp/request.ts";
-import { mayPass, RespClient } from "../../resp/resp-client.ts";
-import type { Target } from "../../../client/target.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
-import { textsOf } from "../../resp/cluster-link.ts";
-import { withRetries } from "../../resp/retries.ts";
-import type { Destination } from "../destination.ts";
-import type { KeyWrite } from "../../export/key-entry.ts";
+import { type Reply, replyText } from "../resp/reply.ts";
+import type { Argument } from "../resp/request.ts";
+import { mayPass, RespClient } from "../resp/resp-client.ts";
+import type { Target } from "../../client/target.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { textsOf } from "../resp/cluster-link.ts";
+import { withRetries } from "../resp/retries.ts";
+import type { KeyWrite } from "../export/key-entry.ts";
 import { type LinkOptions, SessionWriter } from "./session-writer.ts";
 
 const FIRST_BUCKET = "0";
 /** Every key would get these errors. */
 const OF_LOGIN: ReadonlySet<string> = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
+
+/** Identifies the destination. A cluster that was created again, or a bucket that was emptied, lacks earlier keys. */
+export interface Destination {
+  /** Null if the server does not report it. */
+  readonly database: string | null;
+  /** The id changes when the bucket is emptied. Null if the bucket does not exist, or the id is not reported. */
+  readonly bucketId: number | null;
+}
 
 type Command = readonly Argument[];
 

@@ -4,16 +4,16 @@
  *
  * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
  */
-import { RetryingCaller } from "../../../client/transport/retrying-caller.ts";
-import type { Channel, ChannelEvents } from "../../../client/transport/channel.ts";
-import { KeyCalls } from "../../../client/key-calls.ts";
-import { openSocketChannel } from "../../../client/transport/open-socket.ts";
-import { errorFrom } from "../../../client/transport/retry-policy.ts";
-import { type ConnectOptions, type Settings, settingsOf } from "../../../client/settings.ts";
-import type { Target } from "../../../client/target.ts";
-import { EnvelopeError, type ErrorCode } from "../../../core/errors.ts";
-import { outcomeOf, type RetryOptions, withRetries } from "../../resp/retries.ts";
-import type { KeyWrite } from "../../export/key-entry.ts";
+import { RetryingCaller } from "../../client/transport/retrying-caller.ts";
+import type { Channel, ChannelEvents } from "../../client/transport/channel.ts";
+import { KeyCalls } from "../../client/key-calls.ts";
+import { openSocketChannel } from "../../client/transport/open-socket.ts";
+import { errorFrom } from "../../client/transport/retry-policy.ts";
+import { type ConnectOptions, type Settings, settingsOf } from "../../client/settings.ts";
+import type { Target } from "../../client/target.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { outcomeOf, type RetryOptions, withRetries } from "../resp/retries.ts";
+import type { KeyWrite } from "../export/key-entry.ts";
 import { bytesOf } from "./rounds.ts";
 
 /** A session keeps the results of this many writes (RESULT_BYTES_MAX), and can therefore answer a repeated batch. */

@@ -1,10 +1,10 @@
 /**
  * Compares keys with what a server has stored, for `--verify`: the value byte for byte, and the expiry within a second.
  */
-import type { Reply } from "../../resp/reply.ts";
-import { replyText } from "../../resp/reply.ts";
-import { equalBytes } from "../../../core/bytes/bytes.ts";
-import type { KeyWrite } from "../../export/key-entry.ts";
+import type { Reply } from "../resp/reply.ts";
+import { replyText } from "../resp/reply.ts";
+import { equalBytes } from "../../core/bytes/bytes.ts";
+import type { KeyWrite } from "../export/key-entry.ts";
 import type { KeyLink } from "./key-link.ts";
 
 const EXPIRY_SLACK_MS = 1_000;

@@ -1,0 +1,101 @@
+/**
+ * What the importer (import.ts) needs of its input: the keys, the place to continue from, and the words of its reports.
+ * There are two kinds: a file of records (records-task.ts), and a source whose entries have keys (sources/keys-task.ts).
+ */
+import type { KeyEntry } from "../export/key-entry.ts";
+import type { Destination } from "../load/key-link.ts";
+
+/** The reason why an entry was not stored, or differs from the stored one. A record has a line, a source only a key. */
+export interface Problem {
+  readonly line?: number | undefined;
+  readonly key?: Uint8Array;
+  readonly reason: string;
+}
+
+/** The next thing in the input: an entry, a problem, or neither. */
+export interface Step<Position> {
+  readonly entry?: KeyEntry;
+  /** The entry was stored before the checkpoint. It is only needed to notice repeated keys. */
+  readonly isStored?: boolean;
+  readonly line?: number;
+  readonly problem?: string;
+  /** An import can continue from here when this step and all before it are done. */
+  readonly position?: Position;
+}
+
+export interface Tally {
+  doneCount: number;
+  failedCount: number;
+  /** The first problems, in the words of the report. */
+  readonly problems: string[];
+}
+
+export interface Checkpoint<Position> extends Tally {
+  /** Old checkpoints have none. */
+  readonly destination: Destination | null;
+  readonly position: Position;
+}
+
+/** The result of reading the input back from one target. */
+export interface Comparison {
+  /** Entries that were looked up, and those of them that were as in the input. */
+  readCount: number;
+  rightCount: number;
+  /** Keys that are wrong by their last entry, how many of them are missing, and the first of them. */
+  wrongCount: number;
+  missingCount: number;
+  readonly wrong: Problem[];
+  /** The problems of the input itself. */
+  readonly unread: Tally;
+}
+
+export interface RunFigures {
+  /** Null if the import was stopped. */
+  readonly seconds: number | null;
+  readonly retryCount: number;
+}
+
+export interface ImportTask<Position> {
+  /** The name of the counted things. */
+  readonly unit: string;
+  /** Unlike a database, a file may be a pipe, and may have several entries with one key. */
+  readonly isFile: boolean;
+  /** Opens the input for one pass. Throws if it cannot be read. */
+  open(note: (text: string) => void): Promise<OpenInput<Position>>;
+}
+
+export interface OpenInput<Position> {
+  /** The default path of the checkpoint, without its extension. */
+  readonly checkpointStem: string;
+  /** Whether the import ends when a checkpoint that the user asked for cannot be written. */
+  readonly needsCheckpoint: boolean;
+  /** Null if there is no such file. Throws if it belongs to another import. */
+  readCheckpoint(path: string): Checkpoint<Position> | null;
+  /** The checkpoint as its file has it. */
+  fileOf(checkpoint: Checkpoint<Position>): object;
+  /**
+   * Tells the user whether the import continues from the checkpoint, and returns that. `whyElsewhere` is set if the
+   * destination may lack the earlier entries.
+   */
+  resumes(checkpoint: Checkpoint<Position>, whyElsewhere: string | null): Promise<boolean>;
+  steps(from: Position | null): AsyncGenerator<readonly Step<Position>[]>;
+  /** The part that has been read when so many entries have; null if it is unknown. */
+  fraction(count: number): number | null;
+  describe(problem: Problem): string;
+  /** The first line of the report. */
+  summary(tally: Tally, position: Position | null, run: RunFigures): string;
+  /** Whether an error during the import ends with the report and exit code 1. Otherwise the error is passed on. */
+  readonly reportsStop: boolean;
+  readonly emptyWarning: string;
+  /** The lines of the report on a comparison. */
+  compared(comparison: Comparison): string[];
+  close(): void | Promise<void>;
+}
+
+const PROBLEMS_SHOWN = 20;
+
+/** The first problems of so many, and the number of the rest. */
+export function problemLines(problems: readonly string[], count: number): string[] {
+  const shown = problems.slice(0, PROBLEMS_SHOWN);
+  return count > shown.length ? [...shown, `and ${count - shown.length} more`] : shown;
+}
