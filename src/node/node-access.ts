@@ -22,7 +22,7 @@ import { Access } from "../server/access/access.ts";
 import { AuditLog } from "../server/access/audit-log.ts";
 import { FormerRights } from "../server/access/former-rights.ts";
 import { RecordedAct } from "../server/access/recorded-act.ts";
-import { passwordOf } from "../server/access/user-options.ts";
+import { passwordProblem } from "../server/access/user-options.ts";
 import { errorOf } from "../server/command/error-reply.ts";
 
 const AUDIT_FILE = "audit.log";
@@ -243,8 +243,8 @@ async function firstUserOf(settings: NodeSettings): Promise<UserRecord | null> {
     throw new EnvelopeError("CONFIG", "initialUser and initialPasswordFile go together");
   }
   const [password = ""] = readText(initialPasswordFile).split(/\r?\n/);
-  const bytes = passwordOf(utf8(password));
-  if (typeof bytes === "string") {
+  const bytes = utf8(password);
+  if (passwordProblem(bytes.length) !== null) {
     throw new EnvelopeError("CONFIG", `the first line of ${initialPasswordFile} is no password of 8 to 1024 bytes`);
   }
   const hash = await realPasswords.hash(bytes);

@@ -21,8 +21,7 @@ import { LoginThrottle } from "./login-throttle.ts";
 import { hashesOf, PasswordChecks } from "./password-checks.ts";
 import { ANYBODY, NOBODY, Principal } from "./principal.ts";
 import { allGrants, isDefaultLeftOpen } from "./roles.ts";
-import { isRevoked } from "./token-revocations.ts";
-import { readToken, TOKEN_BYTES_MAX, type TokenClaims } from "./tokens.ts";
+import { isRevoked, readToken, TOKEN_BYTES_MAX, type TokenClaims } from "./tokens.ts";
 
 /** The basis of a login. */
 export interface Identity {

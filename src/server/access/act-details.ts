@@ -1,9 +1,11 @@
 /** The arguments of audited commands. They are parsed, so that no password or token reaches the log. */
 import type { AuditDetails } from "../../core/reports/audit-format.ts";
-import { isAccessName, type Grant } from "../../record/system/access-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { Audit } from "../command/command-info.ts";
 import { rightsText } from "./roles.ts";
+import { isTokenId } from "./tokens.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -16,7 +18,13 @@ const SECRET_SETTING = /pass|auth|secret/i;
 const SETTINGS_MAX = 32;
 const SETTING_LENGTH_MAX = 128;
 
-export const USER_AUDIT: Audit = { details: (request) => userDetails(parseUserOptions(request, 3)) };
+export const USER_AUDIT: Audit = {
+  details: (request) => {
+    const options = parseUserOptions(request, 3);
+    if (!(options instanceof EnvelopeError)) options.password?.fill(0);
+    return userDetails(options);
+  },
+};
 export const ROLE_AUDIT: Audit = { details: (request) => grantDetails(parseGrants(request, 3)) };
 export const ISSUE_AUDIT: Audit = {
   details: (request) => ({
@@ -46,10 +54,9 @@ function bounded(word: string): string {
   return word.slice(0, SETTING_LENGTH_MAX);
 }
 
-function userDetails(options: UserOptions | string): AuditDetails | null {
-  if (typeof options === "string") return null;
+export function userDetails(options: UserOptions | EnvelopeError): AuditDetails | null {
+  if (options instanceof EnvelopeError) return null;
   const { password, formerPassword, revokesTokens, roles, grants, enabled, rate, bucket } = options;
-  password?.fill(0);
   return {
     ...(password === null ? {} : { password: "new" }),
     ...(formerPassword === null ? {} : { formerPassword }),
@@ -62,8 +69,8 @@ function userDetails(options: UserOptions | string): AuditDetails | null {
   };
 }
 
-function grantDetails(grants: readonly Grant[] | string | null): AuditDetails | null {
-  if (grants === null || typeof grants === "string") return null;
+export function grantDetails(grants: readonly Grant[] | EnvelopeError | null): AuditDetails | null {
+  if (grants === null || grants instanceof EnvelopeError) return null;
   return {
     grants: grants.map(({ bucket, prefix, rights }) => ({ bucket, ...prefixOf(prefix), rights: rightsText(rights) })),
   };
@@ -82,7 +89,7 @@ function prefixOf(prefix: Uint8Array): AuditDetails {
 function revocationDetails(request: RequestArguments): AuditDetails | null {
   if (request.count === 4) return { user: request.text(3) };
   const id = request.text(2);
-  return isAccessName(id) && !id.includes(".") ? { token: id } : null;
+  return isTokenId(id) ? { token: id } : null;
 }
 
 function restOf(request: RequestArguments, first: number): readonly string[] {

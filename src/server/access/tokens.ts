@@ -8,10 +8,13 @@
  * A token never has more rights than its user: an operation must be permitted by the token's limits and by the user's present
  * grants. The keys are secrets of the catalog, because every node has to issue and verify tokens. Signatures with a key pair
  * would protect only against an attacker who can read one key and not the other, so the simpler solution is used. A replaced key
- * verifies tokens until the last one that it may have signed has expired. Main thread only.
+ * verifies tokens until the last one that it may have signed has expired.
+ *
+ * A revocation is an entry of the catalog, named by the id of a token or of a user. A user's entry revokes the tokens
+ * that were issued with an older version of the catalog, so no clocks are compared. Main thread only.
  */
 import { errors, jwtVerify, SignJWT } from "jose";
-import { ALL_RIGHTS, type Grant, type TokenKeyRecord } from "../../record/system/access-format.ts";
+import { ALL_RIGHTS, type Grant, isAccessName, type TokenKeyRecord } from "../../record/system/access-format.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 
 const ISSUER = "envelopedb";
@@ -20,6 +23,8 @@ const ALGORITHM = "HS256";
 const SKEW_SECONDS = 5;
 export const TOKEN_SECONDS_MAX = 90 * 24 * 3_600;
 export const TOKEN_BYTES_MAX = 8 * 1024;
+/** Begins the name of the revocation for a user. Ids of tokens contain no dot. */
+const OF_USER = "user.";
 
 /** The content of a token. */
 export interface TokenClaims {
@@ -106,4 +111,29 @@ function limitsOf(value: unknown): Grant[] | null {
 
 function textOf(bytes: Uint8Array): string {
   return bytes.toBase64({ alphabet: "base64url", omitPadding: true });
+}
+
+/** Tells the id of a token from a token, which is a secret. */
+export function isTokenId(text: string): boolean {
+  return isAccessName(text) && !text.includes(".");
+}
+
+/** The name of the entry that revokes all tokens of a user. */
+export function userRevocation(userId: number): string {
+  return `${OF_USER}${userId}`;
+}
+
+export function isRevoked(
+  content: AccessContent,
+  { id, userId, revision }: Pick<TokenClaims, "id" | "userId" | "revision">,
+): boolean {
+  return content.revocations.has(id) || (content.revocations.get(userRevocation(userId))?.revision ?? 0) > revision;
+}
+
+/** The target of a revocation, for messages. */
+export function revocationText(content: AccessContent, entry: string): string {
+  if (!entry.startsWith(OF_USER)) return entry;
+  const id = Number(entry.slice(OF_USER.length));
+  const [name] = [...content.users].find(([, user]) => user.id === id) ?? ["that is gone"];
+  return `user ${name}`;
 }

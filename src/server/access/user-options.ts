@@ -1,5 +1,5 @@
 /**
- * The options of a user, a role or a token in a command, and the rule that one user must be able to manage users.
+ * The options of a user, a role or a token in a command.
  *
  *   PASSWORD <password>                8 to 1024 bytes
  *   KEEPOLD | DROPOLD                  the previous password stays valid, or is dropped
@@ -9,22 +9,15 @@
  *   NOGRANTS                           removes all grants
  *   ENABLED | DISABLED
  *   RATE <commands a second>           0: the default rate
- *   BUCKET <name> | NOBUCKET           where the connections of the user start (user-bucket.ts)
+ *   BUCKET <name> | NOBUCKET           where the connections of the user start
  *
  * An option replaces the previous value: the GRANTs of a command replace all earlier grants.
  */
-import {
-  type Grant,
-  isAccessName,
-  Right,
-  type RoleRecord,
-  type UserRecord,
-} from "../../record/system/access-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { bucketName } from "../admin/bucket-name.ts";
-import { INVALID_BUCKET_NAME, SYNTAX } from "../command/texts.ts";
-import { Principal } from "./principal.ts";
-import { allGrants, BUILT_IN_ROLES, parseRights, rightsText } from "./roles.ts";
+import { parseRights, rightsText } from "./roles.ts";
 
 export interface UserOptions {
   /** Null, here and below: the option was not given. */
@@ -60,20 +53,21 @@ export const NO_OPTIONS: Readonly<UserOptions> = {
 
 const PASSWORD_BYTES_MIN = 8;
 const PASSWORD_BYTES_MAX = 1_024;
-const PASSWORD_LENGTH = `ERR a password has ${PASSWORD_BYTES_MIN} to ${PASSWORD_BYTES_MAX} bytes`;
-export const NOBODY_IN_CHARGE =
-  "ERR nobody would be left who may manage users: some enabled user needs the right cluster on every bucket (role cluster)";
-
-const RATE_MAX = 10_000_000n;
+const RATE_MAX = 10_000_000;
 const GRANT_ARGUMENTS = 4;
 const STAR = 0x2a;
+export const BAD_SYNTAX = invalid("syntax error");
+
+function invalid(message: string): EnvelopeError {
+  return new EnvelopeError("INVALID_ARGUMENT", message);
+}
 
 /** The options from `first` on, or what is wrong with them. */
-export function parseUserOptions(request: RequestArguments, first: number): UserOptions | string {
+export function parseUserOptions(request: RequestArguments, first: number): UserOptions | EnvelopeError {
   const options: UserOptions = { ...NO_OPTIONS };
   for (let i = first; i < request.count; ) {
     const taken = takeWord(request.word(i), options) ? 1 : takeWithValue(request, i, options);
-    if (typeof taken === "string") return taken;
+    if (taken instanceof EnvelopeError) return taken;
     i += taken;
   }
   return options;
@@ -88,31 +82,24 @@ function takeWord(word: string, options: UserOptions): boolean {
   return true;
 }
 
-/** Parses the option at `i` with its values. Returns the number of arguments, or an error reply. */
-function takeWithValue(request: RequestArguments, i: number, options: UserOptions): number | string {
+/** Parses the option at `i` with its values. Returns the number of arguments, or the error. */
+function takeWithValue(request: RequestArguments, i: number, options: UserOptions): number | EnvelopeError {
   const word = request.word(i);
   const hasValue = i + 1 < request.count;
-  if (word === "password" && hasValue) {
-    const problem = passwordProblem(request.byteCount(i + 1));
-    if (problem !== null) return problem;
-    options.password = request.copy(i + 1);
-  } else if (word === "roles" && hasValue) {
-    const roles = request.text(i + 1);
-    options.roles = roles === "none" ? [] : roles.split(",");
-  } else if (word === "rate" && hasValue) {
-    const rate = request.integer(i + 1);
-    if (rate === null || rate < 0n || rate > RATE_MAX) return `ERR a rate is 0 to ${RATE_MAX} commands a second`;
-    options.rate = Number(rate);
-  } else if (word === "bucket" && hasValue) {
-    options.bucket = bucketName(request.view(i + 1));
-    if (options.bucket === null) return INVALID_BUCKET_NAME;
-  } else if (word === "grant" && i + GRANT_ARGUMENTS - 1 < request.count) {
-    const grant = parseGrant(request, i + 1);
-    if (typeof grant === "string") return grant;
-    options.grants = [...(options.grants ?? []), grant];
-    return GRANT_ARGUMENTS;
-  } else return `ERR syntax error at '${request.text(i).slice(0, 32)}'`;
-  return 2;
+  if (word === "password" && hasValue) return takePassword(request.copy(i + 1), options) ?? 2;
+  if (word === "rate" && hasValue) return takeRate(Number(request.integer(i + 1) ?? -1), options) ?? 2;
+  if (word === "bucket" && hasValue) return takeBucket(request.view(i + 1), options) ?? 2;
+  if (word === "roles" && hasValue) {
+    options.roles = parseRoles(request.text(i + 1));
+    return 2;
+  }
+  if (word !== "grant" || i + GRANT_ARGUMENTS > request.count) {
+    return invalid(`syntax error at '${request.text(i).slice(0, 32)}'`);
+  }
+  const grant = parseGrant(request, i + 1);
+  if (grant instanceof EnvelopeError) return grant;
+  options.grants = [...(options.grants ?? []), grant];
+  return GRANT_ARGUMENTS;
 }
 
 /** KEEPOLD, DROPOLD and REVOKETOKENS, which belong to a new password or stand alone. */
@@ -123,31 +110,26 @@ export function takePasswordOption(word: string, options: UserOptions): boolean 
   return true;
 }
 
-/** Only GRANT, from `first` on; or what is wrong. Null: there is none. */
-export function parseGrants(request: RequestArguments, first: number): Grant[] | string | null {
+/** Parses GRANT options from `first` on, and allows no others. Returns null if there are none. */
+export function parseGrants(request: RequestArguments, first: number): Grant[] | EnvelopeError | null {
   const grants: Grant[] = [];
   for (let i = first; i < request.count; i += GRANT_ARGUMENTS) {
-    if (request.word(i) !== "grant" || i + GRANT_ARGUMENTS > request.count) return SYNTAX;
+    if (request.word(i) !== "grant" || i + GRANT_ARGUMENTS > request.count) return BAD_SYNTAX;
     const grant = parseGrant(request, i + 1);
-    if (typeof grant === "string") return grant;
+    if (grant instanceof EnvelopeError) return grant;
     grants.push(grant);
   }
   return grants.length === 0 ? null : grants;
 }
 
-function parseGrant(request: RequestArguments, first: number): Grant | string {
+function parseGrant(request: RequestArguments, first: number): Grant | EnvelopeError {
   const bucket = request.text(first);
   const pattern = request.view(first + 1);
   const rights = parseRights(request.word(first + 2));
-  if (bucket === "") return "ERR a grant names a bucket, or a pattern for some";
-  if (pattern.at(-1) !== STAR) return "ERR the keys of a grant are a prefix with a star behind it, as user:*";
-  if (rights === null) return "ERR the rights of a grant are read,write,admin,cluster or all";
+  if (bucket === "") return invalid("a grant names a bucket, or a pattern for some");
+  if (pattern.at(-1) !== STAR) return invalid("the keys of a grant are a prefix with a star behind it, as user:*");
+  if (rights === null) return invalid("the rights of a grant are read,write,admin,cluster or all");
   return { bucket, prefix: new Uint8Array(pattern.subarray(0, -1)), rights };
-}
-
-/** The first role of a list that does not exist, or null. */
-export function unknownRole(roles: readonly string[], known: ReadonlyMap<string, RoleRecord>): string | null {
-  return roles.find((role) => !isAccessName(role) || !(BUILT_IN_ROLES.has(role) || known.has(role))) ?? null;
 }
 
 /** As it would be typed: "orders eu:* read,write". */
@@ -155,24 +137,31 @@ export function grantText({ bucket, prefix, rights }: Grant): string {
   return `${bucket} ${Buffer.from(prefix).toString("utf8")}* ${rightsText(rights)}`;
 }
 
-/** Whether some enabled user may manage the others. */
-export function hasUserManager(
-  users: ReadonlyMap<string, UserRecord>,
-  roles: ReadonlyMap<string, RoleRecord>,
-): boolean {
-  for (const [name, user] of users) {
-    const principal = new Principal(name, true, allGrants(user, roles), null);
-    if (user.enabled && user.hash !== "" && principal.mayEverywhere(Right.cluster)) return true;
-  }
-  return false;
+/** Why a new password of this length is refused, or null. Any bytes are allowed. */
+export function passwordProblem(byteCount: number): EnvelopeError | null {
+  const isValid = byteCount >= PASSWORD_BYTES_MIN && byteCount <= PASSWORD_BYTES_MAX;
+  return isValid ? null : invalid(`a password has ${PASSWORD_BYTES_MIN} to ${PASSWORD_BYTES_MAX} bytes`);
 }
 
-/** Why a new password of this length is refused; null: it is not. */
-export function passwordProblem(byteCount: number): string | null {
-  return byteCount < PASSWORD_BYTES_MIN || byteCount > PASSWORD_BYTES_MAX ? PASSWORD_LENGTH : null;
+/** Sets the option, or returns why the value is invalid. `takeRate` and `takeBucket` do the same. */
+export function takePassword(password: Uint8Array, options: UserOptions): EnvelopeError | null {
+  const problem = passwordProblem(password.length);
+  if (problem === null) options.password = password;
+  return problem;
 }
 
-/** The password, or what is wrong with it. Its bytes may be any: they are compared with those of a login. */
-export function passwordOf(bytes: Uint8Array): Uint8Array | string {
-  return passwordProblem(bytes.length) ?? bytes;
+export function takeRate(rate: number, options: UserOptions): EnvelopeError | null {
+  if (rate < 0 || rate > RATE_MAX) return invalid(`a rate is 0 to ${RATE_MAX} commands a second`);
+  options.rate = rate;
+  return null;
+}
+
+export function takeBucket(name: Uint8Array, options: UserOptions): EnvelopeError | null {
+  options.bucket = bucketName(name);
+  return options.bucket === null ? invalid("invalid bucket name") : null;
+}
+
+/** The roles in a list with commas. */
+export function parseRoles(list: string): string[] {
+  return list === "none" ? [] : list.split(",");
 }

@@ -16,6 +16,9 @@ import type { Pace } from "../port/turn-shares.ts";
 /** Called once with the value or the error, during the call or later. */
 export type Done<Value = null> = (outcome: Value | EnvelopeError) => void;
 
+/** An argument, or the reason why it could not be parsed. That error comes after those about rights and existence. */
+export type Parsed<Value> = Value | EnvelopeError;
+
 export interface Task {
   /** The name in the audit log and in refusals, such as "user|add". */
   readonly command: string;

@@ -1,8 +1,9 @@
-/** What the subcommands `backup` and `restore` report, and the users that they restore. Main thread only. */
+/** Administration of backups: the moment that one reads, and the reports of runs. Main thread only. */
 import { z } from "zod";
+import type { Moment } from "../../cluster/moments/moments.ts";
 import { type BackupRun, RUN_TEXT_MAX } from "../../core/reports/backup-run.ts";
 import { RUN_ID } from "../../record/system/backup-runs-format.ts";
-import { type Actor, type Done, failureOf, operatorQuery, perform } from "./actor.ts";
+import { type Actor, type Done, failureOf, operatorAct, operatorQuery, perform } from "./actor.ts";
 
 /** A running process reports every few seconds. */
 const LOST_AFTER_MS = 60_000;
@@ -35,6 +36,15 @@ export function parseRun(json: string): BackupRun | null {
   }
 }
 
+/** Pins the present moment in every shard, until it is released or its lease ends. */
+export function pinBackup(actor: Actor, leaseMs: number, keepsLater: boolean, done: Done<Moment>): void {
+  perform(actor, operatorAct("backup|pin", String(leaseMs)), done, (done) =>
+    actor.coordinator.moments.take({ leaseMs, isDurable: true, keepsLater }, (moment) =>
+      done("kind" in moment ? failureOf(moment)! : moment),
+    ),
+  );
+}
+
 /** The latest runs, newest first. */
 export function listBackups(actor: Actor, done: Done<BackupRun[]>): void {
   const { coordinator } = actor;
@@ -45,7 +55,7 @@ export function listBackups(actor: Actor, done: Done<BackupRun[]>): void {
   );
 }
 
-export function listRuns(reports: readonly string[], nowMs: number): BackupRun[] {
+function listRuns(reports: readonly string[], nowMs: number): BackupRun[] {
   const runs = reports.flatMap((json) => parseRun(json) ?? []).sort((a, b) => b.startedMs - a.startedMs);
   return runs.map((run) =>
     run.state === "running" && nowMs - run.updatedMs > LOST_AFTER_MS ? { ...run, state: "lost" } : run,

@@ -1,43 +1,40 @@
 /**
- * Enters the users and roles of a backup, with their password hashes. It is one request, because the first user ends the rights of
- * a connection without a login. After every step some user can manage users, so an interrupted restore can be repeated. Main
- * thread only.
+ * Restores the users and roles of a backup, with their password hashes. It is one request, because the first user ends
+ * the rights of a connection without a login. After every step some user can manage users, so an interrupted restore
+ * can be repeated. Main thread only.
  */
 import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { decodeRows } from "../../core/reports/backup-row-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { AccessRecord } from "../../record/system/access-format.ts";
-import { errorOf } from "../command/error-reply.ts";
 import type { Access } from "../access/access.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { hasUserManager, NOBODY_IN_CHARGE } from "../access/user-options.ts";
+import { hasUserManager, inSequence, NO_MANAGER, putEntry } from "./access-entries.ts";
+import { type Done, failureOf, invalid, operatorAct, perform } from "./actor.ts";
+import type { LoginActor } from "./login-actor.ts";
 
-type Done = (error: string | null, written: readonly string[]) => void;
 type Step = readonly [kind: "users" | "roles", name: string, record: AccessRecord];
 
-/** `done` gets an error reply, or the keys of the entries that were written. Existing ones stay unless `replaces`. */
-export function restoreUsers(access: Access, rows: Uint8Array, replaces: boolean, done: Done): void {
-  const saved = decodeSaved(rows);
-  if (saved === null) return done("ERR these are no users and roles of a backup", []);
-  access.admin.refresh((result) => {
-    const steps = plan(access, saved, replaces);
-    if (result.kind === "error" || steps === null) done(errorOf(result) ?? NOBODY_IN_CHARGE, []);
-    else commit(access, steps, done);
+/** `done` gets the keys of the entries that were written. Existing entries stay unless `replaces`. */
+export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: boolean, done: Done<string[]>): void {
+  const { access } = actor;
+  perform(actor, operatorAct("backup|users", replaces ? "REPLACE" : "KEEP"), done, (done) => {
+    const saved = decodeSaved(rows);
+    if (saved === null) return done(invalid("these are no users and roles of a backup"));
+    access.admin.refresh((result) => {
+      const steps = plan(access, saved, replaces);
+      if (result.kind === "error" || steps === null) done(failureOf(result) ?? NO_MANAGER);
+      else commit(access, steps, done);
+    });
   });
 }
 
-function commit(access: Access, steps: Step[], done: Done): void {
-  const written = [...new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`))];
-  const next = (error: string | null): void => {
-    const step = steps.shift();
-    if (error !== null || step === undefined) return done(error, written);
-    const [kind, name, record] = step;
-    access.admin.change(kind, name, access.content[kind].get(name)?.revision ?? 0, record, (result) =>
-      next(errorOf(result)),
-    );
-  };
-  next(null);
+function commit(access: Access, steps: readonly Step[], done: Done<string[]>): void {
+  const written = new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`));
+  const put = ([kind, name, record]: Step, next: Done): void =>
+    putEntry(access, kind, name, access.content[kind].get(name)?.revision ?? 0, record, next);
+  inSequence(steps, put, (error) => done(error ?? [...written]));
 }
 
 function decodeSaved(rows: Uint8Array): AccessContent | null {

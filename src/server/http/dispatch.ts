@@ -73,7 +73,9 @@ export class Dispatch {
     const { sessions } = this.#gate;
     const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
     if (result instanceof HttpReply) return result;
-    return result === undefined ? new HttpReply(route.status ?? 204) : jsonReply(route.status ?? 200, result);
+    return result === undefined || result === null
+      ? new HttpReply(route.status ?? 204)
+      : jsonReply(route.status ?? 200, result);
   }
 
   #errorReply(exchange: Exchange, cause: unknown): HttpReply {

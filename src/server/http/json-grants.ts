@@ -1,6 +1,6 @@
-/** Grants in JSON, and as the words of a command. */
+/** Grants in JSON. */
 import { z } from "zod";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { type Grant, Right } from "../../record/system/access-format.ts";
 import { bytesFields, bytesFrom, bytesJson } from "./json-bytes.ts";
 
@@ -24,9 +24,7 @@ export function grantJson({ bucket, prefix, rights }: Grant): GrantJson {
   };
 }
 
-export function grantWords(grants: readonly GrantJson[] = []): (string | Uint8Array)[] {
-  return grants.flatMap((grant) => {
-    const pattern = concatBytes([bytesFrom("prefix", grant) ?? EMPTY_BYTES, utf8("*")]);
-    return ["GRANT", grant.bucket, pattern, grant.rights.join(",")];
-  });
+export function grantFrom(grant: GrantJson): Grant {
+  const rights = grant.rights.reduce((all, name) => all | Right[name], 0);
+  return { bucket: grant.bucket, prefix: new Uint8Array(bytesFrom("prefix", grant) ?? EMPTY_BYTES), rights };
 }

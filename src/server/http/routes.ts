@@ -4,7 +4,7 @@ import protoFile from "../grpc/envelopedb.proto" with { type: "text" };
 import { HttpReply, jsonReply } from "./http-reply.ts";
 import { openApiDocument } from "./openapi.ts";
 import { type Route, route } from "./route.ts";
-import { BACKUP_ROUTES } from "./routes/backups.ts";
+import { ADMIN_ROUTES } from "./routes/admin.ts";
 import { BATCH_ROUTES } from "./routes/batches.ts";
 import { BUCKET_ROUTES } from "./routes/buckets.ts";
 import { CHANGE_ROUTES } from "./routes/changes.ts";
@@ -15,7 +15,6 @@ import { MONITOR_ROUTES } from "./routes/monitor.ts";
 import { KEY_ROUTES } from "./routes/keys.ts";
 import { SCAN_ROUTES } from "./routes/scan.ts";
 import { SESSION_ROUTES } from "./routes/session.ts";
-import { USER_ROUTES } from "./routes/users.ts";
 
 let document: HttpReply | null = null;
 
@@ -26,8 +25,7 @@ export const ROUTES: readonly Route[] = [
   ...BATCH_ROUTES,
   ...CHANGE_ROUTES,
   ...SESSION_ROUTES,
-  ...USER_ROUTES,
-  ...BACKUP_ROUTES,
+  ...ADMIN_ROUTES,
   ...CONSOLE_ROUTES,
   ...HEALTH_ROUTES,
   ...GRPC_HEALTH_ROUTES,

@@ -10,6 +10,7 @@
  * those that it made itself; others are for USER SET. No answer holds a password or its hash.
  */
 import { utf8 } from "../../../core/bytes/bytes.ts";
+import type { EnvelopeError } from "../../../core/errors.ts";
 import { ALL_RIGHTS, type Grant, type UserRecord } from "../../../record/system/access-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { aclTexts, CATEGORIES, userText } from "../../access/acl-text.ts";
@@ -17,15 +18,16 @@ import { RULES_AUDIT } from "../../access/act-details.ts";
 import { AUDITED, CLUSTER, deniedKey, fullName, judge, LOGIN, OWN_USER } from "../../access/command-rights.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { givenRoles } from "../../access/roles.ts";
-import { changeUserHere } from "../connection/user-bucket.ts";
-import { removeUser } from "../../admin/user-changes.ts";
-import { NO_OPTIONS, passwordOf, type UserOptions } from "../../access/user-options.ts";
-import { bucketName } from "../../admin/bucket-name.ts";
+import { NO_OPTIONS, takeBucket, takePassword, type UserOptions } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, subcommand } from "../../command/command-table.ts";
 import { containerCommand, hasArity, subcommandProblem } from "../../command/subcommands.ts";
-import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, wrongArity } from "../../command/texts.ts";
-import { reply, replyLater, replyWhenDone } from "../../command/replies.ts";
+import { NOT_AN_INTEGER, wrongArity } from "../../command/texts.ts";
+import { reply } from "../../command/replies.ts";
+import { invalid } from "../../admin/actor.ts";
+import { errorText } from "../../admin/login-actor.ts";
+import { putUser, removeUsers } from "../../admin/users.ts";
+import { actorOf, replyOutcome } from "./resp-actor.ts";
 
 // biome-ignore format: a table
 export const ACL_COMMANDS: readonly CommandEntry[] = [
@@ -54,7 +56,7 @@ export const ACL_COMMANDS: readonly CommandEntry[] = [
 ];
 
 const LOG_COUNT = 10n;
-const NOT_EXPRESSIBLE = "ERR the rights of this user cannot be expressed as ACL rules, use USER SET";
+const NOT_EXPRESSIBLE = invalid("the rights of this user cannot be expressed as ACL rules, use USER SET");
 /** The arguments of the command after DRYRUN, one object for each thread. */
 const INNER = new RequestArguments();
 
@@ -86,21 +88,13 @@ function getUser(client: ConnectedClient, request: RequestArguments): void {
   reply(client, { flags, passwords: [], roles: givenRoles(record), commands, keys, bucket: record.bucket });
 }
 
-/** Answers the number of removed users. Stops at the first that cannot be removed. */
 function deleteUsers(client: ConnectedClient, request: RequestArguments): void {
-  const { access } = client.port;
   const names = Array.from({ length: request.count - 2 }, (_, at) => request.text(at + 2));
-  const answer = replyLater(client);
-  let count = 0;
-  const next = (error: string | null): void => {
-    const name = error === null ? names.shift() : undefined;
-    if (name === undefined) return answer(error, count);
-    const known = access.content.users.get(name);
-    if (known === undefined) return next(null);
-    count += 1;
-    removeUser(access, name, known, next);
-  };
-  next(null);
+  removeUsers(
+    actorOf(client),
+    names,
+    replyOutcome(client, (count) => count),
+  );
 }
 
 function dryRun(client: ConnectedClient, request: RequestArguments): void {
@@ -179,10 +173,10 @@ function setUser(client: ConnectedClient, request: RequestArguments): void {
     const problem = isPassword
       ? takePassword(request.copy(i).subarray(1), options)
       : take(request.text(i), options, wanted);
-    if (problem !== null) return client.replyError(problem);
+    if (problem !== null) return client.replyError(errorText(problem));
   }
   if (wanted?.isChanged === true) options.grants = grantsOf(wanted);
-  changeUserHere(client, name, known, options, replyWhenDone(client));
+  putUser(actorOf(client), "acl|setuser", name, options, replyOutcome(client));
 }
 
 /** The index after the last RESET, which cancels the rules before it. */
@@ -204,15 +198,8 @@ function grantsOf({ rights, prefixes }: Wanted): Grant[] {
   return rights === 0 ? [] : prefixes.map((prefix) => ({ bucket: "*", prefix, rights }));
 }
 
-function takePassword(given: Uint8Array, options: UserOptions): string | null {
-  const password = passwordOf(given);
-  if (typeof password === "string") return password;
-  options.password = password;
-  return null;
-}
-
-/** Applies one rule. Returns an error reply if it is not supported. */
-function take(word: string, options: UserOptions, wanted: Wanted | null): string | null {
+/** Applies one rule. Returns an error if it is not supported. */
+function take(word: string, options: UserOptions, wanted: Wanted | null): EnvelopeError | null {
   const lower = word.toLowerCase();
   if (lower === "on" || lower === "off") {
     options.enabled = lower === "on";
@@ -224,14 +211,15 @@ function take(word: string, options: UserOptions, wanted: Wanted | null): string
     return null;
   }
   if (CHANNELS.test(lower)) return null;
-  if (lower.startsWith("bucket=") || lower === "nobucket") {
-    options.bucket = lower === "nobucket" ? "" : bucketName(utf8(word.slice("bucket=".length)));
-    return options.bucket === null ? INVALID_BUCKET_NAME : null;
+  if (lower.startsWith("bucket=")) return takeBucket(utf8(word.slice("bucket=".length)), options);
+  if (lower === "nobucket") {
+    options.bucket = "";
+    return null;
   }
   if (wanted === null) return NOT_EXPRESSIBLE;
   wanted.isChanged = true;
   if (takeRights(word, lower, wanted)) return null;
-  return `ERR Error in ACL SETUSER modifier '${word.slice(0, 64)}': Syntax error`;
+  return invalid(`Error in ACL SETUSER modifier '${word.slice(0, 64)}': Syntax error`);
 }
 
 function takeRights(word: string, lower: string, wanted: Wanted): boolean {

@@ -12,13 +12,14 @@ import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
-import { listRuns, parseRun } from "../../admin/backups.ts";
+import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
 import { containerCommand } from "../../command/subcommands.ts";
+import { actorOf, replyOutcome } from "./resp-actor.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
 /** Buckets times shards of one request. */
@@ -55,12 +56,10 @@ function agreed(handler: CommandHandler): CommandHandler {
 }
 
 function runs(client: ConnectedClient): void {
-  const { coordinator } = client;
-  const answer = replyLater(client);
-  coordinator.backups.runs((found) => {
-    if (Array.isArray(found)) answer(null, JSON.stringify({ runs: listRuns(found, coordinator.wallMs()) }));
-    else answer(errorOf(found), null);
-  });
+  listBackups(
+    actorOf(client),
+    replyOutcome(client, (runs) => JSON.stringify({ runs })),
+  );
 }
 
 function topology(client: ConnectedClient): void {
@@ -85,11 +84,8 @@ function pin(client: ConnectedClient, request: RequestArguments): void {
   const leaseMs = numberAt(request, 2, 1, LEASE_MS_MAX);
   const keepsLater = request.count === 4 && request.word(3) === "keeplater";
   if (leaseMs === null || (request.count > 3 && !keepsLater)) return client.replyError(SYNTAX);
-  const answer = replyLater(client);
-  client.coordinator.moments.take({ leaseMs, isDurable: true, keepsLater }, (moment) => {
-    if ("kind" in moment) answer(errorOf(moment), null);
-    else answer(null, `${stampDigits(moment.stamp)}-${moment.id}`);
-  });
+  const done = replyOutcome<Moment>(client, ({ stamp, id }) => `${stampDigits(stamp)}-${id}`);
+  pinBackup(actorOf(client), leaseMs, keepsLater, done);
 }
 
 function renew(client: ConnectedClient, request: RequestArguments): void {
@@ -131,7 +127,8 @@ function read(client: ConnectedClient, request: RequestArguments): void {
 function users(client: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
   if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
-  restoreUsers(client.port.access, new Uint8Array(request.view(3)), mode === "replace", replyLater(client));
+  const done = replyOutcome<string[]>(client, (written) => written);
+  restoreUsers(actorOf(client), new Uint8Array(request.view(3)), mode === "replace", done);
 }
 
 function answerer(client: ConnectedClient): (result: Result) => void {

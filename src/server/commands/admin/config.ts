@@ -7,15 +7,16 @@ import { AUDITED, CLUSTER } from "../../access/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
-import { changeUser } from "../../admin/user-changes.ts";
 import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
-import { errorReply } from "../../command/error-reply.ts";
-import { NO_OPTIONS, passwordOf } from "../../access/user-options.ts";
+import { NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
 import { containerCommand } from "../../command/subcommands.ts";
 import { echo, SYNTAX } from "../../command/texts.ts";
 import { changing, reading } from "../../command/after-commit.ts";
 import { type Done, mapOf, type ReplyValue } from "../../command/replies.ts";
+import { errorText } from "../../admin/login-actor.ts";
+import { putUser } from "../../admin/users.ts";
+import { actorOf } from "./resp-actor.ts";
 
 // biome-ignore format: a table
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
@@ -90,7 +91,7 @@ function configUnset(client: ConnectedClient, request: RequestArguments, done: D
 }
 
 function changeSettings(client: ConnectedClient, changes: SettingChanges, done: Done): void {
-  client.port.control.settings.change(changes, (failure) => done(failure && errorReply(failure.code, failure.message)));
+  client.port.control.settings.change(changes, (failure) => done(failure && errorText(failure)));
 }
 
 /** The password of `default`, which from then on has to log in, as every other user. */
@@ -98,12 +99,11 @@ function requirePassword(client: ConnectedClient, given: Uint8Array, done: Done)
   const { access } = client.port;
   if (given.length === 0 && access.isOpen) return done(null);
   if (given.length === 0) return done(PASSWORD_STAYS);
-  const password = passwordOf(given);
-  if (typeof password === "string") return done(password);
-  const known = access.content.users.get(ANYBODY.name) ?? null;
+  const problem = passwordProblem(given.length);
+  if (problem !== null) return done(errorText(problem));
   const rights = access.isOpen ? { enabled: true, grants: [...ANYBODY.grants] } : {};
-  const options = { ...NO_OPTIONS, password, ...rights };
-  changeUser(access, ANYBODY.name, known, options, done);
+  const options = { ...NO_OPTIONS, password: given, ...rights };
+  putUser(actorOf(client), "config|set", ANYBODY.name, options, (error) => done(error && errorText(error)));
 }
 
 /** Redis's error for the first name that cannot be set. */

@@ -13,7 +13,6 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import type { LoginOutcome } from "../../access/access.ts";
 import { NO_LOGIN } from "../../access/command-rights.ts";
-import { startInBucketOf } from "./user-bucket.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
@@ -132,4 +131,13 @@ function greet({ session }: ConnectedClient, { version, name }: Greeting): void 
 function helloReply({ id, session }: ConnectedClient): ReplyMap {
   const proto = session.version;
   return { server: "redis", version: REDIS_VERSION, proto, id, mode: "standalone", role: "master", modules: [] };
+}
+
+/**
+ * Redis clients repeat the login on every new connection, but not USE. So a user can have a bucket in which its
+ * connections start. If that bucket is dropped, commands are refused until the connection selects another one.
+ */
+function startInBucketOf(client: ConnectedClient, user: string): void {
+  const bucket = client.port.access.content.users.get(user)?.bucket;
+  if (bucket !== undefined) client.useBucket(client.coordinator.buckets.ref(bucket));
 }

@@ -55,21 +55,19 @@ export async function describeBucket(caller: Caller, bucket: string, isCounted: 
   const reply = await caller.ask({ type: "describeBucket", deadlineMs: 0, bucket, countKeys: false });
   const state = statesIn(caller, reply)[0]!;
   if (!isCounted) return state;
-  const { keys, bytes } = await caller.admin<admin.CountedBucket>((actor, done) =>
-    admin.measureBucket(actor, bucket, done),
-  );
+  const { keys, bytes } = await caller.admin(admin.measureBucket, bucket);
   return { ...state, keys, bytes };
 }
 
 export async function createBucket(caller: Caller, bucket: string, settings: GivenSettings): Promise<void> {
   checkNameSize(bucket);
-  await caller.admin((actor, done) => admin.createBucket(actor, bucket, settings, done));
+  await caller.admin(admin.createBucket, bucket, settings);
 }
 
 export async function changeBucket(caller: Caller, bucket: string, changes: GivenSettings): Promise<void> {
   checkNameSize(bucket);
   if (Object.values(changes).every((value) => value === undefined)) throw badRequest("give at least one setting");
-  await caller.admin((actor, done) => admin.alterBucket(actor, bucket, changes, done));
+  await caller.admin(admin.alterBucket, bucket, changes);
 }
 
 function statesIn({ port }: Caller, reply: BinaryReply): BucketState[] {

@@ -1,7 +1,7 @@
 /**
  * The client behind one REST or gRPC request. It has no operations of its own: it makes requests of the binary protocol
- * (session-call.ts) and commands of Redis's (command-call.ts) without a socket. So rights, rates, limits, audit and error codes
- * are those of the client port. Main thread only.
+ * (session-call.ts) and calls functions of server/admin/ (admin-call.ts). So rights, rates, limits, audit and error
+ * codes are those of the client port. Main thread only.
  */
 import type { AuditDetails } from "../../../core/reports/audit-format.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
@@ -14,16 +14,15 @@ import type { Done } from "../../admin/actor.ts";
 import type { LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
 import { AdminCall } from "./admin-call.ts";
-import { CommandCall, type CommandValue } from "./command-call.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
 import { thrown } from "../http-error.ts";
 import { checkSizes } from "./request-sizes.ts";
 import { SessionCall } from "./session-call.ts";
 
-/** A request or command under way. */
+/** A request or function under way. */
 interface OpenCall {
-  loginChanged?(identity: Identity | null): void;
+  loginChanged?(): void;
   /** Ends the call unless its only answer is already on the way. */
   finish(reason: EnvelopeError): void;
   /** Ends the call at once. */
@@ -81,19 +80,17 @@ export class Caller {
     return this.#begin(() => new SessionCall(this.port, this.login, this.exchange, request));
   }
 
-  /** Runs a function of server/admin/. Resolves with its value, or rejects with its error. */
-  async admin<Value = null>(run: (actor: LoginActor, done: Done<Value>) => void): Promise<Value> {
+  /** Runs a function of server/admin/ with these arguments. Resolves with its value, or rejects with its error. */
+  async admin<Args extends unknown[], Value>(
+    task: (actor: LoginActor, ...rest: [...Args, Done<Value>]) => void,
+    ...args: NoInfer<Args>
+  ): Promise<Value> {
+    const run = (actor: LoginActor, done: Done<Value>): void => task(actor, ...args, done);
     const call = this.#begin(() => new AdminCall(this.port, this.login, this.exchange.connection.remoteAddress, run));
     return call.value.finally(() => this.#calls.delete(call));
   }
 
-  /** The reply to a command, with maps as objects. Rejects with its error. */
-  command(...words: readonly (string | Uint8Array)[]): Promise<CommandValue> {
-    const { remoteAddress } = this.exchange.connection;
-    return this.#begin(() => new CommandCall(this.port, remoteAddress, this.#identity, words)).reply;
-  }
-
-  /** Runs an act that is no command, once it is in the audit log. */
+  /** Runs an act once it is in the audit log. Unlike `admin`, it does not wait while the node is congested. */
   async act<Value>(name: string, run: () => Promise<Value>, details: AuditDetails | null = null): Promise<Value> {
     const act = await new Promise<RecordedAct | null>((resolve) => this.login.record(name, "", resolve, details));
     if (act === null) throw new EnvelopeError("IO", "the audit log cannot be written, so this is not done");
@@ -120,7 +117,7 @@ export class Caller {
     if (!isSessionValid) this.#identity = null;
     const before = this.login.principal;
     this.login.assume(this.#identity);
-    if (this.login.principal !== before) for (const call of this.#calls) call.loginChanged?.(this.#identity);
+    if (this.login.principal !== before) for (const call of this.#calls) call.loginChanged?.();
   }
 
   finish(reason: EnvelopeError): void {

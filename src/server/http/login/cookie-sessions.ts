@@ -5,7 +5,7 @@
  */
 import { timingSafeEqual } from "node:crypto";
 import type { Identity } from "../../access/access.ts";
-import { isRevoked } from "../../access/token-revocations.ts";
+import { isRevoked } from "../../access/tokens.ts";
 import type { HttpNode } from "../http-node.ts";
 
 /** More logins of a user end that user's oldest session. */

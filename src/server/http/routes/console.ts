@@ -2,7 +2,6 @@
  * The files of the web console, and the hottest keys of a bucket. The files are bundled into lib/console.json and loaded at the
  * first request. They contain no data, so they need no login. Their names have a hash of their content, except the page's.
  */
-import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
 import { hotKeys } from "../../admin/buckets.ts";
 import { z } from "zod";
 import { HttpError } from "../http-error.ts";
@@ -44,10 +43,7 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     summary: "The hottest keys and the number of distinct keys in use; the first request starts the counting",
     access: "login",
     reply: KEY_USE,
-    handle: ({ params, caller }) =>
-      caller
-        .admin<KeyUseReport>((actor, done) => hotKeys(actor, params.bucket, done))
-        .then((report) => KEY_USE.parse(report)),
+    handle: async ({ params, caller }) => KEY_USE.parse(await caller.admin(hotKeys, params.bucket)),
   }),
 ];
 

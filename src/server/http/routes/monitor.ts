@@ -5,7 +5,7 @@ import type { ClusterReport, Reports } from "../../../core/reports/node-figures.
 import { metricsOf } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
 import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
-import { isLoggedIn, isOperator, perform } from "../../admin/actor.ts";
+import { type Actor, type Done, isLoggedIn, isOperator, perform } from "../../admin/actor.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { NodeReports } from "../../admin/node-control.ts";
 import type { HttpNode } from "../http-node.ts";
@@ -93,9 +93,11 @@ export const MONITOR_ROUTES: readonly Route[] = [
 
 /** Counts as a command of an ordinary user. Operators do not wait, because they must see a congested node. */
 async function withinRate(caller: Caller): Promise<void> {
-  if (isOperator(caller.login.principal)) return;
-  const task = { command: "ping", permits: isLoggedIn, isAct: false };
-  await caller.admin((actor, done) => perform(actor, task, done, (done) => done(null)));
+  if (!isOperator(caller.login.principal)) await caller.admin(ping);
+}
+
+function ping(actor: Actor, done: Done): void {
+  perform(actor, { command: "ping", permits: isLoggedIn, isAct: false }, done, (done) => done(null));
 }
 
 function listRoute(id: string, name: keyof Reports, summary: string, item: z.ZodType): Route {

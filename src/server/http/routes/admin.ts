@@ -1,10 +1,30 @@
-/** Users, roles and tokens. Each route runs a command of USER, ROLE or TOKEN, which checks the rights and writes the audit log. */
+/** Users, roles, tokens and backups. The functions of server/admin/ check the rights and write the audit log. */
 import { z } from "zod";
-import type { Access } from "../../access/access.ts";
-import { BUILT_IN_ROLES, givenRoles } from "../../access/roles.ts";
+import { utf8 } from "../../../core/bytes/bytes.ts";
 import { TOKEN_SECONDS_MAX } from "../../access/tokens.ts";
-import { HttpError } from "../http-error.ts";
-import { GRANT, grantJson, grantWords } from "../json-grants.ts";
+import {
+  NO_OPTIONS,
+  parseRoles,
+  takeBucket,
+  takePassword,
+  takeRate,
+  type UserOptions,
+} from "../../access/user-options.ts";
+import type { Parsed } from "../../admin/actor.ts";
+import { BACKUP_RUN, listBackups } from "../../admin/backups.ts";
+import { addRole, changeRole, describeRole, listRoles, type RoleInfo, removeRole } from "../../admin/roles.ts";
+import { issueToken, listTokens, revokeToken, revokeUserTokens, rotateTokenKey } from "../../admin/tokens.ts";
+import {
+  addUser,
+  changeOwnPassword,
+  changeUser,
+  describeUser,
+  listUsers,
+  removeUser,
+  type UserInfo,
+  unlockUser,
+} from "../../admin/users.ts";
+import { GRANT, grantFrom, grantJson } from "../json-grants.ts";
 import { type Route, route } from "../route.ts";
 
 const USER_FIELDS = z.strictObject({
@@ -31,10 +51,7 @@ const USERS: readonly Route[] = [
     summary: "All users",
     access: "login",
     reply: z.object({ users: z.array(USER) }),
-    handle: async ({ caller, node: { port } }) => {
-      await caller.command("USER", "LIST");
-      return { users: [...port.access.content.users.keys()].sort().map((name) => userJson(port.access, name)) };
-    },
+    handle: async ({ caller }) => ({ users: (await caller.admin(listUsers)).map(userJson) }),
   }),
   route({
     id: "createUser",
@@ -46,7 +63,7 @@ const USERS: readonly Route[] = [
     status: 201,
     reply: z.object({ name: z.string() }),
     handle: async ({ body, caller }) => {
-      await caller.command("USER", "ADD", body.name, ...userWords(body));
+      await caller.admin(addUser, body.name, userOptions(body));
       return { name: body.name };
     },
   }),
@@ -57,10 +74,7 @@ const USERS: readonly Route[] = [
     summary: "One user",
     access: "login",
     reply: USER,
-    handle: async ({ params, caller, node }) => {
-      await caller.command("USER", "INFO", params.name);
-      return userJson(node.port.access, params.name);
-    },
+    handle: async ({ params, caller }) => userJson(await caller.admin(describeUser, params.name)),
   }),
   route({
     id: "changeUser",
@@ -69,9 +83,7 @@ const USERS: readonly Route[] = [
     summary: "Replaces the given fields of a user",
     access: "login",
     body: USER_CHANGES,
-    handle: async ({ params, body, caller }) => {
-      await caller.command("USER", "SET", params.name, ...userWords(body));
-    },
+    handle: ({ params, body, caller }) => caller.admin(changeUser, params.name, userOptions(body)),
   }),
   route({
     id: "deleteUser",
@@ -79,9 +91,7 @@ const USERS: readonly Route[] = [
     path: "/v1/users/{name}",
     summary: "Removes a user",
     access: "login",
-    handle: async ({ params, caller }) => {
-      await caller.command("USER", "DEL", params.name);
-    },
+    handle: ({ params, caller }) => caller.admin(removeUser, params.name),
   }),
   route({
     id: "unlockUser",
@@ -89,9 +99,7 @@ const USERS: readonly Route[] = [
     path: "/v1/users/{name}/unlock",
     summary: "Forgets the failed logins of a user",
     access: "login",
-    handle: async ({ params, caller }) => {
-      await caller.command("USER", "UNLOCK", params.name);
-    },
+    handle: ({ params, caller }) => caller.admin(unlockUser, params.name),
   }),
   route({
     id: "changeOwnPassword",
@@ -100,9 +108,8 @@ const USERS: readonly Route[] = [
     summary: "Changes the caller's own password",
     access: "login",
     body: z.strictObject({ oldPassword: z.string(), password: z.string() }),
-    handle: async ({ body, caller }) => {
-      await caller.command("USER", "PASSWORD", body.oldPassword, body.password);
-    },
+    handle: ({ body: { oldPassword, password }, caller }) =>
+      caller.admin(changeOwnPassword, utf8(oldPassword), userOptions({ password })),
   }),
 ];
 
@@ -114,11 +121,7 @@ const ROLES: readonly Route[] = [
     summary: "All roles",
     access: "login",
     reply: z.object({ roles: z.array(ROLE) }),
-    handle: async ({ caller, node: { port } }) => {
-      await caller.command("ROLE", "LIST");
-      const names = [...BUILT_IN_ROLES.keys(), ...port.access.content.roles.keys()];
-      return { roles: names.sort().map((name) => roleJson(port.access, name)) };
-    },
+    handle: async ({ caller }) => ({ roles: (await caller.admin(listRoles)).map(roleJson) }),
   }),
   route({
     id: "createRole",
@@ -130,7 +133,7 @@ const ROLES: readonly Route[] = [
     status: 201,
     reply: z.object({ name: z.string() }),
     handle: async ({ body, caller }) => {
-      await caller.command("ROLE", "ADD", body.name, ...grantWords(body.grants));
+      await caller.admin(addRole, body.name, body.grants.map(grantFrom));
       return { name: body.name };
     },
   }),
@@ -141,10 +144,7 @@ const ROLES: readonly Route[] = [
     summary: "One role",
     access: "login",
     reply: ROLE,
-    handle: async ({ params, caller, node }) => {
-      await caller.command("ROLE", "INFO", params.name);
-      return roleJson(node.port.access, params.name);
-    },
+    handle: async ({ params, caller }) => roleJson(await caller.admin(describeRole, params.name)),
   }),
   route({
     id: "changeRole",
@@ -153,9 +153,7 @@ const ROLES: readonly Route[] = [
     summary: "Replaces the grants of a role",
     access: "login",
     body: z.strictObject({ grants: SOME_GRANTS }),
-    handle: async ({ params, body, caller }) => {
-      await caller.command("ROLE", "SET", params.name, ...grantWords(body.grants));
-    },
+    handle: ({ params, body, caller }) => caller.admin(changeRole, params.name, body.grants.map(grantFrom)),
   }),
   route({
     id: "deleteRole",
@@ -164,9 +162,7 @@ const ROLES: readonly Route[] = [
     summary: "Removes a role",
     access: "login",
     query: { force: z.boolean().default(false).describe("Takes the role from the users who have it.") },
-    handle: async ({ params, query, caller }) => {
-      await caller.command("ROLE", "DEL", params.name, ...(query.force ? ["FORCE"] : []));
-    },
+    handle: ({ params, query, caller }) => caller.admin(removeRole, params.name, query.force),
   }),
 ];
 
@@ -178,10 +174,7 @@ const TOKENS: readonly Route[] = [
     summary: "Signing keys and revocations; issued tokens are not stored",
     access: "login",
     reply: z.object({ keys: z.array(z.object({ id: z.string(), signs: z.boolean() })), revoked: z.array(z.string()) }),
-    handle: async ({ caller }) => {
-      const { keys, revoked } = (await caller.command("TOKEN", "LIST")) as { keys: string[]; revoked: string[] };
-      return { keys: keys.map((key) => ({ id: key.split(" ")[0]!, signs: key.endsWith(" signs") })), revoked };
-    },
+    handle: ({ caller }) => caller.admin(listTokens),
   }),
   route({
     id: "issueToken",
@@ -197,14 +190,8 @@ const TOKENS: readonly Route[] = [
     status: 201,
     reply: z.object({ id: z.string(), token: z.string(), expiresAtMs: z.int() }),
     handle: async ({ body, caller }) => {
-      const issued = await caller.command(
-        "TOKEN",
-        "ISSUE",
-        body.user,
-        String(body.seconds),
-        ...grantWords(body.grants),
-      );
-      const { id, token, expires } = issued as { id: string; token: string; expires: number };
+      const limits = body.grants?.map(grantFrom) ?? null;
+      const { id, token, expires } = await caller.admin(issueToken, body.user, body.seconds, limits);
       return { id, token, expiresAtMs: expires * 1_000 };
     },
   }),
@@ -214,9 +201,7 @@ const TOKENS: readonly Route[] = [
     path: "/v1/tokens/{id}",
     summary: "Revokes a token",
     access: "login",
-    handle: async ({ params, caller }) => {
-      await caller.command("TOKEN", "REVOKE", params.id);
-    },
+    handle: ({ params, caller }) => caller.admin(revokeToken, params.id),
   }),
   route({
     id: "revokeUserTokens",
@@ -224,9 +209,7 @@ const TOKENS: readonly Route[] = [
     path: "/v1/users/{name}/tokens",
     summary: "Ends all tokens and cookie sessions of a user",
     access: "login",
-    handle: async ({ params, caller }) => {
-      await caller.command("TOKEN", "REVOKE", "USER", params.name);
-    },
+    handle: ({ params, caller }) => caller.admin(revokeUserTokens, params.name),
   }),
   route({
     id: "rotateTokenKey",
@@ -235,38 +218,44 @@ const TOKENS: readonly Route[] = [
     summary: "Signs tokens with a new key",
     access: "login",
     body: z.strictObject({ now: z.boolean().optional().describe("Ends the tokens of all older keys.") }),
-    handle: async ({ body, caller }) => {
-      await caller.command("TOKEN", "ROTATE", ...(body.now === true ? ["NOW"] : []));
-    },
+    handle: ({ body, caller }) => caller.admin(rotateTokenKey, body.now === true),
   }),
 ];
 
-export const USER_ROUTES: readonly Route[] = [...USERS, ...ROLES, ...TOKENS];
+const BACKUPS: readonly Route[] = [
+  route({
+    id: "listBackups",
+    method: "GET",
+    path: "/v1/backups",
+    summary: "The latest runs of backup, archive and restore, newest first",
+    access: "cluster",
+    reply: z.object({ runs: z.array(BACKUP_RUN) }),
+    handle: async ({ caller }) => ({ runs: await caller.admin(listBackups) }),
+  }),
+];
 
-function userWords(changes: z.infer<typeof USER_CHANGES>): (string | Uint8Array)[] {
+export const ADMIN_ROUTES: readonly Route[] = [...USERS, ...ROLES, ...TOKENS, ...BACKUPS];
+
+function userOptions(changes: z.infer<typeof USER_CHANGES>): Parsed<UserOptions> {
   const { password, keepOldPassword, revokeTokens, enabled, roles, grants, rate, bucket } = changes;
-  const words = grantWords(grants);
-  if (grants?.length === 0) words.push("NOGRANTS");
-  if (password !== undefined) words.push("PASSWORD", password);
-  if (keepOldPassword !== undefined) words.push(keepOldPassword ? "KEEPOLD" : "DROPOLD");
-  if (revokeTokens === true) words.push("REVOKETOKENS");
-  if (enabled !== undefined) words.push(enabled ? "ENABLED" : "DISABLED");
-  if (roles !== undefined) words.push("ROLES", roles.join(",") || "none");
-  if (rate !== undefined) words.push("RATE", String(rate));
-  if (bucket !== undefined) words.push(...(bucket === null ? ["NOBUCKET"] : ["BUCKET", bucket]));
-  return words;
+  const options: UserOptions = { ...NO_OPTIONS, revokesTokens: revokeTokens === true };
+  if (grants !== undefined) options.grants = grants.map(grantFrom);
+  if (keepOldPassword !== undefined) options.formerPassword = keepOldPassword ? "keep" : "drop";
+  if (enabled !== undefined) options.enabled = enabled;
+  if (roles !== undefined) options.roles = parseRoles(roles.join(",") || "none");
+  if (bucket === null) options.bucket = "";
+  return (
+    (password === undefined ? null : takePassword(utf8(password), options)) ??
+    (rate === undefined ? null : takeRate(rate, options)) ??
+    (typeof bucket === "string" ? takeBucket(utf8(bucket), options) : null) ??
+    options
+  );
 }
 
-/** From the catalog, because the commands show grants as text, which loses the bytes of prefixes. */
-function userJson({ content }: Access, name: string): z.infer<typeof USER> {
-  const user = content.users.get(name);
-  if (user === undefined) throw new HttpError(404, "INVALID_ARGUMENT", "there is no such user");
-  const { enabled, grants, rate = 0, bucket = null } = user;
-  return { name, enabled, roles: [...givenRoles(user)], grants: grants.map(grantJson), rate, bucket };
+function userJson({ name, enabled, roles, grants, rate, bucket }: UserInfo): z.infer<typeof USER> {
+  return { name, enabled, roles: [...roles], grants: grants.map(grantJson), rate, bucket: bucket ?? null };
 }
 
-function roleJson({ content }: Access, name: string): z.infer<typeof ROLE> {
-  const grants = BUILT_IN_ROLES.get(name) ?? content.roles.get(name)?.grants;
-  if (grants === undefined) throw new HttpError(404, "INVALID_ARGUMENT", "there is no such role");
-  return { name, builtIn: BUILT_IN_ROLES.has(name), grants: grants.map(grantJson) };
+function roleJson(role: RoleInfo): z.infer<typeof ROLE> {
+  return { ...role, grants: role.grants.map(grantJson) };
 }

@@ -1,0 +1,47 @@
+/** What the administration of users, roles and tokens shares: writes to the catalog, and its rules. Main thread only. */
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { type AccessKind, type AccessRecord, Right } from "../../record/system/access-format.ts";
+import type { Access } from "../access/access.ts";
+import { Principal } from "../access/principal.ts";
+import { allGrants } from "../access/roles.ts";
+import { type Done, failureOf, invalid, NotFound } from "./actor.ts";
+
+export const NO_USER = new NotFound("there is no such user");
+export const INVALID_NAME = invalid(
+  "a name has 1 to 64 letters, digits, '.', '_', '@' or '-', and begins with a letter or digit",
+);
+export const NO_MANAGER = invalid(
+  "nobody would be left who may manage users: some enabled user needs the right cluster on every bucket (role cluster)",
+);
+
+/** Whether some enabled user may manage the others. */
+export function hasUserManager(users: AccessContent["users"], roles: AccessContent["roles"]): boolean {
+  for (const [name, user] of users) {
+    const principal = new Principal(name, true, allGrants(user, roles), null);
+    if (user.enabled && user.hash !== "" && principal.mayEverywhere(Right.cluster)) return true;
+  }
+  return false;
+}
+
+/** Replaces the entry that has this revision, or with revision 0 creates it. Any other revision is a CONFLICT. */
+export function putEntry(
+  access: Access,
+  kind: AccessKind,
+  name: string,
+  revision: number,
+  record: AccessRecord,
+  done: Done,
+): void {
+  access.admin.change(kind, name, revision, record, (result) => done(failureOf(result)));
+}
+
+export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number, done: Done): void {
+  access.admin.remove(kind, name, revision, (result) => done(failureOf(result)));
+}
+
+/** Runs `step` for one item after another, and stops at the first error. */
+export function inSequence<Item>(items: readonly Item[], step: (item: Item, next: Done) => void, done: Done): void {
+  let index = 0;
+  const next: Done = (error) => (error !== null || index === items.length ? done(error) : step(items[index++]!, next));
+  next(null);
+}

@@ -1,0 +1,116 @@
+/** Administration of roles. A change is refused if no user could manage users afterwards. Main thread only. */
+import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { type Grant, isAccessName } from "../../record/system/access-format.ts";
+import type { Access } from "../access/access.ts";
+import { grantDetails } from "../access/act-details.ts";
+import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
+import { hasUserManager, INVALID_NAME, inSequence, NO_MANAGER, putEntry, removeEntry } from "./access-entries.ts";
+import { type Done, InUse, invalid, NotFound, operatorAct, operatorQuery, type Parsed, perform } from "./actor.ts";
+import type { LoginActor } from "./login-actor.ts";
+
+export interface RoleInfo {
+  readonly name: string;
+  readonly builtIn: boolean;
+  readonly grants: readonly Grant[];
+}
+
+const NOT_CHANGEABLE = new NotFound("there is no such role that could be changed");
+const HOLDERS_SHOWN_MAX = 5;
+
+/** Sorted by name, with the built-in roles. */
+export function listRoles(actor: LoginActor, done: Done<RoleInfo[]>): void {
+  perform(actor, operatorQuery("role|list"), done, (done) => {
+    const names = [...BUILT_IN_ROLES.keys(), ...actor.access.content.roles.keys()].sort();
+    done(names.flatMap((name) => infoOf(actor.access, name) ?? []));
+  });
+}
+
+export function describeRole(actor: LoginActor, name: string, done: Done<RoleInfo>): void {
+  perform(actor, operatorQuery("role|info"), done, (done) =>
+    done(infoOf(actor.access, name) ?? new NotFound("there is no such role")),
+  );
+}
+
+export function addRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
+  perform(actor, operatorAct("role|add", name, grantDetails(grants)), done, (done) => {
+    if (actor.access.content.roles.has(name)) done(new InUse("there is such a role already"));
+    else saveRole(actor.access, name, grants, done);
+  });
+}
+
+export function changeRole(actor: LoginActor, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
+  perform(actor, operatorAct("role|set", name, grantDetails(grants)), done, (done) => {
+    if (actor.access.content.roles.has(name)) saveRole(actor.access, name, grants, done);
+    else done(NOT_CHANGEABLE);
+  });
+}
+
+/** A role in use stays unless `isForced`. Then its users lose it first. */
+export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boolean>, done: Done): void {
+  const { access } = actor;
+  perform(actor, operatorAct("role|del", name), done, (done) => {
+    const rest = new Map(access.content.roles);
+    const known = rest.get(name);
+    if (known === undefined) return done(NOT_CHANGEABLE);
+    if (isForced instanceof EnvelopeError) return done(isForced);
+    rest.delete(name);
+    if (!isManageable(access, rest)) return done(NO_MANAGER);
+    const holders = holdersOf(access, name);
+    if (holders.length > 0 && !isForced) {
+      return done(new InUse(`the role is in use by ${listed(holders)}: ROLE DEL ${name} FORCE takes it from them`));
+    }
+    const takeFrom = (holder: string, next: Done): void => {
+      const user = access.content.users.get(holder);
+      if (user === undefined) return next(null);
+      putEntry(
+        access,
+        "users",
+        holder,
+        user.revision,
+        { ...user, roles: user.roles.filter((role) => role !== name) },
+        next,
+      );
+    };
+    inSequence(holders.reverse(), takeFrom, (error) =>
+      error === null ? removeEntry(access, "roles", name, known.revision, done) : done(error),
+    );
+  });
+}
+
+function infoOf({ content }: Access, name: string): RoleInfo | null {
+  const grants = BUILT_IN_ROLES.get(name) ?? content.roles.get(name)?.grants;
+  return grants === undefined ? null : { name, builtIn: BUILT_IN_ROLES.has(name), grants };
+}
+
+function saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]>, done: Done): void {
+  if (grants instanceof EnvelopeError) return done(grants);
+  if (!isAccessName(name)) return done(INVALID_NAME);
+  if (BUILT_IN_ROLES.has(name) || name === LEAVES_DEFAULT_OPEN)
+    return done(invalid(`the role '${name}' cannot be changed`));
+  const { roles } = access.content;
+  // A role that was deleted while in use is still named by its users, who would get the new rights unasked.
+  const holders = roles.has(name) ? [] : holdersOf(access, name);
+  if (holders.length > 0) {
+    const advice = "had a deleted role of this name and would have this one: give them others first";
+    return done(invalid(`${listed(holders)} ${advice}`));
+  }
+  const after = { grants, revision: roles.get(name)?.revision ?? 0 };
+  if (isManageable(access, new Map(roles).set(name, after)))
+    putEntry(access, "roles", name, after.revision, after, done);
+  else done(NO_MANAGER);
+}
+
+function isManageable(access: Access, roles: AccessContent["roles"]): boolean {
+  const { users } = access.content;
+  return users.size === 0 || access.isOpenWith(users) || hasUserManager(users, roles);
+}
+
+function holdersOf({ content }: Access, role: string): string[] {
+  return [...content.users].filter(([, user]) => user.roles.includes(role)).map(([name]) => name);
+}
+
+function listed(names: readonly string[]): string {
+  const shown = names.slice(0, HOLDERS_SHOWN_MAX).join(", ");
+  return names.length > HOLDERS_SHOWN_MAX ? `${shown} and ${names.length - HOLDERS_SHOWN_MAX} more` : shown;
+}
