@@ -6,8 +6,7 @@ import { figure } from "../support/table.ts";
 import { median } from "../support/turns.ts";
 import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
 
-const HEAD =
-  "| row | work | EnvelopeDB | best peer | ratio (rounds) | goal | generator |\n|---|---|---|---|---|---|---|\n";
+const HEAD = "| row | work | EnvelopeDB | best peer | ratio (rounds) | generator |\n|---|---|---|---|---|---|\n";
 
 /** The cells from "EnvelopeDB" on. */
 export function cellsOf(result: Result): string[] {
@@ -40,7 +39,9 @@ export function remarksOf(result: Result): string {
 export function withResult(page: string, result: Result, order: readonly string[]): string {
   const { start, end, lines } = tableIn(page);
   const { name, work } = result.row;
-  lines.set(name, `| ${[name, work, ...cellsOf(result)].join(" | ")} |\n`);
+  // Goals guide our own work, so only the terminal shows them.
+  const [own, peer, ratio, , generator] = cellsOf(result);
+  lines.set(name, `| ${[name, work, own, peer, ratio, generator].join(" | ")} |\n`);
   return page.slice(0, start) + order.map((each) => lines.get(each) ?? "").join("") + page.slice(end);
 }
 

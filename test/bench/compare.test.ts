@@ -37,6 +37,7 @@ describe("the report", () => {
       { name: "a", peer: "high", ratio: 2 },
       { name: "b", peer: "low", ratio: 0.25 },
     ]);
+    expect(page).toContain("| b | work | 6,000 ms | low: 1,500 ms | 0.25 (0.0–0.5) |  |\n");
     const aroundTable = (text: string) => text.replace(/\| row \| work.*\n(\|.*\n)+/, "");
     expect(aroundTable(page)).toBe(aroundTable(published));
   });

@@ -2,24 +2,41 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
 import { anchorsOf, codeIn, PAGES, ROOT, textOf } from "./pages.ts";
 
 /** Changed by hand only; what is built from them follows. */
 const SOURCES = ["src", "test", "bench", "packaging", "workers"];
 
-function brokenLinks(page: string): string[] {
-  const links = [...textOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = ""]) => link);
-  return links.filter((link) => {
-    if (/^https?:/.test(link)) return false;
+const ALL_PAGES = ["README.md", "CONTRIBUTING.md", ...PAGES];
+
+/** The links to other files in `text`, which is a part of `page`. Their targets are paths from the root. */
+function linksIn(page: string, text = textOf(page)): { target: string; anchor: string | undefined }[] {
+  return [...text.matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link = ""]) => {
     const [path = "", anchor] = link.split("#");
-    const target = path === "" ? page : normalize(join(dirname(page), path));
-    if (!existsSync(join(ROOT, target))) return true;
-    return anchor !== undefined && !anchorsOf(target).has(anchor);
+    return { target: path === "" ? page : normalize(join(dirname(page), path)), anchor };
   });
 }
 
-test.each(["README.md", ...PAGES])("the links of %s hold", (page) => {
-  expect(brokenLinks(page)).toEqual([]);
+test.each(ALL_PAGES)("the links of %s hold", (page) => {
+  const broken = linksIn(page).filter(
+    ({ target, anchor }) => !existsSync(join(ROOT, target)) || (anchor !== undefined && !anchorsOf(target).has(anchor)),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("a link that leaves the package says that its target is in the repository", () => {
+  const isPacked = (path: string): boolean =>
+    path === "README.md" || manifest.files.some((folder) => path.startsWith(`${folder}/`));
+  const packed = ALL_PAGES.filter(isPacked);
+  expect(packed).toContain("docs/guide/concepts.md");
+  expect(packed).toContain("docs/reference/settings.md");
+  const leaving = packed.flatMap((page) =>
+    linksIn(page, textOf(page).replace(/^.*in the repository.*$/gm, ""))
+      .filter(({ target }) => !isPacked(target))
+      .map(({ target }) => ({ page, target })),
+  );
+  expect(leaving).toEqual([]);
 });
 
 test("the README has every page", () => {
@@ -39,9 +56,9 @@ test("pages that the code names are there", () => {
 });
 
 test("source files that the pages name are there", () => {
-  const missing = PAGES.flatMap((page) =>
+  const missing = ALL_PAGES.flatMap((page) =>
     codeIn(textOf(page))
-      .filter((code) => /^(src|test|bench)\/[\w./-]+$/.test(code) && !existsSync(join(ROOT, code)))
+      .filter((code) => /^(src|test|bench|docs|deploy)\/[\w./-]+$/.test(code) && !existsSync(join(ROOT, code)))
       .map((path) => ({ page, path })),
   );
   expect(missing).toEqual([]);

@@ -112,12 +112,8 @@ async function offered(words: readonly string[], start: "" | "-"): Promise<strin
 const OPTION_PAGES: Readonly<Record<string, string>> = {
   certs: "docs/guide/security.md",
   "audit verify": "docs/guide/security.md",
-  import: "docs/guide/import.md",
-  export: "docs/guide/import.md",
-  backup: "docs/guide/backup.md",
-  restore: "docs/guide/backup.md",
-  top: "docs/guide/console.md",
-  explore: "docs/guide/console.md",
+  import: "docs/reference/import.md",
+  export: "docs/reference/import.md",
   sim: "docs/internals/simulation.md",
 };
 

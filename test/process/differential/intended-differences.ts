@@ -72,7 +72,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   },
   {
     // The leader of the shard decides by what it proposes, not by what came of it. The generator keeps them apart.
-    what: "a RENAME, COPY, BITOP or MSETNX that did nothing named it",
+    what: "The key was named by a RENAME, COPY, BITOP or MSETNX that changed nothing.",
   },
   {
     // In Redis the name of SETNAME stays when a later option is wrong.
@@ -80,7 +80,7 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
     omits: (step) => nameOf(step) === "hello" && step.args.some((_, i) => i > 1 && wordAt(step, i) === "setname"),
   },
   {
-    what: "With arguments it is about [roles of users]",
+    what: "With arguments, it manages [roles of users]",
     omits: (step) => nameOf(step) === "role" && step.args.length > 1,
   },
   {
