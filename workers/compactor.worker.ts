@@ -1,6 +1,6 @@
 /** A thread that flushes and compacts for the shards of a node, until it receives a message. */
 import { parentPort, workerData } from "node:worker_threads";
-import { lowerPriority } from "../src/env/threads/thread-priority.ts";
+import { lowerPriority } from "../src/env/threads/system-thread.ts";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
 import { THREAD_GARBAGE } from "../src/env/threads/thread-garbage.ts";
 import { closeCompactor, runCompactor } from "../src/shard/maintenance/compactor-loop.ts";

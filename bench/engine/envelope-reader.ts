@@ -3,8 +3,7 @@
  * walked. It recovers the directory as a shard does and asks the shard's own store of versions.
  */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
-import { compareBytes, EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
-import { copyBytes } from "../../src/core/bytes/copy-bytes.ts";
+import { compareBytes, copyBytes, EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { isVisible, type VersionCursor } from "../../src/record/version.ts";

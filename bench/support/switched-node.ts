@@ -2,7 +2,7 @@
  * The program with a switch before its timers and histograms, for metrics-cost.ts: `ECHO on` and `ECHO off`, while no other request
  * is open. It reaches only shards on the main thread.
  */
-import { ElectionCounts } from "../../src/cluster/group/election-counts.ts";
+import { ElectionCounts } from "../../src/cluster/group/group-state.ts";
 import { PendingWrites } from "../../src/cluster/writes/pending-writes.ts";
 import { Histogram } from "../../src/core/reports/histogram.ts";
 import { CommandTimer } from "../../src/server/monitor/command-timer.ts";

@@ -6,8 +6,7 @@
 import { decodePlace, encodePlace, type RowPlace } from "../core/reports/backup-row-format.ts";
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { stampField } from "../core/stamp-order.ts";
-import type { Stamp } from "../core/stamp.ts";
+import { type Stamp, stampField } from "../core/stamp.ts";
 
 /** Result: bytes, a page; or HISTORY_GONE. */
 export interface BackupRead {

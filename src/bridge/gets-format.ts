@@ -7,7 +7,7 @@
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { copyBytes } from "../core/bytes/bytes.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import { type Result, ValueInPlace } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";

@@ -14,7 +14,7 @@ import {
   type ValueOf,
   variants,
 } from "../core/bytes/message-fields.ts";
-import { stampField } from "../core/stamp-order.ts";
+import { stampField } from "../core/stamp.ts";
 import type { ScanEntry } from "../record/result.ts";
 
 const bound = nullable(record({ key: blob, isInclusive: flag }));

@@ -26,8 +26,7 @@
  */
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { unclearedBytes } from "../core/bytes/slab-bytes.ts";
 
 const PUBLISHED = 0;

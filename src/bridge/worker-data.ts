@@ -5,7 +5,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
 import type { RingPair } from "./ring-port.ts";
-import type { LogLevel } from "../core/text/log-levels.ts";
+import type { LogLevel } from "../core/text/log-line.ts";
 import type { ShardMemory } from "./shard-memory.ts";
 
 export interface WorkerShard<Options> {

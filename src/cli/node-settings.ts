@@ -6,7 +6,7 @@ import { isAddress } from "../core/address.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { isSetting, SETTINGS } from "../core/settings/setting-table.ts";
 import { FILE } from "../core/settings/setting-types.ts";
-import { memoryLimit } from "../env/memory-limit.ts";
+import { memoryLimit } from "../env/system-figures.ts";
 import { lineNote, readToml, type SettingsFile } from "../node/config-file.ts";
 import { type NodeSettings, parseSetting, resolveSettings } from "../node/config.ts";
 import { homePath, printWarning, type Warn } from "./surroundings.ts";

@@ -1,6 +1,6 @@
 /** Parsers for values on the command line. Each error message names the accepted form. */
 import { InvalidArgumentError } from "commander";
-import { parseDuration } from "../core/text/duration.ts";
+import { parseDuration } from "../core/text/units.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { parseTargets, type Target } from "../client/target.ts";
 import { loginFromEnvironment } from "./login.ts";

@@ -1,5 +1,5 @@
 /** The options of `connect` and their defaults. */
-import { TIMER_MS_MAX } from "../core/timer-limit.ts";
+import { TIMER_MS_MAX } from "../core/text/units.ts";
 import type { ReadMode } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 

@@ -1,6 +1,6 @@
 /** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
 import type { WatchReplyChange } from "../wire/binary-messages.ts";
-import { onAbort } from "./transport/abort-listeners.ts";
+import { onAbort } from "./transport/patience.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";

@@ -162,7 +162,7 @@ export interface Clients {
   endOrdering(ordering: Ordering): void;
   /**
    * Opens a session that ends when it has not been used for `ttlMs`; integer: its number for the client. The other
-   * methods take the number that combines it with the owner (core/session-owner.ts).
+   * methods take the number that combines it with the owner (core/sessions.ts).
    */
   openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void;
   /** Ends a session; ok. */

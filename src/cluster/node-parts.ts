@@ -1,7 +1,7 @@
 /** The parts of a node, for the classes that work across them. cluster-node.ts makes them. Main thread only. */
 import type { NodeId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
-import type { ClusterSettings } from "./api/cluster-settings.ts";
+import type { ClusterSettings, RaftTimes } from "./api/cluster-settings.ts";
 import type { RoutingParts } from "./routing/dispatcher.ts";
 import type { FeatureAgreement } from "./members/feature-agreement.ts";
 import type { ForwardServers } from "./routing/forward-servers.ts";
@@ -16,7 +16,6 @@ import type { Members } from "./members/members.ts";
 import type { PeerCalls } from "./peers/peer-calls.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
-import type { RaftTimes } from "./group/raft-times.ts";
 import type { Transfers } from "./routing/transfers.ts";
 import type { Turns } from "./turns.ts";
 

@@ -4,7 +4,7 @@ import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
-import { GroupAims } from "./members/group-aims.ts";
+import { GroupAims } from "./members/placement.ts";
 import type { Neighbours } from "./group/group-members.ts";
 import { BALANCE_MS } from "./members/leader-balance.ts";
 import type { NodeParts } from "./node-parts.ts";

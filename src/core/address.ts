@@ -1,4 +1,6 @@
-/** The form of an address: host:port, an IPv6 host in brackets. Any thread. */
+/** Addresses, and the host names by which certificates identify nodes. Any thread. */
+
+// The form of an address: host:port, an IPv6 host in brackets.
 
 const ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
 const PORT_MAX = 65_535;
@@ -6,4 +8,17 @@ const PORT_MAX = 65_535;
 export function isAddress(text: string): boolean {
   const match = ADDRESS.exec(text);
   return match !== null && Number(match[1]) <= PORT_MAX;
+}
+
+// The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1 of cluster
+// orders. No name server has to know it.
+
+export function nodeHost(node: string, cluster: string): string {
+  return `${node}.${cluster}`.toLowerCase();
+}
+
+/** Whether a certificate with these host names belongs to the node. A wildcard does not identify a node. */
+export function namesNode(hosts: readonly string[], node: string, cluster: string): boolean {
+  const wanted = nodeHost(node, cluster);
+  return hosts.some((host) => host.toLowerCase() === wanted);
 }

@@ -3,8 +3,7 @@
  * restores derive their lists from this table. Any thread, and the portable client.
  */
 import { durabilityText, parseDurability } from "./durability.ts";
-import { parseByteSize } from "./text/byte-size.ts";
-import { parseDuration } from "./text/duration.ts";
+import { parseByteSize, parseDuration } from "./text/units.ts";
 import { showBytes, showCount, showMs, showRate } from "./text/quantities.ts";
 
 /** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */

@@ -24,7 +24,6 @@ import { DirectCalls, type DirectHost, DirectWriter } from "./direct-writes.ts";
 import { EmbeddedChannel } from "./embedded-channel.ts";
 import { classified } from "./failures.ts";
 import { OpenWrites } from "./open-writes.ts";
-import { closeOpenHere, enterOpen, isOpenHere } from "./open-directories.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
@@ -37,6 +36,7 @@ import { realEnvironment } from "../env/real-environment.ts";
 import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/node-core.ts";
 import { connectionsWithin, embeddedServices, openPorts, type OpenPorts } from "../node/node-ports.ts";
 import { openNetworks } from "../node/node-tls.ts";
+import { resolve } from "node:path";
 
 /** Replaces the codec `bytes`: every value that is read inside the process is a copy already. */
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
@@ -199,4 +199,37 @@ async function openPortsOf(core: NodeCore, options: ServeOptions): Promise<OpenP
 function gateOf({ gate }: NodeCore): NodeGate {
   assert(gate !== null, "a node inside a program has a gate");
   return gate;
+}
+
+// The databases that this thread has open, by directory. They are stored in `globalThis`, because `bun --hot` evaluates all
+// modules again and keeps everything else: a reloaded program finds its open databases here. Part of the composition root.
+
+/** Closes the database. Resolves when the directory is free. */
+type Close = () => Promise<void>;
+
+const REGISTRY = Symbol.for("envelopedb.openDirectories");
+
+function registry(): Map<string, Close> {
+  const holder = globalThis as { [REGISTRY]?: Map<string, Close> };
+  holder[REGISTRY] ??= new Map();
+  return holder[REGISTRY];
+}
+
+function isOpenHere(path: string): boolean {
+  return registry().has(resolve(path));
+}
+
+/** Closes the database of this directory. Resolves at once if none is open. */
+async function closeOpenHere(path: string): Promise<void> {
+  await registry().get(resolve(path))?.();
+}
+
+/** Returns the function to call when the directory is free again. */
+function enterOpen(path: string, close: Close): () => void {
+  const directory = resolve(path);
+  const directories = registry();
+  directories.set(directory, close);
+  return () => {
+    if (directories.get(directory) === close) directories.delete(directory);
+  };
 }

@@ -5,7 +5,7 @@
 import { availableParallelism } from "node:os";
 import { type ConnectOptions, type Settings, settingsOf } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
-import { memoryLimit } from "../env/memory-limit.ts";
+import { memoryLimit } from "../env/system-figures.ts";
 import { type NodeSettings, settingsFrom, type SettingValues } from "../node/config.ts";
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";

@@ -3,9 +3,8 @@
  */
 import { isatty } from "node:tty";
 import pino from "pino";
-import { readableLine } from "../core/text/log-line.ts";
+import { type LogLevel, LogLevels, type LogModule, readableLine } from "../core/text/log-line.ts";
 import { visibleJson } from "../core/text/visible-text.ts";
-import { type LogLevel, LogLevels, type LogModule } from "../core/text/log-levels.ts";
 import type { Logger } from "./environment.ts";
 import { standardError } from "./log-output.ts";
 

@@ -1,5 +1,5 @@
 /** The clock of a real node. Its timers never keep the process alive; open ports do. */
-import { TIMER_MS_MAX } from "../core/timer-limit.ts";
+import { TIMER_MS_MAX } from "../core/text/units.ts";
 import { openBootTime } from "./boot-time.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { areTimersFake, realSetImmediate, unfakedTimer } from "./unfaked-timer.ts";

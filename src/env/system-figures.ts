@@ -1,6 +1,8 @@
-/** What the operating system reports about this process and its disk. Null where it does not. */
-import { readdirSync, statfsSync, statSync } from "node:fs";
+/** What the operating system reports about this process, its memory limit and its disk. Null where it does not. */
+import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { nullOn } from "./system-error.ts";
+import { totalmem } from "node:os";
+import { join } from "node:path";
 
 const DESCRIPTORS = "/proc/self/fd";
 
@@ -12,4 +14,21 @@ export function openDescriptorCount(): number | null {
 export function diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | null {
   const found = nullOn("any", () => statfsSync(directory));
   return found === null ? null : { freeBytes: found.bavail * found.bsize, totalBytes: found.blocks * found.bsize };
+}
+
+// The memory limit of this process's control group on Linux, in version 1 or 2.
+
+/** The lowest limit of the group and of those above it. Null if none is below the memory of the machine. */
+export function memoryLimit(root = "/"): number | null {
+  const read = (...path: string[]): string => nullOn("any", () => readFileSync(join(root, ...path), "latin1")) ?? "";
+  let least = totalmem();
+  for (const [, version1, group = ""] of read("proc/self/cgroup").matchAll(/^\d+:(.*\bmemory\b[^:]*)?:(.*)$/gm)) {
+    const [mount, file] = version1 === undefined ? ["", "memory.max"] : ["memory", "memory.limit_in_bytes"];
+    const names = group.split("/");
+    for (let depth = 1; depth <= names.length; depth++) {
+      const limit = Number(read("sys/fs/cgroup", mount, ...names.slice(0, depth), file));
+      if (limit > 0 && limit < least) least = limit;
+    }
+  }
+  return least < totalmem() ? least : null;
 }

@@ -4,7 +4,7 @@
  * whole value shares all pages. So a transaction of many small changes, copies and renames of a long value costs little more
  * than writing that value. Any thread.
  */
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { copyBytes } from "../core/bytes/bytes.ts";
 
 export const PAGE_BYTES = 8 * 1024;
 const ZEROS = new Uint8Array(PAGE_BYTES);

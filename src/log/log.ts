@@ -22,8 +22,7 @@ import { blockBehind, GroupHeader, LOG_BLOCK_BYTES } from "../record/group-forma
 import { SEGMENT_HEADER_BYTES, segmentChecksum } from "../record/segment-format.ts";
 import { GroupBuffer } from "./group-buffer.ts";
 import type { LogEntries, TermRun } from "./log-entries.ts";
-import type { LogOptions } from "./log-options.ts";
-import type { LogStats, LogTimes } from "./log-stats.ts";
+import type { LogOptions, LogStats, LogTimes } from "./log-options.ts";
 import { LogUpkeep } from "./log-upkeep.ts";
 import { type RecoveredLog, type RecoveryReport, recoverLog } from "./recovery/recovery.ts";
 import { Segment } from "./segments/segment.ts";

@@ -11,8 +11,8 @@ import { recoverCommits } from "../cluster/commit/recovery.ts";
 import type { BucketRef } from "../cluster/api/request.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
 import { TokenTable } from "../core/token-table.ts";
-import { DirectMoment } from "../shard/reads/direct-moment.ts";
 import {
+  DirectMoment,
   type DirectPage,
   type PageQuery,
   presentOf,

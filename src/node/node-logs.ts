@@ -1,5 +1,5 @@
 /** The logs of a node's modules, their levels, and the recent events of all its threads. Main thread. */
-import { LogLevels } from "../core/text/log-levels.ts";
+import { LogLevels } from "../core/text/log-line.ts";
 import type { NodeEvent } from "../core/reports/node-figures.ts";
 import type { Logger } from "../env/environment.ts";
 import { type LoggedEvent, type ModuleLogs, moduleLogs } from "../env/module-log.ts";

@@ -23,7 +23,7 @@ import { logSpareBytes } from "../log/disk-room.ts";
 import { Compactors } from "../shard/maintenance/compactors.ts";
 import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
-import type { ValueOptions } from "../storage/values/value-options.ts";
+import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
 import type { ThreadCode } from "./thread-code.ts";
 

@@ -2,9 +2,9 @@
  * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new one as soon
  * as its files have changed. Main thread.
  */
-import { RefusalLog } from "../cluster/members/refusal-log.ts";
+import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import type { NodeSettings } from "./config.ts";
-import { namesNode, nodeHost } from "../core/node-host.ts";
+import { namesNode, nodeHost } from "../core/address.ts";
 import type { CertificateNames, CertificateStatus } from "../env/credentials.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Network } from "../env/network.ts";

@@ -10,8 +10,7 @@
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";
 import { isMember } from "./configuration.ts";
 import type { HardState } from "./hard-state.ts";
-import type { Append, Heartbeat, InstallSnapshot, Snapshot } from "./messages.ts";
-import { neededEntries } from "./needed-entries.ts";
+import type { Append, Heartbeat, InstallSnapshot, RaftEntry, Snapshot } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { SnapshotOffer } from "./ready.ts";
@@ -242,4 +241,16 @@ export class Following {
       readRound: this.#readRound,
     });
   }
+}
+
+// The entries of an append that a member accepts while its disk is full. A new leader cannot answer reads before its first entry
+// is committed (Ongaro's thesis §6.4), so that entry and all before it are accepted. So are changes of the configuration, which
+// may replace a full member. All later entries wait until there is room.
+
+/** The entries of the append up to the last one that is needed. */
+function neededEntries({ term, previousTerm, entries }: Append): readonly RaftEntry[] {
+  const last = entries.findLastIndex(
+    (entry, i) => entry.term < term || entry.configuration !== null || (entries[i - 1]?.term ?? previousTerm) < term,
+  );
+  return last === entries.length - 1 ? entries : entries.slice(0, last + 1);
 }

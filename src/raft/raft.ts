@@ -388,7 +388,7 @@ export class Raft {
   /**
    * A message of another member. The leader or candidate may be unknown here if this configuration is old, but replies count only
    * from members. Misaddressed and malformed messages are ignored. With `isDiskFull` it accepts only entries that a new leader
-   * needs (needed-entries.ts).
+   * needs (following.ts).
    */
   step(message: RaftMessage, isDiskFull = false): void {
     if (message.to !== this.#options.id || message.from === message.to) return;

@@ -21,10 +21,9 @@
  * Length: every type of command is described here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { copyBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { corruption, type EnvelopeError } from "../core/errors.ts";
-import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 
 export const COMMAND_HEADER_BYTES = 28;
 export const KEY_BYTES_LIMIT = 0xff_ffff;

@@ -7,7 +7,7 @@ import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
-import { RefusalLog } from "../cluster/members/refusal-log.ts";
+import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import { BufferPool } from "../wire/buffer-pool.ts";
 import type { RespLimits } from "../wire/resp-frame.ts";
 import { RespWriter } from "../wire/resp-writer.ts";

@@ -7,7 +7,7 @@
  * staged (companion-writes.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
+import { copyBytes } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
@@ -21,7 +21,6 @@ import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
 import type { KeyContext } from "../keys/key-context.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
-import { SessionCount } from "./apply/session-count.ts";
 import type { VersionStore } from "./store/version-store.ts";
 
 export class CommandContext implements KeyContext {
@@ -179,5 +178,32 @@ export class CommandContext implements KeyContext {
     const { stampHigh, stampLow, origin, type } = this.command;
     this.#version.cause = type;
     return this.#version.setKey(bucket, key, start, end, keyHash).setStamp(stampHigh, stampLow, origin);
+  }
+}
+
+/**
+ * An upper bound of the open sessions in a shard, so that opening one need not count them. The exact number decides, as on every
+ * replica. So they are counted when the bound reaches the limit, and at the first opening after a start.
+ */
+class SessionCount {
+  /** At least the number of open sessions; those that expired since the last count are included. */
+  atMost = Number.POSITIVE_INFINITY;
+  /** Until this time the number is exact, because none expires. */
+  exactUntilMs = 0;
+
+  /** `isNew`: it was not open before. */
+  opened(isNew: boolean, expiryMs: number): void {
+    if (isNew) this.atMost += 1;
+    this.exactUntilMs = Math.min(this.exactUntilMs, expiryMs);
+  }
+
+  closed(): void {
+    this.atMost -= 1;
+  }
+
+  /** `firstExpiryMs`: when the first one expires. */
+  counted(count: number, firstExpiryMs: number): void {
+    this.atMost = count;
+    this.exactUntilMs = firstExpiryMs;
   }
 }

@@ -13,7 +13,6 @@ import type { Logger } from "../env/environment.ts";
 import type { Log } from "../log/log.ts";
 import { OS_DECIDES, SYNC } from "../core/durability.ts";
 import { entryDurability, entryIndex } from "../record/entry-format.ts";
-import { PersistedIndex } from "./persisted-index.ts";
 
 /** Time between two attempts while the disk is full. */
 const ROOM_RETRY_MS = 500;
@@ -174,5 +173,46 @@ export class GroupCommit {
     this.#stagedDurability = OS_DECIDES;
     if (isSync) this.#secureByMs = Number.POSITIVE_INFINITY;
     else if (durability !== OS_DECIDES) this.#secureByMs = Math.min(this.#secureByMs, nowMs + durability);
+  }
+}
+
+// The last durable entry of the present log. A group in flight may contain entries that a later append has superseded; then its
+// sync proves only what lies before them. Syncs end in the order of their starts.
+
+/** A group between its write and its sync. */
+export interface GroupInFlight {
+  /** The last entry that the sync will prove. */
+  throughIndex: LogIndex;
+}
+
+class PersistedIndex {
+  index: LogIndex;
+  readonly #inFlight: GroupInFlight[] = [];
+
+  constructor(index: LogIndex) {
+    this.index = index;
+  }
+
+  /** Entries from `firstIndex` on have been staged and supersede the existing ones. */
+  append(firstIndex: LogIndex): void {
+    const before = (firstIndex - 1) as LogIndex;
+    if (this.index > before) this.index = before;
+    for (const group of this.#inFlight) if (group.throughIndex > before) group.throughIndex = before;
+  }
+
+  beginGroup(lastIndex: LogIndex): GroupInFlight {
+    const group: GroupInFlight = { throughIndex: lastIndex };
+    this.#inFlight.push(group);
+    return group;
+  }
+
+  endGroup(group: GroupInFlight): void {
+    this.dropGroup(group);
+    if (group.throughIndex > this.index) this.index = group.throughIndex;
+  }
+
+  /** The group has not been written. */
+  dropGroup(group: GroupInFlight): void {
+    this.#inFlight.splice(this.#inFlight.indexOf(group), 1);
   }
 }

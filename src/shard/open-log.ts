@@ -8,12 +8,11 @@ import { Log } from "../log/log.ts";
 import type { LogLoss } from "../log/recovery/log-loss.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import { beginLogBehind } from "../log/recovery/log-origin.ts";
-import { provenEnd } from "../log/recovery/proven-end.ts";
-import { setLogAside } from "../log/recovery/set-aside.ts";
+import { provenEnd, setLogAside } from "../log/recovery/damaged-log.ts";
 import { decodeConfiguration } from "../record/configuration-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
 import type { UnstartedTree } from "../storage/tree.ts";
-import type { ShardEnvironment } from "./shard-environment.ts";
+import type { ShardEnvironment } from "./shard-options.ts";
 
 /** Throws the error of a log without which the shard cannot continue. */
 export function openLog(

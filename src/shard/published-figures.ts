@@ -1,7 +1,8 @@
-/** Copies the figures of one generation of a shard to shared memory (bridge/shard-meters.ts). Shard thread. */
+/** The figures of a shard: those in shared memory (bridge/shard-meters.ts), and its statistics. Shard thread. */
 import { PLACE, type ShardMeters } from "../bridge/shard-meters.ts";
 import type { Recovered } from "./recovery.ts";
-import type { ShardEnvironment } from "./shard-environment.ts";
+import type { ShardEnvironment } from "./shard-options.ts";
+import type { ShardStats } from "../bridge/shard-protocol.ts";
 
 export class PublishedFigures {
   readonly #parts: Recovered;
@@ -72,3 +73,50 @@ const OF_TABLES = [
   "valueFileBytes",
   "hotKeyBytes",
 ] as const;
+
+/** The present statistics of a shard. */
+export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
+  const { tree, log, store, state } = parts;
+  const tables = tree.stats();
+  const segments = log.stats();
+  return {
+    appliedIndex,
+    flushedIndex: tree.flushed.index,
+    memtableBytes: store.active.bytesUsed,
+    memtableEntries: store.active.entryCount,
+    tableCount: tables.tableCount,
+    tableBytes: tables.tableBytes,
+    runCount: tables.runCount,
+    oldestRunBytes: tables.oldestRunBytes,
+    companionBytes: tables.companionBytes,
+    tableEntries: tables.tableEntries,
+    segmentCount: segments.segmentCount,
+    segmentBytes: segments.segmentBytes,
+    syncCount: segments.syncCount,
+    groupCount: segments.groupCount,
+    flushCount: tables.flushCount,
+    compactionCount: tables.compactionCount,
+    arenasInUse: store.arenas.inUseCount,
+    logBytes: segments.writtenBytes,
+    flushBytes: tables.flushBytes,
+    compactionBytes: tables.compactionBytes,
+    debtBytes: tree.debtBytes,
+    writeDelayMicros: state.writeDelayMicros,
+    stallCount: state.stallCount,
+    quarantinedTables: tree.damagedTables.length,
+    quarantinedSegments: log.damagedSegments.length,
+    blockCacheBytes: parts.blockCache.stats.byteCount,
+    blockCacheHits: parts.blockCache.stats.hitCount,
+    blockCacheMisses: parts.blockCache.stats.missCount,
+    snapshotCount: store.readPoints.count + store.pins.momentCount,
+    oldestSnapshotAgeMs: Math.floor(Math.max(store.readPoints.oldestAgeMs, store.pins.oldestAgeMs)),
+    valueFileCount: tables.valueFileCount,
+    valueFileBytes: tables.valueFileBytes,
+    valueBytesLive: tables.valueBytesLive,
+    quarantinedValueFiles: tree.valueFiles.live.filter(({ damage }) => damage !== null).length,
+    hotKeyCount: tables.hotKeyCount,
+    hotKeyBytes: tables.hotKeyBytes,
+    hotKeyHits: tables.hotKeyHits,
+    tablesPerLevel: tables.tablesPerLevel,
+  };
+}

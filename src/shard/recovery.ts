@@ -34,11 +34,10 @@ import { CommandContext } from "./command-context.ts";
 import { Fences } from "./store/fences.ts";
 import type { PreparedGeneration } from "./repair/installer.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
-import { loadPast } from "./apply/load-past.ts";
+import { loadPast } from "./apply/apply-pins.ts";
 import { PendingEntries } from "./apply/pending-entries.ts";
 import { Quarantine } from "./repair/quarantine.ts";
-import type { ShardEnvironment } from "./shard-environment.ts";
-import type { ShardOptions } from "./shard-options.ts";
+import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
 import { VersionStore } from "./store/version-store.ts";
 

@@ -1,7 +1,13 @@
-/** The options of a shard. Their defaults are in the configuration only. */
+/** The options of a shard, and its access to the world. The defaults are in the configuration only. */
 import type { ShardId } from "../core/ids.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
+import type { YoungGarbage } from "../core/young-garbage.ts";
+import type { Clock } from "../env/clock.ts";
+import type { Disk } from "../env/disk.ts";
+import type { Logger } from "../env/environment.ts";
+import type { BlockCache } from "../storage/table/block-cache.ts";
+import type { Compactors } from "./maintenance/compactors.ts";
 
 export interface ShardOptions {
   readonly shard: ShardId;
@@ -35,4 +41,16 @@ export interface ShardOptions {
   readonly scrubBytesPerSecond: number;
   /** Least time from the start of one pass over all files to the next. */
   readonly scrubIntervalMs: number;
+}
+
+/** A shard's access to the world outside its own memory. */
+export interface ShardEnvironment {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly garbage?: YoungGarbage;
+  /** Of all shards of this thread. */
+  readonly blockCache: BlockCache;
+  /** Without any, flushes and compactions run on the shard's own thread, in steps. */
+  readonly compactors?: Compactors;
 }

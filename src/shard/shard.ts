@@ -26,10 +26,9 @@ import { ShardMeters } from "../bridge/shard-meters.ts";
 import { MemberExchange } from "./repair/member-exchange.ts";
 import { ReadRequests } from "./reads/read-requests.ts";
 import { bootOf, continueWith, recover, type Recovered } from "./recovery.ts";
-import type { ShardEnvironment } from "./shard-environment.ts";
+import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
-import type { ShardOptions } from "./shard-options.ts";
-import { statsOf } from "./shard-stats.ts";
+import { statsOf } from "./published-figures.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 

@@ -9,9 +9,11 @@ import type { WorkerData } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
-import { type HostedShard, openShard } from "./open-shard.ts";
-import type { ShardEnvironment } from "./shard-environment.ts";
-import type { ShardOptions } from "./shard-options.ts";
+import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import type { ShardMemory } from "../bridge/shard-memory.ts";
+import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
+import { Shard } from "./shard.ts";
 
 /** Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves garbage. */
 const VALUES_WORK_BYTES = 1024;
@@ -74,3 +76,42 @@ function sendRest(port: WorkerRingPort): void {
     port.flush();
   }
 }
+
+// Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later errors, and an
+// inert shard takes its place.
+
+/** A shard, as used by the worker's loop. */
+export interface HostedShard {
+  readonly stopped: boolean;
+  /** Milliseconds until it has work without a request. */
+  readonly idleMs: number;
+  handle(request: ShardRequest): void;
+  takeAndWrite(): void;
+  applyCommitted(): void;
+  backgroundStep(): boolean;
+}
+
+function openShard(
+  env: ShardEnvironment,
+  options: ShardOptions,
+  memory: ShardMemory,
+  reply: (reply: ShardReply) => void,
+): HostedShard {
+  try {
+    return Shard.open(env, options, memory, reply);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    env.log.error("the shard cannot be opened", { shard: options.shard, code: cause.code, error: cause.message });
+    reply({ type: "failed", code: cause.code, message: cause.message });
+    return UNOPENED;
+  }
+}
+
+const UNOPENED: HostedShard = {
+  stopped: true,
+  idleMs: Number.POSITIVE_INFINITY,
+  handle: () => undefined,
+  takeAndWrite: () => undefined,
+  applyCommitted: () => undefined,
+  backgroundStep: () => false,
+};

@@ -6,7 +6,7 @@ import { assert } from "../core/assert.ts";
 import type { GivenVersion } from "../record/range-piece-format.ts";
 import { VersionKind } from "../record/version.ts";
 import type { TableRecord } from "./manifest-format.ts";
-import { removeGarbage } from "./remove-garbage.ts";
+import { removeGarbage } from "./garbage.ts";
 import type { JobHome } from "./compaction/rewrite-job.ts";
 import { tableName } from "./table/table-format.ts";
 import { TableWriter } from "./table/table-writer.ts";

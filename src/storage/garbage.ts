@@ -4,7 +4,7 @@
  * next start removes those that are left. One thread.
  */
 import type { Disk } from "../env/disk.ts";
-import { removeGarbage } from "./remove-garbage.ts";
+import { EnvelopeError } from "../core/errors.ts";
 
 /** Smaller files are removed at once. */
 const WAITING_BYTES_MIN = 1024 * 1024;
@@ -56,5 +56,19 @@ export class Garbage {
       close?.();
       removeGarbage(this.#disk, path);
     }
+  }
+}
+
+// Removes a file that does not belong to any state. A copy-on-write file system may be too full to remove a name. The file then
+// stays until the next start, which removes all files that are not live. A missing file is no error.
+
+/** Throws IO. */
+export function removeGarbage(disk: Disk, path: string): void {
+  try {
+    disk.remove(path);
+  } catch (failure) {
+    const isExcused =
+      failure instanceof EnvelopeError && (failure.code === "DISKFULL" || failure.code === "MISSING_FILE");
+    if (!isExcused) throw failure;
   }
 }

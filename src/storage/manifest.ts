@@ -35,7 +35,7 @@ import {
   type ValueFileChange,
   type ValueFileRecord,
 } from "./manifest-format.ts";
-import { removeGarbage } from "./remove-garbage.ts";
+import { removeGarbage } from "./garbage.ts";
 import type { TreeIdentity } from "./tree-options.ts";
 import { valueSegmentNumbers } from "./values/value-file-names.ts";
 

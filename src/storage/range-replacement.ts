@@ -11,13 +11,12 @@
  */
 import { assert } from "../core/assert.ts";
 import type { DropRule, Job } from "./compaction/job.ts";
-import { coversRange } from "./table/key-ranges.ts";
+import { coversRange, type KeyRange } from "./table/key-ranges.ts";
 import type { Layout } from "./layout.ts";
 import type { FlushedPosition, TableRecord } from "./manifest-format.ts";
-import type { KeyRange } from "./table/key-ranges.ts";
 import { olderRanges, rangesOverlap } from "./compaction/older-ranges.ts";
-import { OutsideCursor } from "./cursors/outside-cursor.ts";
-import { removeGarbage } from "./remove-garbage.ts";
+import { OutsideCursor } from "./cursors/passing-cursor.ts";
+import { removeGarbage } from "./garbage.ts";
 import { type JobHome, type JobPorts, RewriteJob } from "./compaction/rewrite-job.ts";
 import { RunCursor } from "./cursors/run-cursor.ts";
 import { tableName } from "./table/table-format.ts";

@@ -14,7 +14,7 @@ import type { Disk } from "../env/disk.ts";
 import { unfinishedPath } from "../log/log-files.ts";
 import { takeName, writeAside } from "../log/replace-file.ts";
 import { decodeGenerationPointer, encodeGenerationPointer, GENERATION_POINTER_NAME } from "./generation-format.ts";
-import { removeGarbage } from "./remove-garbage.ts";
+import { removeGarbage } from "./garbage.ts";
 import type { TreeIdentity } from "./tree-options.ts";
 
 const SNAPSHOT = /^snapshot-(\d{4,15})$/;

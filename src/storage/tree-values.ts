@@ -4,7 +4,7 @@
  * thread.
  */
 import type { FoundVersion, VersionCursor } from "../record/version.ts";
-import { type CollectionPick, pickCollection } from "./compaction/collection-pick.ts";
+import { type CollectionPick, pickCollection } from "./compaction/collection-job.ts";
 import type { Claims } from "./compaction/compaction-claims.ts";
 import { HotReads, KeyHashes } from "./values/hot-reads.ts";
 import type { Layout } from "./layout.ts";
@@ -14,7 +14,7 @@ import { NO_PLACES, SeparatingCursor, type ValueLocator } from "./compaction/sep
 import { SeparateValue } from "./values/separate-value.ts";
 import type { ValueFiles } from "./values/value-files.ts";
 import { ValueLiveness } from "./values/value-liveness.ts";
-import type { ValueOptions } from "./values/value-options.ts";
+import type { ValueOptions } from "./tree-options.ts";
 
 export interface ValueStats {
   /** Files with values outside the tables, their bytes, and the bytes to which tables point. */

@@ -8,8 +8,9 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { PartVisitor } from "../core/reports/file-report.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { describeHardState, describeHint, describeQuarantine, describeSegment } from "./describe-log.ts";
-import { describePointer, describeSnapshot } from "./describe-snapshot.ts";
 import { describeManifest, describeTable, describeValueSegment } from "./describe-tables.ts";
+import { decodeGenerationPointer } from "../storage/generation-format.ts";
+import { decodeSnapshotDescription } from "../storage/snapshot-format.ts";
 
 type FileKind =
   | "segment"
@@ -148,4 +149,23 @@ function nameOf(path: string): string {
 
 function isText(bytes: Uint8Array, wanted: string): boolean {
   return String.fromCharCode(...bytes) === wanted;
+}
+
+// Describes a snapshot's description and the pointer to a generation for `inspect`.
+
+/** Throws CORRUPTION. */
+function describeSnapshot(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const { shard, clusterId, position, files } = decodeSnapshotDescription(bytes, null, path);
+  const { sequence, index, term, stampHigh, stampLow, configuration } = position;
+  const place = { flushedSequence: sequence, flushedIndex: index, flushedTerm: term, stampHigh, stampLow };
+  const members = { configurationIndex: configuration.index, configurationBytes: configuration.body.length };
+  const owner = { shard, clusterId: clusterId.toHex(), fileCount: files.length };
+  visit({ kind: "snapshot", depth: 0, offset: 0, fields: { ...owner, ...place, ...members } });
+  for (const file of files) visit({ kind: "file", depth: 1, offset: 0, fields: { ...file } });
+}
+
+/** Throws CORRUPTION. */
+function describePointer(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const { shard, clusterId, generation } = decodeGenerationPointer(bytes, null, path);
+  visit({ kind: "pointer", depth: 0, offset: 0, fields: { shard, clusterId: clusterId.toHex(), generation } });
 }

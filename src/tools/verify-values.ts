@@ -14,8 +14,7 @@ import type { Manifest } from "../storage/manifest.ts";
 import type { TableRecord } from "../storage/manifest-format.ts";
 import { readTableBlock, readTableFile } from "../storage/table/table-file.ts";
 import type { TreeIdentity } from "../storage/tree-options.ts";
-import { checkInFile } from "../storage/values/value-check.ts";
-import { describeValueFile } from "../storage/values/value-file.ts";
+import { checkInFile, describeValueFile } from "../storage/values/value-file.ts";
 import { findValueFile, valueFileOfName } from "../storage/values/value-file-names.ts";
 import { ValuePointer } from "../storage/values/value-pointer-format.ts";
 

@@ -3,7 +3,7 @@
  * strings. The parser owns and reuses the object; its content is valid until the parser continues.
  */
 import { EMPTY_BYTES, text } from "../core/bytes/bytes.ts";
-import { freeBytes } from "../core/bytes/owned-bytes.ts";
+import { freeBytes } from "../core/bytes/slab-bytes.ts";
 import { parseI64 } from "./resp-integer.ts";
 
 const ARGUMENTS_AT_FIRST = 8;

@@ -15,7 +15,7 @@
  */
 import { assert } from "../core/assert.ts";
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { freeBytes, grownBytes } from "../core/bytes/owned-bytes.ts";
+import { freeBytes, grownBytes } from "../core/bytes/slab-bytes.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { splitInline } from "./inline.ts";
 import { RequestArguments } from "./request-arguments.ts";

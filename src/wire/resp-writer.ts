@@ -8,8 +8,7 @@
  *   set         *<n>             ~<n>
  *   verbatim    $…               =<n> txt:…
  */
-import { copyBytes } from "../core/bytes/copy-bytes.ts";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
+import { concatBytes, copyBytes, EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 
 export type RespVersion = 2 | 3;

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
-import { formatChildLine } from "../../src/cli/cluster/child-log.ts";
+import { formatChildLine } from "../../src/cli/cluster/cluster.ts";
 import { layOutCluster, nodeFlags } from "../../src/cli/cluster/cluster-layout.ts";
 import { FakeServer } from "./fake-server.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";

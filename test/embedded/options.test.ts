@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseByteSize } from "../../src/core/text/byte-size.ts";
+import { parseByteSize } from "../../src/core/text/units.ts";
 import { nodeSettings, servedSettings } from "../../src/embedded/settings.ts";
 
 const SOURCE = readFileSync(join(import.meta.dir, "../../src/embedded/options.ts"), "utf8");

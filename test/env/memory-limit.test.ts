@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { memoryLimit } from "../../src/env/memory-limit.ts";
+import { memoryLimit } from "../../src/env/system-figures.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 
 test.each([

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Database } from "../../src/client.ts";
 import { BUCKET_SETTINGS, type BucketSetting, infoName, UNSET } from "../../src/core/bucket-settings.ts";
-import { decodeWhole } from "../../src/core/bytes/whole-message.ts";
+import { decodeWhole } from "../../src/core/bytes/message-fields.ts";
 import { encodeSetBucket, SET_BUCKET } from "../../src/record/system/bucket-settings-format.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";

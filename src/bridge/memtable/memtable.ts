@@ -11,10 +11,9 @@
  * identical arena.
  */
 import { assert } from "../../core/assert.ts";
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { KEY_BYTES_LIMIT } from "../../record/command-format.ts";
-import type { KeysAhead } from "./keys-ahead.ts";
 import {
   type ArenaShape,
   arenaShape,
@@ -42,6 +41,19 @@ import type { NewVersion } from "./new-version.ts";
 import { NodeList } from "./node-list.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 import { Waypoints } from "./waypoints.ts";
+
+// The keys of the next inserts, for `MemtableWriter.warm`. The writer's thread only.
+
+/** Number of keys that are prefetched together. */
+export const KEYS_AHEAD_MAX = 64;
+
+export class KeysAhead {
+  count = 0;
+  /** The token of each (bucket, key). */
+  readonly hashes = new Uint32Array(KEYS_AHEAD_MAX);
+  /** Length of the first key's value: values of a batch are usually similar. */
+  valueBytes = 0;
+}
 
 const HEIGHT_SEED = 0x9e37_79b9;
 const TWO_32 = 0x1_0000_0000;

@@ -2,8 +2,7 @@
  * A version on its way into a memtable. A writer fills one object again for each write, so a write allocates nothing. Key and
  * value are ranges of the caller's bytes, which the memtable copies. The writer's thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabBytes, slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { VersionKind } from "../../record/version.ts";
 

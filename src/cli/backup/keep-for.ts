@@ -1,6 +1,6 @@
 /** The time of `--keep-for`. Months and years follow the calendar, in UTC. */
 import { InvalidArgumentError } from "commander";
-import { parseDuration } from "../../core/text/duration.ts";
+import { parseDuration } from "../../core/text/units.ts";
 
 const UNITS: Readonly<Record<string, string>> = {
   ms: "millisecond",

@@ -15,10 +15,10 @@ import { RespClient } from "../resp/resp-client.ts";
 import type { Target, TargetTls } from "../../client/target.ts";
 import { filling, Load, type LoadCounts } from "./bench-load.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
-import { processMicros } from "./process-time.ts";
 import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
 import { printWarning } from "../surroundings.ts";
+import { readFileSync } from "node:fs";
 
 const SIGNIFICANT_DIGITS = 3;
 const LATENCY_MICROS_MAX = 600_000_000;
@@ -289,4 +289,26 @@ function networkTo(tls: TargetTls | null): Network {
     handshakesMax: 0,
     refused: () => undefined,
   });
+}
+
+// Processor time of processes from /proc (Linux): user and system, in microseconds.
+
+/** The kernel counts in USER_HZ, which is 100 on every Linux architecture that Bun runs on. */
+const MICROS_PER_TICK = 10_000;
+const FIELD_USER = 11;
+const FIELD_SYSTEM = 12;
+
+/** Null if the process cannot be read: it has ended, or this is not Linux. */
+function processMicros(pid: number): number | null {
+  let stat: string;
+  try {
+    stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+  } catch (cause) {
+    if (cause instanceof Error) return null;
+    throw cause;
+  }
+  // The name in parentheses may contain spaces, so fields are counted from the one after it ("state").
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const ticks = Number(fields[FIELD_USER]) + Number(fields[FIELD_SYSTEM]);
+  return Number.isFinite(ticks) ? ticks * MICROS_PER_TICK : null;
 }

@@ -10,13 +10,13 @@ import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import { standardError } from "../../env/log-output.ts";
 import { authorityFile, certificateFlags, writeCertificates } from "../security/certs.ts";
-import { formatChildLine, streamLines } from "./child-log.ts";
 import { layOutCluster, type NodePlace, nodeFlags, prepareDirectory, requireFreePorts } from "./cluster-layout.ts";
 import { type ShardLeader, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "../launcher.ts";
 import { ownProcess, typedCommand } from "../own-command.ts";
 import { stopSignals, whenAborted } from "../stop-signals.ts";
 import { textTable } from "../text-table.ts";
+import { LOG_WARN, parseLogLine, readableEntry } from "../../core/text/log-line.ts";
 
 const READY_MS_MAX = 120_000;
 const STOP_MS_MAX = 5_000;
@@ -240,4 +240,26 @@ async function certificatesFor(places: readonly NodePlace[]): Promise<string> {
   const clients = existsSync(join(out, "client.pem")) ? [] : ["client"];
   await writeCertificates({ out, cluster: CLUSTER, nodes, hosts: LOCAL_HOSTS, clients, days: CERTIFICATE_DAYS });
   return out;
+}
+
+// Shows the output of node processes, line by line, in the output of the cluster command.
+
+/** The lines of a byte stream. */
+async function* streamLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let rest = "";
+  for await (const chunk of stream) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
+    rest = lines.pop() ?? "";
+    yield* lines;
+  }
+  if (rest !== "") yield rest;
+}
+
+/** The readable form of a log line; null if it is below a warning and `verbose` is false. Other lines are always shown. */
+export function formatChildLine(node: string, line: string, verbose: boolean): string | null {
+  if (line.trim() === "") return null;
+  const entry = parseLogLine(line);
+  if (entry === null) return `${node} | ${line}`;
+  return entry.level < LOG_WARN && !verbose ? null : `${node} | ${readableEntry(entry)}`;
 }

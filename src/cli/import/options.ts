@@ -18,7 +18,7 @@ export interface ImportInput {
   readonly types: string | null;
   readonly decimalComma: boolean;
   readonly thousands: boolean;
-  /** Null: as in CSV, but marks that seem to be stray are reported (table-quotes.ts). */
+  /** Null: as in CSV, but marks that seem to be stray are reported (table-records.ts). */
   readonly quotes: Quotes | null;
   /** Skip no row below the header (extra-rows.ts). */
   readonly allRows: boolean;

@@ -5,7 +5,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { text as textOf } from "../../core/bytes/bytes.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { splitCommandLine } from "../resp/command-line.ts";
+import { splitCommandLine } from "../resp/request.ts";
 import { type Reply, replyText } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";

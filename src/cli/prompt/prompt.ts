@@ -8,9 +8,11 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Target } from "../../client/target.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { commandLines } from "./command-lines.ts";
 import { type Outcome, PromptSession } from "./prompt-session.ts";
-import { asTyped, TerminalInput } from "./terminal-input.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { StringDecoder } from "node:string_decoder";
+import { Transform, type TransformCallback } from "node:stream";
+import type { ReadStream } from "node:tty";
 
 const HISTORY_LINES_MAX = 1_000;
 /** Lines that may contain passwords or tokens are not stored. */
@@ -151,4 +153,76 @@ function keepHistory(path: string, line: string): void {
     // If the history cannot be written, the prompt continues; the lines stay in memory.
     if ((cause as NodeJS.ErrnoException).code === undefined) throw cause;
   }
+}
+
+const LINE_BYTES_MAX = 64 * 1024 * 1024;
+const LF = 10;
+const CR = 13;
+
+/** Reads commands from a pipe: one per line, as bytes. LF or CRLF ends a line; all other bytes may occur in values. */
+async function* commandLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let pieces: Uint8Array[] = [];
+  let heldBytes = 0;
+  for await (const chunk of input) {
+    let start = 0;
+    for (let end = chunk.indexOf(LF); end >= 0; end = chunk.indexOf(LF, start)) {
+      pieces.push(chunk.subarray(start, end));
+      yield joined(pieces);
+      pieces = [];
+      heldBytes = 0;
+      start = end + 1;
+    }
+    pieces.push(chunk.subarray(start));
+    heldBytes += chunk.length - start;
+    if (heldBytes > LINE_BYTES_MAX)
+      throw new EnvelopeError("TOO_LARGE", `a line is longer than ${LINE_BYTES_MAX} bytes`);
+  }
+  if (heldBytes > 0) yield joined(pieces);
+}
+
+function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  const line = Buffer.concat(pieces);
+  return line.at(-1) === CR ? line.subarray(0, -1) : line;
+}
+
+// The terminal's input for readline. Readline treats U+2028 and U+2029 as line ends, so the rest of a pasted value would run as a
+// separate command. Two noncharacters of Unicode replace them on the way through readline.
+
+const STAND_INS: readonly (readonly [separator: string, standIn: string])[] = [
+  ["\u2028", "\ufdd0"],
+  ["\u2029", "\ufdd1"],
+];
+
+export class TerminalInput extends Transform {
+  readonly #terminal: ReadStream;
+  readonly #decoder = new StringDecoder("utf8");
+
+  constructor(terminal: ReadStream) {
+    super();
+    this.#terminal = terminal;
+    terminal.pipe(this);
+  }
+
+  /** Readline needs single keys, not lines. */
+  setRawMode(isRaw: boolean): this {
+    this.#terminal.setRawMode(isRaw);
+    return this;
+  }
+
+  /** Releases the terminal, which would keep the process alive. */
+  release(): void {
+    this.#terminal.unpipe(this);
+    this.#terminal.pause();
+  }
+
+  override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
+    let typed = this.#decoder.write(chunk);
+    for (const [separator, standIn] of STAND_INS) typed = typed.replaceAll(separator, standIn);
+    done(null, typed);
+  }
+}
+
+/** Restores the line as it was typed. */
+export function asTyped(line: string): string {
+  return STAND_INS.reduce((typed, [separator, standIn]) => typed.replaceAll(standIn, separator), line);
 }

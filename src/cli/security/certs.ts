@@ -8,7 +8,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
-import { nodeHost } from "../../core/node-host.ts";
+import { nodeHost } from "../../core/address.ts";
 import { type Authority, type Certificate, createAuthority, openAuthority } from "./certificate-authority.ts";
 import { typedCommand } from "../own-command.ts";
 

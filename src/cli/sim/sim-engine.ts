@@ -2,9 +2,8 @@
  * `sim engine`: runs simulated engines, seed after seed, and reports failures with their seeds, which replay them. The exit code
  * is 0 only if there are none.
  */
-import type { EngineRun } from "../../sim/engine/engine-report.ts";
+import { type EngineRun, runEngineCampaign } from "../../sim/engine/engine-run.ts";
 import type { EngineProfile } from "../../sim/engine/engine-profiles.ts";
-import { runEngineCampaign } from "../../sim/engine/engine-run.ts";
 import { typedCommand } from "../own-command.ts";
 import { ProgressLine } from "../progress.ts";
 

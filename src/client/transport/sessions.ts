@@ -8,7 +8,7 @@
  */
 
 import type { EnvelopeError } from "../../core/errors.ts";
-import { SESSION_WINDOW } from "../../core/session-window.ts";
+import { SESSION_WINDOW } from "../../core/sessions.ts";
 import type { Once } from "../../wire/binary-messages.ts";
 import type { Patience } from "./patience.ts";
 

@@ -9,18 +9,19 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { TRACE_TEXT_LENGTH_MAX } from "../../core/reports/trace-context.ts";
 import {
+  beginBinaryFrame,
   BINARY_HEADER_BYTES,
   BINARY_MAGIC,
   BINARY_VERSION_MAX,
   BINARY_VERSION_MIN,
   type BinaryFrame,
   BinaryFrameReader,
-  beginBinaryFrame,
+  type Checksum,
   compressedParts,
   endBinaryFrame,
   NO_REQUEST,
-  RequestType,
   replaceBody,
+  RequestType,
 } from "../../wire/binary-format.ts";
 import {
   type BinaryLimits,
@@ -34,10 +35,21 @@ import { encodeRequest } from "../../wire/binary-request-format.ts";
 import { COMPRESSIONS, compressedBody, expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { Channel, ChannelEvents, ReplySink } from "./channel.ts";
-import { checksum } from "./checksum.ts";
 import { errorOf, ProtocolError } from "../errors.ts";
 import { errorFrom } from "./retry-policy.ts";
 import type { Settings } from "../settings.ts";
+import * as zlib from "node:zlib";
+import { buf } from "crc-32";
+
+// CRC-32 of frames on any runtime. The runtime's own function is ten times as fast and is used if it exists.
+
+/** Missing in some supported releases of the runtimes, whatever the types say. */
+const native = (zlib as { readonly crc32?: (bytes: Uint8Array) => number }).crc32;
+
+export const portableChecksum: Checksum = (bytes, start, end) => buf(bytes.subarray(start, end)) >>> 0;
+
+export const checksum: Checksum =
+  native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
 
 const CLIENT_VERSION = "0.1.0";
 const REQUEST_ID_MAX = 0xffff_ffff;

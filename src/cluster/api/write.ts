@@ -2,8 +2,7 @@
  * A write on its way from a client to the log. Callers fill one object again and again, with key and value still in their own
  * buffers. It is valid during one call; a layer that keeps it longer takes a `copy`. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, type Command, CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { SYNC } from "../../core/durability.ts";
@@ -14,7 +13,7 @@ export const NO_BYTES: ByteRange = rangeOf(EMPTY_BYTES);
 export interface WriteOptions {
   /**
    * A retry with the same session and sequence gets the result of the first attempt, or SESSION_GONE. Sequences count from 1, and
-   * at most SESSION_WINDOW of them may be unanswered (core/session-window.ts).
+   * at most SESSION_WINDOW of them may be unanswered (core/sessions.ts).
    */
   readonly once: Once | undefined;
   /** The result is `written`, with the new version, unless it is an error or a member runs an older build. */

@@ -5,7 +5,7 @@
 import { SESSION_BUCKET } from "../../core/ids.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
-import { ownedSession } from "../../core/session-owner.ts";
+import { ownedSession } from "../../core/sessions.ts";
 import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorAmong, OK, type Result } from "../../record/result.ts";

@@ -16,8 +16,7 @@
  * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
 import { retryOf } from "../../core/errors.ts";
-import { HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
-import { firstStampAt } from "../../core/stamp-order.ts";
+import { firstStampAt, HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
 import { TOO_LARGE } from "../../keys/evaluation.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {

@@ -12,9 +12,8 @@ import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";
 import { Attempt, type Ending } from "./attempt.ts";
-import { runBucketWork } from "./bucket-steps.ts";
+import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
-import { runJob } from "./job-steps.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 

@@ -1,15 +1,16 @@
 /** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
 import { assert } from "../../core/assert.ts";
-import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
 import { Workspace } from "../../keys/workspace.ts";
-import { Wanted } from "../../record/system/commit-format.ts";
+import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending } from "./attempt.ts";
-import type { CommitJob } from "./job.ts";
+import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
 import { type Part, partBytes, Plan } from "./plan.ts";
 import type { Steps } from "./steps.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
 
 /** Keys that are worked on before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
@@ -33,7 +34,7 @@ export function* runJob(attempt: Attempt, job: CommitJob): Steps<Ending> {
 }
 
 /** The attempt may have earlier parts, which write nothing. */
-export function* commitPlan(attempt: Attempt, plan: Plan, job: CommitJob): Steps<Ending> {
+function* commitPlan(attempt: Attempt, plan: Plan, job: CommitJob): Steps<Ending> {
   const { parts } = plan;
   const refusal = (yield* attempt.lock(parts)) ?? (job.isUnlogged ? yield* attempt.release() : null);
   if (refusal !== null) return refusal;
@@ -131,4 +132,34 @@ function versionIn(found: Result, aheadMs: number): StampedResult | null {
 function countOf({ parts }: Plan, range: number): number {
   const counts = parts.map(({ found, keys }) => found[keys.length + range]);
   return counts.reduce((sum, one) => sum + (one?.kind === "integer" ? Number(one.value) : 0), 0);
+}
+
+/**
+ * One attempt at work that learns its keys only while it runs, such as a script that lists keys. A shared lock on whole
+ * buckets keeps all other writers out. The work reads without further locks, and its transaction is then locked,
+ * checked and committed in the same attempt.
+ */
+export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending> {
+  const whole = new Plan(attempt.node);
+  const ranges = [...work.buckets].map((bucket) => ({ bucket, low: EMPTY_BYTES, high: null, count: 0 }));
+  whole.cut(ranges, attempt.partBytesMax);
+  if (whole.lacksBucket) return done(NO_BUCKET);
+  for (const part of whole.parts) part.waitPolicy = WaitPolicy.first;
+  attempt.allowFor(2 * whole.parts.length, 0);
+  const refusal = yield* attempt.lock(whole.parts);
+  if (refusal !== null) return refusal;
+  let transaction: Transaction | null = null;
+  yield (resume) =>
+    work.prepare((prepared) => {
+      transaction = prepared;
+      resume();
+    });
+  if (transaction === null) return done(CONFLICT);
+  const job = { ...transactionJob("", transaction, undefined), isUnlogged: false };
+  if (!job.buckets.isSubsetOf(work.buckets)) return done(CONFLICT);
+  const plan = yield* planOf(attempt, job);
+  if (plan.lacksBucket) return done(NO_BUCKET);
+  // These parts pass the writers that wait for the first lock.
+  for (const part of plan.parts) part.waitPolicy = WaitPolicy.following;
+  return yield* commitPlan(attempt, plan, job);
 }

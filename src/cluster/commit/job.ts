@@ -40,7 +40,7 @@ export interface LockedWork {
   run(workspace: Workspace): Result;
 }
 
-/** Work that reads while no other transaction can write to its buckets (bucket-steps.ts). */
+/** Work that reads while no other transaction can write to its buckets (job-steps.ts). */
 export interface BucketWork {
   /** Their names. */
   readonly buckets: ReadonlySet<string>;

@@ -12,7 +12,7 @@
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { firstStampAt } from "../../core/stamp-order.ts";
+import { firstStampAt } from "../../core/stamp.ts";
 import {
   commitKey,
   decodeLock,

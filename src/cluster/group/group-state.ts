@@ -11,11 +11,12 @@ import { LockGate } from "../locks/lock-gate.ts";
 import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
 import { NO_LATENCIES } from "../../core/reports/histogram.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
-import { ElectionCounts } from "./election-counts.ts";
 import { FenceSet } from "../catalog/fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
 import type { ShardPort } from "../link/shard-port.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { Raft } from "../../raft/raft.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
 
@@ -204,5 +205,31 @@ export abstract class GroupState {
   /** The term in which this member follows a leader that has spoken to it, 0 while it follows none. */
   get followedTerm(): number {
     return this.role === "follower" && this.leader !== NO_NODE ? this.term : 0;
+  }
+}
+
+/** Counts the elections of one group, as this node sees them. */
+export class ElectionCounts {
+  /** Terms in which this node was a candidate. */
+  elections = 0;
+  /** Terms in which it saw a leader. */
+  leaderChanges = 0;
+  #candidateTerm = 0;
+  #ledTerm = 0;
+
+  /** Call it whenever the core has worked. */
+  watch(raft: Raft, shard: number, log: Logger): void {
+    const { term } = raft;
+    if (term === this.#ledTerm) return;
+    const { role, leader } = raft;
+    if ((role === "candidate" || role === "leader") && term !== this.#candidateTerm) {
+      this.#candidateTerm = term;
+      this.elections += 1;
+      log.debug("standing for election", { shard, term });
+    }
+    if (leader === NO_NODE) return;
+    this.#ledTerm = term;
+    this.leaderChanges += 1;
+    log.debug("the term has a leader", { shard, term, leader });
   }
 }

@@ -11,7 +11,7 @@ import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
-import { OwnDisk } from "../link/own-disk.ts";
+import { OwnDisk } from "../link/disk-latency.ts";
 
 /** Election timeouts without a leader after which a damaged member campaigns. The others have tried more than once by then. */
 const PATIENCE_ELECTIONS = 5;

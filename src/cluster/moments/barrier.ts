@@ -7,8 +7,7 @@
  */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { firstStampAt, isAbove, laterStamp } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { firstStampAt, isAbove, laterStamp, type Stamp } from "../../core/stamp.ts";
 import { gather } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/system/pin-format.ts";

@@ -1,8 +1,7 @@
 /** Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread only. */
-import { ownedSession } from "../../core/session-owner.ts";
-import { firstStampAt, stampNumber, stampOf } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
+import { ownedSession } from "../../core/sessions.ts";
+import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
@@ -25,12 +24,50 @@ import type {
   VersionsPage,
   When,
 } from "./moments.ts";
-import { MOMENTS_OF_OWNER_MAX, OwnerShares } from "./owner-shares.ts";
 import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
 import { LeaderRounds } from "./leader-rounds.ts";
+
+// Limits the moments that one user holds through this node, so that others can still take theirs.
+
+const MOMENTS_OF_OWNER_MAX = 256;
+/** A user gets this many even if the shards have as many moments as `snapshotsMax` allows. */
+const MOMENTS_ASSURED = 4;
+
+class OwnerShares {
+  /** By owner and name of the moment: the end of the lease on the monotonic clock. */
+  readonly #leases = new Map<string, Map<string, number>>();
+
+  /** Counts a new or renewed lease. False if the owner has too many others. */
+  admits(owner: string, name: string, nowMs: number, leaseMs: number): boolean {
+    if (owner === "") return true;
+    const count = this.#leases.get(owner)?.size ?? 0;
+    if (count === 0 || count >= MOMENTS_OF_OWNER_MAX) this.#forgetExpired(nowMs);
+    const leases = this.#leases.get(owner) ?? new Map<string, number>();
+    if (leases.size >= MOMENTS_OF_OWNER_MAX && !leases.has(name)) return false;
+    this.#leases.set(owner, leases.set(name, nowMs + leaseMs));
+    return true;
+  }
+
+  /** Whether the owner's next moment is granted even beyond `snapshotsMax`. */
+  isAssured(owner: string, nowMs: number): boolean {
+    const ends = [...(this.#leases.get(owner)?.values() ?? [])];
+    return ends.filter((untilMs) => untilMs > nowMs).length < MOMENTS_ASSURED;
+  }
+
+  forget(owner: string, name: string): void {
+    const leases = this.#leases.get(owner);
+    if (leases?.delete(name) === true && leases.size === 0) this.#leases.delete(owner);
+  }
+
+  #forgetExpired(nowMs: number): void {
+    for (const [owner, leases] of this.#leases) {
+      for (const [name, untilMs] of leases) if (untilMs <= nowMs) this.forget(owner, name);
+    }
+  }
+}
 
 /** A release that is not awaited waits so long for others, and one command carries at most so many. */
 const RELEASE_MS = 10;

@@ -13,8 +13,7 @@ import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format
 import type { PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { isAbove, laterStamp, stampMs, stampOf } from "../../core/stamp-order.ts";
-import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";

@@ -1,5 +1,5 @@
 /** The commands about pins, and one result for those of several shards. Main thread only. */
-import { encodeWhole } from "../../core/bytes/whole-message.ts";
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";

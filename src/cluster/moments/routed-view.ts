@@ -1,8 +1,7 @@
 /** Implements PastView: builds the queries for the shards, and joins their bounded steps to pages and counts. Main thread only. */
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
-import { isAbove } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
-import { decodeWhole } from "../../core/bytes/whole-message.ts";
+import { isAbove, type Stamp } from "../../core/stamp.ts";
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { gather } from "../../core/waiting.ts";
 import { errorResult, errorAmong, integerResult, OK } from "../../record/result.ts";
 import { waiterBy } from "../routing/own-times.ts";

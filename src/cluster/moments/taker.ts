@@ -11,8 +11,7 @@
  * node's own shards report and pin at that instant, so they never pause. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
-import { laterStamp, stampOf } from "../../core/stamp-order.ts";
-import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";

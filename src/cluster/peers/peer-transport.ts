@@ -5,12 +5,11 @@
  * replaces the older one, which is closed, so nothing sent over it can arrive late. At every *beat* both ends send a sign of
  * life, and close the connection if nothing has arrived for several beats. Main thread only.
  */
-import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { ByteWriter as Writer } from "../../core/bytes/byte-writer.ts";
+import { type ByteWriter, ByteWriter as Writer } from "../../core/bytes/byte-writer.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
-import { namesNode } from "../../core/node-host.ts";
+import { namesNode } from "../../core/address.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener } from "../../env/network.ts";

@@ -3,8 +3,7 @@
  * The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread only.
  */
 import { GETS_MAX } from "../../bridge/gets-format.ts";
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ByteRange } from "../../record/command-format.ts";

@@ -12,7 +12,7 @@ import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { Histogram } from "../../core/reports/histogram.ts";
 import { ANSWERING, type EntryTimes, endAnswers, NOT_YET } from "../api/answer-times.ts";
-import { VersionWaiter } from "./version-waiter.ts";
+import type { Stamp } from "../../core/stamp.ts";
 
 /** The waiters of one entry. */
 export interface PendingEntry extends EntryTimes {
@@ -172,5 +172,26 @@ export function answerAll(entry: PendingEntry, result: Result): void {
   for (const [position, waiter] of entry.commitWaiters.entries()) waiter.resolve(entry.commitTags[position]!, result);
   for (let i = entry.appliedCount; i < entry.applyWaiters.length; i++) {
     entry.applyWaiters[i]!.resolve(entry.applyTags[i]!, result);
+  }
+}
+
+// Adds to the result of a write the version that it has created. A version is the stamp of the command, which the leader sets
+// when it accepts the command.
+
+/** Passes every result except errors on as `written`. */
+export class VersionWaiter implements Waiter {
+  readonly #waiter: Waiter;
+  readonly #stamp: Stamp;
+
+  constructor(waiter: Waiter, { high, low }: Stamp) {
+    this.#stamp = { high, low };
+    this.#waiter = waiter;
+  }
+
+  /** A result that is already `written` has the stamp of an earlier command, which this one has repeated. */
+  resolve(tag: number, result: Result): void {
+    if (result.kind === "error" || result.kind === "written") return this.#waiter.resolve(tag, result);
+    const { high, low } = this.#stamp;
+    this.#waiter.resolve(tag, { kind: "written", stampHigh: high, stampLow: low, result });
   }
 }

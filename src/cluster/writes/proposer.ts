@@ -12,9 +12,15 @@ import { errorResult, okAt, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import type { Gathering } from "./gathering.ts";
 import { mayExtend, type PendingExtensions } from "../locks/pending-extensions.ts";
-import { answerAll, newPendingEntry, type PendingEntry, PendingWrites, UNKNOWN } from "./pending-writes.ts";
+import {
+  answerAll,
+  newPendingEntry,
+  type PendingEntry,
+  PendingWrites,
+  UNKNOWN,
+  VersionWaiter,
+} from "./pending-writes.ts";
 import { ProposalBatch } from "./proposal-batch.ts";
-import { VersionWaiter } from "./version-waiter.ts";
 import type { Write } from "../api/write.ts";
 import type { WritePace } from "./write-pace.ts";
 

@@ -1,7 +1,7 @@
 /** Buttons, fields, and forms that show their failure. Dialogs are the browser's, which keep and return the focus. */
 import type { ComponentChildren, VNode } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { parseDuration } from "../../core/text/duration.ts";
+import { parseDuration } from "../../core/text/units.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { Failure, type Parent } from "./layout.tsx";
 

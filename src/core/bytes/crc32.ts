@@ -4,7 +4,7 @@
  * Bun's own function needs a view of exactly these bytes. A new view costs more than the checksum of a command, and has to be
  * collected. So a short range is copied to scratch memory, of which there is one view for each length. Any thread.
  */
-import { copyBytes } from "./copy-bytes.ts";
+import { copyBytes } from "./bytes.ts";
 
 const SCRATCH = new Uint8Array(new ArrayBuffer(1024));
 /** By length; made at the first use. */

@@ -6,9 +6,10 @@
  *   variants("kind", { id: u64 }, { open: [0, { … }], … })           common fields, u8 code, fields of the variant
  */
 import { assert } from "../assert.ts";
-import type { ByteReader } from "./byte-reader.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import { ByteReader } from "./byte-reader.ts";
+import { ByteWriter } from "./byte-writer.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../ids.ts";
+import { EnvelopeError } from "../errors.ts";
 
 export interface Field<Value> {
   write(value: Value, into: ByteWriter): void;
@@ -112,4 +113,24 @@ export function variants<Tag extends string, Common extends Fields, Table extend
       return { ...shared, ...variant };
     },
   };
+}
+
+// Encodes and decodes a message (message-fields.ts) that fills a byte string, such as the value of a command.
+
+export function encodeWhole<Value>(field: Field<Value>, value: Value, expectedBytes?: number): Uint8Array {
+  const writer = new ByteWriter(expectedBytes);
+  field.write(value, writer);
+  return writer.written();
+}
+
+/** Null if the bytes are not exactly one such message. Its byte strings are views. */
+export function decodeWhole<Value>(field: Field<Value>, bytes: Uint8Array): Value | null {
+  const reader = new ByteReader("PROTOCOL", "a message").over(bytes);
+  try {
+    const value = field.read(reader);
+    return reader.remaining === 0 ? value : null;
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return null;
+    throw cause;
+  }
 }

@@ -1,8 +1,8 @@
 /** The types of settings. Each parses text and the values of TOML, and its error says what it accepts. */
 import { z } from "zod";
 import { isAddress } from "../address.ts";
-import { parseByteSize } from "../text/byte-size.ts";
-import { LOG_MODULES, parseModuleLevels } from "../text/log-levels.ts";
+import { parseByteSize } from "../text/units.ts";
+import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
 
 export const name = z
   .string({ error: "must be text" })

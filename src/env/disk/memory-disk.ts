@@ -4,6 +4,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../disk.ts";
+import type { AppendFile } from "../append-file.ts";
 
 const OBSTACLE = "the files are in memory";
 
@@ -211,4 +212,26 @@ function parentOf(path: string): string {
 
 function nameOf(path: string): string {
   return parts(path).at(-1) ?? "";
+}
+
+/** The append file of a node whose files are in memory. It stores no lines, only their length. */
+export class MemoryAppendFile implements AppendFile {
+  size = 0;
+
+  async append(bytes: Uint8Array): Promise<boolean> {
+    this.size += bytes.length;
+    return true;
+  }
+
+  async note(): Promise<void> {}
+
+  async rotate(): Promise<void> {
+    this.size = 0;
+  }
+
+  async lastLineToRemove(): Promise<null> {
+    return null;
+  }
+
+  async close(): Promise<void> {}
 }

@@ -31,11 +31,10 @@ import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
-import { MemoryAdvice } from "./memory-advice.ts";
+import { MemoryAdvice, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
-import { startWriteback } from "./writeback.ts";
 
 /** Writeback is started for whole units of this size. */
 const WRITEBACK_BYTES = 512 * 1024;

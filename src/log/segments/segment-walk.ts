@@ -6,7 +6,7 @@
  */
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import type { DiskFile } from "../../env/disk.ts";
+import type { Disk, DiskFile } from "../../env/disk.ts";
 import { verifyCommands } from "../../record/command-format.ts";
 import { decodeEntryHeader, ENTRY_HEADER_BYTES, EntryKind } from "../../record/entry-format.ts";
 import {
@@ -16,8 +16,15 @@ import {
   GROUP_UNIT_BYTES,
   GroupHeader,
 } from "../../record/group-format.ts";
-import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "../../record/segment-format.ts";
+import {
+  decodeSegmentHeader,
+  SEGMENT_HEADER_BYTES,
+  segmentChecksum,
+  type SegmentHeader,
+} from "../../record/segment-format.ts";
 import type { ScannedEntry, ScannedGroup } from "./segment-scan.ts";
+import { corruption, EnvelopeError } from "../../core/errors.ts";
+import type { Segment } from "./segment.ts";
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -165,4 +172,27 @@ function behindLastNonZero(file: DiskFile, from: number, fileBytes: number): num
     if (last >= 0) end = start + last + 1;
   }
   return end;
+}
+
+// Verifies a sealed segment of the log: its header and all bytes up to the end of its last group.
+
+/** Yields the bytes read by each step. Throws CORRUPTION at damage, and IO if the disk cannot read. */
+export function* scrubSegment(disk: Disk, segment: Segment): Generator<number, void> {
+  const { path, checksum, groups } = segment;
+  const file = disk.open(path, "read");
+  try {
+    const block = new Uint8Array(SEGMENT_HEADER_BYTES);
+    const header = decodeSegmentHeader(block.subarray(0, file.read(block, 0)), path);
+    if (header instanceof EnvelopeError) throw header;
+    if (segmentChecksum(block) !== checksum) throw corruption(path, 0, "the header of another segment");
+    yield SEGMENT_HEADER_BYTES;
+    if (groups.groupCount === 0) return;
+    for (const part of walkSegment(file, header, checksum)) {
+      if (part.kind !== "group") throw corruption(path, part.offset, part.why);
+      yield part.bytes.length;
+      if (part.group.offset + part.group.byteCount >= groups.endOffset) return;
+    }
+  } finally {
+    file.close();
+  }
 }

@@ -8,8 +8,7 @@
  * unlike the id in INFO it stays when the first member leaves.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
-import { stampNumber } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { type Stamp, stampNumber } from "../../core/stamp.ts";
 
 export const RUN_LIST_KEY = utf8("backups");
 export const RUN_ID = /^[\w.-]{1,40}$/;

@@ -12,10 +12,18 @@
 import { encode } from "@msgpack/msgpack";
 import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { type Field, record, rest, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
+import {
+  decodeWhole,
+  encodeWhole,
+  type Field,
+  record,
+  rest,
+  u32,
+  u64,
+  type ValueOf,
+} from "../../core/bytes/message-fields.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
-import { stampField } from "../../core/stamp-order.ts";
+import { stampField } from "../../core/stamp.ts";
 import { decodePack } from "../decode-pack.ts";
 
 const PREFIX = "settings/";

@@ -10,9 +10,8 @@
  * memory of the replicas. Any thread.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
-import { type Field, flag, list, record, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
-import { stampField, stampNumber } from "../../core/stamp-order.ts";
-import { decodeWhole } from "../../core/bytes/whole-message.ts";
+import { decodeWhole, type Field, flag, list, record, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { stampField, stampNumber } from "../../core/stamp.ts";
 
 const PREFIX = "pin/";
 export const LEASE_MS_MAX = 366 * 86_400_000;

@@ -6,8 +6,7 @@
  * Any thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { flag, record, u32 } from "../../core/bytes/message-fields.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
+import { decodeWhole, encodeWhole, flag, record, u32 } from "../../core/bytes/message-fields.ts";
 
 export interface Retirement {
   /** The next bucket of this name gets the quota. An emptied bucket always keeps it. */

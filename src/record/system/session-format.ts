@@ -14,7 +14,7 @@
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { SESSION_WINDOW } from "../../core/session-window.ts";
+import { SESSION_WINDOW } from "../../core/sessions.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
 import { errorResult, type Result } from "../result.ts";
 

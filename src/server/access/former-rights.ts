@@ -9,8 +9,7 @@ import { FENCE_PREFIX } from "../../cluster/catalog/fence-set.ts";
 import type { Done, Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { isAbove, stampNumber, stampOf } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
 import {
   ACCESS_CENSUS_KEY,
   decodeRole,

@@ -12,7 +12,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { ownedSession } from "../../core/session-owner.ts";
+import { ownedSession } from "../../core/sessions.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { chosenCompression } from "../../wire/body-compression.ts";

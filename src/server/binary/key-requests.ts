@@ -5,7 +5,7 @@
 import type { BucketRef, Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
-import { ownedSession } from "../../core/session-owner.ts";
+import { ownedSession } from "../../core/sessions.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
 import type { Clock } from "../../env/clock.ts";

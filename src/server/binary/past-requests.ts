@@ -2,7 +2,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Done } from "../../cluster/moments/moments.ts";
 import { unreachable } from "../../core/assert.ts";
-import { stampNumber, stampOfNumber } from "../../core/stamp-order.ts";
+import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Result } from "../../record/result.ts";
 import type { BinaryLimits, BinaryReply, PastRequest } from "../../wire/binary-messages.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../scan/past-points.ts";

@@ -9,7 +9,7 @@
 import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
 import type { Keys } from "../../cluster/coordinator.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { stampNumber } from "../../core/stamp-order.ts";
+import { stampNumber } from "../../core/stamp.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
 import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
 

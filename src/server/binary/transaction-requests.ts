@@ -5,7 +5,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Done, InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
-import { ownedSession } from "../../core/session-owner.ts";
+import { ownedSession } from "../../core/sessions.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";

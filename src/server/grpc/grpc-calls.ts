@@ -15,7 +15,7 @@ import {
   universalRequestFromNodeRequest,
 } from "../../../lib/vendor/connect.js";
 import type { EnvelopeError } from "../../core/errors.ts";
-import { TIMER_MS_MAX } from "../../core/timer-limit.ts";
+import { TIMER_MS_MAX } from "../../core/text/units.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { Gate } from "../http/calls/gate.ts";
 import { HttpError } from "../http/http-error.ts";

@@ -1,5 +1,5 @@
 /** The interface of the port for connections of Redis's protocol. Main thread only. */
-import type { RefusalLog } from "../../cluster/members/refusal-log.ts";
+import type { RefusalLog } from "../../cluster/members/peer-refusals.ts";
 import type { Connection } from "../../env/network.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import type { RespLimits } from "../../wire/resp-frame.ts";

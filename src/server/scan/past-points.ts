@@ -1,6 +1,6 @@
 /** What the protocols share for reads of the past: the view of a moment that a client names, and the limits. Main thread only. */
 import type { Moments, PastView, When } from "../../cluster/moments/moments.ts";
-import { stampOfNumber } from "../../core/stamp-order.ts";
+import { stampOfNumber } from "../../core/stamp.ts";
 import type { PastPoint } from "../../wire/binary-messages.ts";
 
 export const VERSIONS_OF_PAGE_MAX = 1_000;

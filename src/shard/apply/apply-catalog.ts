@@ -9,7 +9,7 @@ import { BUCKET_SETTINGS, isLimit } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { stampOf } from "../../core/stamp-order.ts";
+import { stampOf } from "../../core/stamp.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import {

@@ -12,8 +12,7 @@ import { viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import type { Stamp } from "../../core/stamp.ts";
-import { stampOf } from "../../core/stamp-order.ts";
+import { type Stamp, stampOf } from "../../core/stamp.ts";
 import { CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import {
   decodeDecision,

@@ -4,11 +4,26 @@
  */
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/whole-message.ts";
-import { isDurable, isExempt, PIN, PIN_MOMENT, type Pin, pinKey, RENEW_PINS } from "../../record/system/pin-format.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import {
+  isDurable,
+  isExempt,
+  PIN,
+  type Pin,
+  PIN_MOMENT,
+  pinIn,
+  pinKey,
+  RENEW_PINS,
+} from "../../record/system/pin-format.ts";
 import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";
 import { MOMENT_GONE } from "../past/past-reads.ts";
+import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { text } from "../../core/bytes/bytes.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { settingsIn } from "../../record/system/bucket-settings-format.ts";
+import { FENCE_PREFIX } from "./apply-catalog.ts";
+import type { VersionStore } from "../store/version-store.ts";
 
 const PIN_BYTES_MAX = 80;
 const INVALID = errorResult("INVALID_ARGUMENT", "these are no pins");
@@ -57,4 +72,21 @@ function keep(context: CommandContext, pin: Pin): void {
 function hasRoomFor(context: CommandContext, holders: readonly { readonly holder: number }[]): boolean {
   const count = holders.filter(isDurable).length;
   return count === 0 || context.hasRoom(count * PIN_BYTES_MAX, count);
+}
+
+/** Restores the settings of buckets and the durable pins from the system bucket, before the log is replayed. */
+export function loadPast(store: VersionStore, system: readonly SystemChange[]): void {
+  for (const { key, value } of system) {
+    const settings = settingsIn(key, value);
+    if (settings !== null) store.settings.set(settings);
+    const pin = pinIn(key, value);
+    if (pin !== null) store.pins.set(pin);
+  }
+  if (store.pins.momentCount === 0) return;
+  for (const { key } of system) {
+    const name = text(key);
+    if (!name.startsWith(FENCE_PREFIX)) continue;
+    store.find(SYSTEM_BUCKET, key, 0, key.length, murmur3(key, 0, key.length, SYSTEM_BUCKET));
+    store.pins.noteFence(Number(name.slice(FENCE_PREFIX.length)), { high: store.stampHigh, low: store.stampLow });
+  }
 }

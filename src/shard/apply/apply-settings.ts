@@ -1,7 +1,7 @@
 /** Applies the commands that give a shard its limits and the settings of a bucket. Shard thread. */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { decodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
-import { decodeWhole } from "../../core/bytes/whole-message.ts";
+import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { encodeSettings, SET_BUCKET, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import type { CommandContext } from "../command-context.ts";

@@ -11,7 +11,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, SESSION_BUCKET, SYSTEM_BUCKET, type Term } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
-import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/keys-ahead.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import type { CommandResult } from "../../bridge/shard-protocol.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import {

@@ -14,7 +14,7 @@ import type { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
 import type { Tree } from "../../storage/tree.ts";
 import type { Compactors } from "./compactors.ts";
 import { type Progress, runHere, type RunningJob } from "./running-job.ts";
-import type { ShardEnvironment } from "../shard-environment.ts";
+import type { ShardEnvironment } from "../shard-options.ts";
 
 /** A long one, and one that cannot wait for it. */
 const HERE_MAX = 2;

@@ -28,12 +28,10 @@ import type { Tree } from "../../storage/tree.ts";
 import { Compactions } from "./compactions.ts";
 import type { Compactors } from "./compactors.ts";
 import type { Fences } from "../store/fences.ts";
-import type { MaintenanceEvents } from "./maintenance-events.ts";
+import { type MaintenanceEvents, type Progress, runHere, type RunningJob } from "./running-job.ts";
 import { compactionRatio, flushRatio, Instalments, type Pressure, writeDelayMicros } from "./pace.ts";
 import { keepingRule } from "../store/keeping-rule.ts";
-import { type Progress, runHere, type RunningJob } from "./running-job.ts";
-import type { ShardEnvironment } from "../shard-environment.ts";
-import type { ShardOptions } from "../shard-options.ts";
+import type { ShardEnvironment, ShardOptions } from "../shard-options.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const DISK_FULL_RETRY_MS = 1000;

@@ -1,5 +1,6 @@
 /** A running flush, compaction or collection, executed in steps on the shard's thread or by a compactor. */
 import type { Job } from "../../storage/compaction/job.ts";
+import type { FlushedPosition } from "../../storage/manifest-format.ts";
 
 /**
  * working  there is more to do here            waiting  it is being worked on elsewhere
@@ -26,4 +27,16 @@ export function runHere(job: Job): RunningJob {
     step: (budgetBytes) => (job.step(budgetBytes) ? "working" : "done"),
     abort: () => job.abort(),
   };
+}
+
+/** The callbacks of flushes and compactions to their shard. */
+export interface MaintenanceEvents {
+  /** The present end of the active memtable. */
+  position(): FlushedPosition;
+  /** Whether the disk is nearly full and a flush of the active memtable would free space of the log. */
+  wantsLogBack(): boolean;
+  /** The arena is in tables, and nothing here reads it any more. */
+  arenaFlushed(arena: number): void;
+  /** A compaction has thrown this error. True if it was about a table, which is quarantined now. */
+  damaged(cause: unknown): boolean;
 }

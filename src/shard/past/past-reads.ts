@@ -6,9 +6,8 @@ import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../
 import { unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { isAbove, stampMs, stampOf } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
-import { encodeWhole } from "../../core/bytes/whole-message.ts";
+import { isAbove, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, leapAtTimes, type VersionCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";

@@ -9,8 +9,15 @@ import { beginPage, encodeRow, endPage, type RowPlace } from "../../core/reports
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes, text } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { firstStampAt, laterStamp, stampMs } from "../../core/stamp-order.ts";
-import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
+import {
+  compareStamps,
+  firstStampAt,
+  laterStamp,
+  type Stamp,
+  stampMilliseconds,
+  stampMs,
+  ZERO_STAMP,
+} from "../../core/stamp.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";

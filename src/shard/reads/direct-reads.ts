@@ -13,7 +13,8 @@ import { isVisible } from "../../record/version.ts";
 import { keyRange } from "../store/key-range.ts";
 import type { Recovered } from "../recovery.ts";
 import { ShardIterator } from "./shard-iterator.ts";
-import type { ReadPoint } from "../store/read-points.ts";
+import type { HeldReadPoint, ReadPoint } from "../store/read-points.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 
 /** This many removed keys in a row count as one entry of a page, which bounds the time that a page takes. */
 const PASSED_MAX = 16;
@@ -134,4 +135,52 @@ function nextShard(iterators: readonly ShardIterator[], isReverse: boolean): num
 /** Never before the last applied command, or a key that this command found expired would reappear. */
 function readingMs({ applier }: ReadableParts, clock: Clock): number {
   return Math.max(clock.wallMs(), stampMilliseconds(applier.stampHigh, applier.stampLow));
+}
+
+type Parts = Pick<Recovered, "store" | "applier" | "quarantine">;
+
+/**
+ * Keeps the moment of a direct scan between its pages (direct-reads.ts), by a snapshot in memory on every shard. All shards run on
+ * this thread, so they are taken in one instant. Without snapshots the scan continues in the present.
+ */
+export class DirectMoment {
+  /** The shards and where each is read; empty while no moment is held. */
+  shards: readonly Parts[] = [];
+  points: readonly ReadPoint[] = [];
+  readonly #held: HeldReadPoint[] = [];
+  #bucket = 0;
+
+  /** Call it directly after the first page, which was read at `present`. */
+  take(shards: readonly Parts[], bucket: number, present: readonly ReadPoint[]): void {
+    this.release();
+    this.shards = shards;
+    this.#bucket = bucket;
+    this.#orRelease(() => {
+      for (const { store } of shards) this.#held.push(store.holdReadPoint());
+      this.points = this.#held.map(({ stamp }, i) => ({ stamp, nowMs: present[i]!.nowMs }));
+    });
+  }
+
+  /** Releases the moment if it is too old or its bucket has been emptied. Returns whether it is held. */
+  check(bucket: number): boolean {
+    if (bucket !== this.#bucket) this.release();
+    this.#orRelease(() => {
+      for (const [i, { store }] of this.shards.entries()) store.readPoints.check(this.#held[i]!.stamp, store.lastStamp);
+    });
+    return this.shards.length > 0;
+  }
+
+  release(): void {
+    this.shards = [];
+    for (const point of this.#held.splice(0)) point.release();
+  }
+
+  #orRelease(run: () => void): void {
+    try {
+      run();
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      this.release();
+    }
+  }
 }

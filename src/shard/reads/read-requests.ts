@@ -4,8 +4,7 @@
  */
 import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { stampOf } from "../../core/stamp-order.ts";
-import { stampMilliseconds } from "../../core/stamp.ts";
+import { stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { Gets } from "./gets.ts";

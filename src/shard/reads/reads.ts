@@ -12,7 +12,7 @@ import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { ValuePointer } from "../../storage/values/value-pointer-format.ts";
-import { readFeed } from "../changes/feed-reads.ts";
+import { readFeed } from "../changes/feed-store.ts";
 import { answerBackupRead } from "./backup-reads.ts";
 import { successorOf } from "../store/key-range.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";

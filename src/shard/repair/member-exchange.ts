@@ -17,8 +17,7 @@ import { Installer, type PreparedGeneration } from "./installer.ts";
 import { RangeRepair } from "./range-repair.ts";
 import { RangeSources } from "./range-source.ts";
 import { damageCount, lookAtTables } from "../recovery.ts";
-import type { ShardEnvironment } from "../shard-environment.ts";
-import type { ShardOptions } from "../shard-options.ts";
+import type { ShardEnvironment, ShardOptions } from "../shard-options.ts";
 import { TransferSnapshots } from "./transfer-snapshots.ts";
 
 type Of<Type extends ShardRequest["type"]> = Extract<ShardRequest, { type: Type }>;

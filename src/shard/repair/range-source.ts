@@ -11,8 +11,7 @@
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { LogIndex } from "../../core/ids.ts";
-import { stampMs, stampOf } from "../../core/stamp-order.ts";
-import { compareStamps } from "../../core/stamp.ts";
+import { compareStamps, stampMs, stampOf } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { RangePieceWriter } from "../../record/range-piece-format.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../record/version.ts";
@@ -20,10 +19,9 @@ import { BUCKET_BYTES, tableKeyBucket } from "../../storage/table/block-format.t
 import { dropRule } from "../../storage/compaction/job.ts";
 import type { KeyRange } from "../../storage/table/key-ranges.ts";
 import { Survivors, tombstoneExpiry } from "../../storage/compaction/survivors.ts";
-import { LateWrites } from "../store/late-writes.ts";
+import { type HeldReadPoint, LateWrites } from "../store/read-points.ts";
 import { keepingRule } from "../store/keeping-rule.ts";
 import type { Quarantine } from "./quarantine.ts";
-import type { HeldReadPoint } from "../store/read-points.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 const SOURCES_MAX = 2;

@@ -14,7 +14,7 @@ import type { Disk } from "../../env/disk.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Log } from "../../log/log.ts";
 import type { Segment } from "../../log/segments/segment.ts";
-import { scrubSegment } from "../../log/segments/segment-scrub.ts";
+import { scrubSegment } from "../../log/segments/segment-walk.ts";
 import type { Table } from "../../storage/table/table.ts";
 import { scrubTable } from "../../storage/table/table-scrub.ts";
 import type { Tree } from "../../storage/tree.ts";

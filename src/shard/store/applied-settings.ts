@@ -1,6 +1,5 @@
 /** The settings of buckets as of the applied log: a copy in memory of the system bucket's `settings/` keys. Shard thread. */
-import { firstStampAt, laterStamp } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { firstStampAt, laterStamp, type Stamp } from "../../core/stamp.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 
 type Listener = (bucket: number, settings: ShardSettings) => void;

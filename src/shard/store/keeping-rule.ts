@@ -1,6 +1,5 @@
 /** The rule of a flush or compaction: it keeps what snapshots, pins and the histories of buckets may read. Shard thread. */
-import { isAbove, stampMs } from "../../core/stamp-order.ts";
-import { compareStamps, stampMilliseconds } from "../../core/stamp.ts";
+import { compareStamps, isAbove, stampMilliseconds, stampMs } from "../../core/stamp.ts";
 import type { FrozenRule } from "../../storage/compaction/job.ts";
 import type { VersionStore } from "./version-store.ts";
 

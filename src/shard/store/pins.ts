@@ -5,8 +5,7 @@
  * A pin protects its versions until it is removed, and answers reads only until its lease ends. An expired durable pin is removed
  * once the tables have passed its end, because a restart would bring it back before that. Shard thread.
  */
-import { isAbove, stampMs, stampNumber } from "../../core/stamp-order.ts";
-import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampMs, stampNumber, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { isDurable, LEASE_MS_MAX, type Pin } from "../../record/system/pin-format.ts";
 import type { ReadPointLimits } from "./read-points.ts";

@@ -11,10 +11,10 @@
  * are in memory only, so a restart ends them. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { compareStamps, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
+import { compareStamps, isAbove, type Stamp, stampMilliseconds, stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Retention } from "../../storage/table/retention.ts";
-import type { LateWrites } from "./late-writes.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 
 export interface ReadPointLimits {
   readonly snapshotsMax: number;
@@ -169,4 +169,42 @@ export class ReadPoints {
     this.#live.splice(0, young < 0 ? this.#live.length : young);
     this.#changed();
   }
+}
+
+/**
+ * A two-phase commit writes with the stamp of its decision, which may be below that of a snapshot taken while its keys were locked.
+ * A snapshot that stands for an index of the log must not show these versions. This lists them: at most one for each key that was
+ * locked then.
+ */
+export class LateWrites {
+  readonly #snapshot: Stamp;
+  /** The stamp directly before each late commit. */
+  readonly #byCommit = new Map<bigint, Stamp>();
+  readonly #byKey = new Map<string, Stamp>();
+
+  constructor(snapshot: Stamp) {
+    this.#snapshot = snapshot;
+  }
+
+  /** Further moments whose versions have to be kept. */
+  get stamps(): readonly Stamp[] {
+    return [...this.#byCommit.values()];
+  }
+
+  note(stamp: Stamp, bucket: number, key: Uint8Array): void {
+    if (isAbove(stamp, this.#snapshot)) return;
+    const commit = stampNumber(stamp);
+    const before = this.#byCommit.get(commit) ?? stampOfNumber(commit - 1n);
+    this.#byCommit.set(commit, before);
+    this.#byKey.set(nameOf(bucket, key), before);
+  }
+
+  /** The stamp as of which this key is read. */
+  stampFor(bucket: number, key: Uint8Array): Stamp {
+    return this.#byKey.size === 0 ? this.#snapshot : (this.#byKey.get(nameOf(bucket, key)) ?? this.#snapshot);
+  }
+}
+
+function nameOf(bucket: number, key: Uint8Array): string {
+  return `${bucket}/${byteString(key)}`;
 }

@@ -12,6 +12,7 @@ import type { Call } from "../checks/history.ts";
 import { isRead, type KeyInput } from "../checks/key-model.ts";
 import type { PairInput } from "../checks/pair-model.ts";
 import { EPOCH_MS } from "../world/sim-clock.ts";
+import type { ReadMode } from "../../cluster/api/request.ts";
 
 /** Longer than all clock jumps together. */
 const LONG_MS = 1000 * 24 * 3_600_000;
@@ -116,4 +117,34 @@ export function detached(result: Result): Result {
 
 function rangeOf(bytes: Uint8Array): ByteRange {
   return { bytes, start: 0, end: bytes.length };
+}
+
+// The read modes of a simulated client.
+
+export interface ReadChoice {
+  readonly mode: ReadMode;
+  readonly staleMs: number;
+}
+
+export const LINEARIZABLE: ReadChoice = { mode: "linearizable", staleMs: 0 };
+export const LEASE: ReadChoice = { mode: "lease", staleMs: 0 };
+/** Chance that a read has another mode than its connection. */
+export const OTHER_READS = 0.1;
+
+const SHARES: readonly (readonly [ReadMode, number])[] = [
+  ["lease", 0.25],
+  ["follower", 0.3],
+  ["stale", 0.2],
+];
+/** From less than a message takes to several election timeouts. */
+const STALE_MS: readonly number[] = [0, 5, 20, 60, 150];
+
+export function chooseReadMode(random: Random): ReadChoice {
+  let rest = random.fraction();
+  for (const [mode, share] of SHARES) {
+    rest -= share;
+    if (rest >= 0) continue;
+    return { mode, staleMs: mode === "stale" ? (STALE_MS[random.below(STALE_MS.length)] ?? 0) : 0 };
+  }
+  return LINEARIZABLE;
 }

@@ -8,7 +8,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import { Write } from "../../cluster/api/write.ts";
 import type { Result } from "../../record/result.ts";
-import { SESSION_WINDOW } from "../../core/session-window.ts";
+import { SESSION_WINDOW } from "../../core/sessions.ts";
 import {
   commandOf,
   isDefinite,

@@ -10,7 +10,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import { Write } from "../../cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
-import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp-order.ts";
+import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";

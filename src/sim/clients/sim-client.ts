@@ -11,14 +11,19 @@ import type { Result } from "../../record/result.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Ordering } from "../../cluster/api/request.ts";
 import {
+  chooseReadMode,
   commandOf,
   detached,
   expiryMsOf,
   isError,
   isRefused,
   keyRangeOf,
+  LEASE,
+  LINEARIZABLE,
+  OTHER_READS,
   type Outcome,
   outcomeOf,
+  type ReadChoice,
   swapTransaction,
 } from "./client-commands.ts";
 import { ClientSession, type Expectation, type SessionHost } from "./client-session.ts";
@@ -26,7 +31,6 @@ import type { Call, History } from "../checks/history.ts";
 import { describeResult, type KeyInput, swapOutput } from "../checks/key-model.ts";
 import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
-import { chooseReadMode, LEASE, LINEARIZABLE, OTHER_READS, type ReadChoice } from "./read-choice.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
 import type { PlannedCall, Workload } from "./workload.ts";
 

@@ -13,16 +13,21 @@ import { HybridClock } from "../../core/stamp.ts";
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
 import {
   appendDraft,
+  catalogCommand,
   type CommandDraft,
+  type CommandScope,
   type EngineEntry,
+  fence,
   makeConfiguration,
   makeEntry,
   putDraft,
+  randomKey,
+  randomKeyCommand,
 } from "./engine-command.ts";
-import { randomCommand } from "./random-command.ts";
 import { type EngineHost, VALUE_BYTES_MAX } from "./engine-host.ts";
 import type { EngineWitness } from "./engine-witness.ts";
 import type { Trace } from "../world/trace.ts";
+import { randomTransaction } from "./engine-transactions.ts";
 
 const FIRST_BUCKETS = [1, 2, 3, 16];
 /** Limit of buckets that replace fenced ones. */
@@ -224,4 +229,13 @@ export class EngineLeader {
     this.#buckets.push(this.#nextBucket);
     this.#nextBucket += 1;
   }
+}
+
+/** Draws the next command of a simulated engine's log, of all kinds. */
+function randomCommand(random: Random, scope: CommandScope): CommandDraft {
+  if (random.chance(0.02)) return catalogCommand(random, scope);
+  if (random.chance(0.012)) return fence(scope.buckets[random.below(scope.buckets.length)] ?? 1);
+  const bucket = scope.buckets[random.below(scope.buckets.length)] ?? 1;
+  if (random.chance(0.06)) return randomTransaction(random, scope, bucket);
+  return randomKeyCommand(random, scope, bucket, randomKey(random));
 }

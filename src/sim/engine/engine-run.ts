@@ -1,10 +1,9 @@
 /** Runs and campaigns of a simulated engine. */
 import { runBitrot } from "./engine-bitrot.ts";
 import type { EngineProfile } from "./engine-profiles.ts";
-import { type EngineRun, reportOf } from "./engine-report.ts";
 import { EngineSim } from "./engine-sim.ts";
 import { endInOrder, takeSteps } from "./engine-steps.ts";
-import { runSweep } from "./engine-sweep.ts";
+import type { PlannedFault } from "../world/sim-disk.ts";
 
 const STEPS = { min: 40, max: 160 };
 const BITROT_STEPS = { min: 20, max: 120 };
@@ -48,4 +47,84 @@ export function runEngineSim(
   if (isDamaged) runBitrot(sim);
   else endInOrder(sim);
   return reportOf(seed, sim);
+}
+
+// Makes every disk call of one short life fail in turn: the life runs once without a fault to count its calls, and then once for
+// each call. The seed selects both the life and the kind of fault, so consecutive seeds cover all.
+
+const STEP_COUNT = 24;
+const FAULTS: readonly PlannedFault[] = [
+  { kind: "fail", code: "IO" },
+  { kind: "fail", code: "DISKFULL" },
+  { kind: "crash" },
+  { kind: "tear", code: null },
+  { kind: "tear", code: "IO" },
+  { kind: "tear", code: "DISKFULL" },
+];
+
+/** `listener` gets the trace of every life. */
+function runSweep(seed: number, listener: ((line: string) => void) | null): EngineRun {
+  const fault = FAULTS[seed % FAULTS.length] ?? { kind: "crash" };
+  const whole = live(seed, 0, fault, listener);
+  let report = reportOf(seed, whole);
+  let { operationCount, restartCount, readCount } = report;
+  const callCount = whole.host.disk.callCount;
+  for (let call = 1; call <= callCount && report.violations.length === 0; call++) {
+    const one = reportOf(seed, live(seed, call, fault, listener));
+    operationCount += one.operationCount;
+    restartCount += one.restartCount;
+    readCount += one.readCount;
+    const what = `${fault.kind} at call ${call} of ${callCount}`;
+    report = { ...one, violations: one.violations.map((violation) => `${what}: ${violation}`) };
+  }
+  return { ...report, operationCount, restartCount, readCount };
+}
+
+/** Runs the life with a fault at this call; 0: without. */
+function live(seed: number, call: number, fault: PlannedFault, listener: ((line: string) => void) | null): EngineSim {
+  const sim = new EngineSim(seed, listener);
+  if (call > 0) sim.host.disk.plan(call, fault);
+  sim.open("nothing");
+  takeSteps(sim, "undisturbed", STEP_COUNT);
+  endInOrder(sim);
+  return sim;
+}
+
+// The report of one run of a simulated engine.
+
+const VIOLATIONS_MAX = 3;
+const TAIL_LINES = 40;
+
+export interface EngineRun {
+  readonly seed: number;
+  /** The failures of the run; empty if there are none. */
+  readonly violations: readonly string[];
+  /** Equal for two runs of one seed. */
+  readonly fingerprint: string;
+  /** The last lines of the trace. */
+  readonly tail: readonly string[];
+  readonly operationCount: number;
+  readonly restartCount: number;
+  readonly readCount: number;
+  /** Compactions of the lives that came to rest. */
+  readonly compactionCount: number;
+  readonly deepestLevel: number;
+}
+
+function reportOf(seed: number, sim: EngineSim): EngineRun {
+  const { witness, trace, operationCount, restartCount } = sim;
+  return {
+    seed,
+    // Later violations may be consequences of the first one.
+    violations: witness.violations
+      .slice(0, VIOLATIONS_MAX)
+      .map((what) => `after ${operationCount} operations, ${what}`),
+    fingerprint: trace.fingerprint,
+    tail: trace.tail(TAIL_LINES),
+    operationCount,
+    restartCount,
+    readCount: witness.readCount,
+    compactionCount: witness.compactionCount,
+    deepestLevel: witness.deepestLevel,
+  };
 }

@@ -9,7 +9,6 @@
  *
  * Tables claimed by running compactions are left out.
  */
-import { agedFeedTable } from "./aged-feeds.ts";
 import type { Pick, PickState } from "./compaction-choice.ts";
 import type { Claims } from "./compaction-claims.ts";
 import { leveledDebt, pickLeveled, pickTombstonesLeveled } from "./compaction-leveled.ts";
@@ -19,6 +18,9 @@ import { LAST_LEVEL, type Layout } from "../layout.ts";
 import { olderRanges } from "./older-ranges.ts";
 import type { Table } from "../table/table.ts";
 import type { TreeOptions } from "../tree-options.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { companionKindOf } from "../../core/companions.ts";
+import { RunCursor } from "../cursors/run-cursor.ts";
 
 const TOMBSTONE_SHARE_MAX = 0.5;
 /** Least share of tombstones in a job's versions. With fewer, they wait for the next ordinary compaction. */
@@ -119,4 +121,29 @@ function isCovering(layout: Layout, table: Table): boolean {
 
 function rewriteInPlace(layout: Layout, table: Table): Pick {
   return { kind: "rewrite", inputs: [[table]], output: layout.placeOf(table) };
+}
+
+// Finds tables that hold only expired changes of a feed. The keys of a feed ascend with time, so ordinary compactions may never
+// reach such a table again. It reads one block of each table of a feed, once.
+
+const LAST_EXPIRY = new WeakMap<Table, number>();
+
+/** A free table whose last version has expired, or null. Throws CORRUPTION. */
+function agedFeedTable({ layout, claims, rewritten }: PickState, expireBeforeMs: number): Table | null {
+  for (const [bucket, tables] of layout.tablesOfOneBucket) {
+    if (companionKindOf(bucket)?.expiresInOrder !== true) continue;
+    for (const table of tables) {
+      if (table.damage !== null || claims.has(table) || rewritten.has(table.record.number)) continue;
+      const expiryMs = LAST_EXPIRY.get(table) ?? readLastExpiry(table, bucket);
+      if (expiryMs !== 0 && expiryMs <= expireBeforeMs) return table;
+    }
+  }
+  return null;
+}
+
+function readLastExpiry(table: Table, bucket: number): number {
+  const cursor = new RunCursor([table]);
+  cursor.seekBefore(bucket + 1, EMPTY_BYTES);
+  LAST_EXPIRY.set(table, cursor.expiryMs);
+  return cursor.expiryMs;
 }

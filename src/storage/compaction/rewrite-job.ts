@@ -16,7 +16,7 @@ import type { DropRule, Job } from "./job.ts";
 import type { StateChange } from "../manifest.ts";
 import type { TableRecord } from "../manifest-format.ts";
 import { mayHoldOlder, type OlderRanges } from "./older-ranges.ts";
-import { removeGarbage } from "../remove-garbage.ts";
+import { removeGarbage } from "../garbage.ts";
 import { Survivors, tombstoneExpiry } from "./survivors.ts";
 import { tableName } from "../table/table-format.ts";
 import { TableWriter } from "../table/table-writer.ts";

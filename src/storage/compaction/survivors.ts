@@ -15,8 +15,7 @@
  */
 import { isUserBucket } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { isAbove, stampMs } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampMs } from "../../core/stamp.ts";
 import { isCommitKey } from "../../record/system/commit-format.ts";
 import { type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { DropRule } from "./job.ts";

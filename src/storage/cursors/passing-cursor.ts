@@ -1,5 +1,9 @@
-/** Iterates over a source; subclasses change some fields, mainly kinds and values. One job, one thread. */
+/** Cursors that pass on the versions of a source, changed or filtered. One job, one thread. */
 import type { VersionCursor, VersionKind } from "../../record/version.ts";
+import { BUCKET_BYTES, writeTableKey } from "../table/block-format.ts";
+import { isWithinAny, type KeyRange } from "../table/key-ranges.ts";
+
+// Iterates over a source; subclasses change some fields, mainly kinds and values. One job, one thread.
 
 export abstract class PassingCursor implements VersionCursor {
   protected readonly source: VersionCursor;
@@ -47,4 +51,33 @@ export abstract class PassingCursor implements VersionCursor {
 
   /** Called after the source has moved to another version, or past the last. */
   protected abstract moved(): void;
+}
+
+/** Iterates over a source without the keys in some ranges. One job, one thread. */
+export class OutsideCursor extends PassingCursor {
+  readonly #ranges: readonly KeyRange[];
+  #tableKey = new Uint8Array(256);
+
+  /** The cursor takes over the source. */
+  constructor(source: VersionCursor, ranges: readonly KeyRange[]) {
+    super(source);
+    this.#ranges = ranges;
+  }
+
+  get value(): Uint8Array {
+    return this.source.value;
+  }
+
+  protected moved(): void {
+    while (this.source.valid && this.#isLeftOut()) this.source.next();
+  }
+
+  #isLeftOut(): boolean {
+    const { bucket, key } = this.source;
+    if (this.#tableKey.length < key.length + BUCKET_BYTES) {
+      this.#tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
+    }
+    const byteCount = writeTableKey(this.#tableKey, bucket, key);
+    return isWithinAny(this.#ranges, this.#tableKey.subarray(0, byteCount));
+  }
 }

@@ -28,8 +28,7 @@
  * belongs to another table, fails the check. Any thread; objects are not shared.
  */
 import { assert } from "../../core/assert.ts";
-import { setU64, readU32 } from "../../core/bytes/bytes.ts";
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes, readU32, setU64 } from "../../core/bytes/bytes.ts";
 import { crc32, crc32Range } from "../../core/bytes/crc32.ts";
 import { VersionKind } from "../../record/version.ts";
 

@@ -8,7 +8,7 @@
  *
  * A failed read is repeated once; after a second failure the block counts as damaged. One thread.
  */
-import { copyBytes } from "../../core/bytes/copy-bytes.ts";
+import { copyBytes } from "../../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import type { DiskFile } from "../../env/disk.ts";
 import type { BlockPlace } from "./block-format.ts";

@@ -1,7 +1,6 @@
 /** Whether a scan within a prefix can skip a run. Any thread. */
 import { at } from "../../core/assert.ts";
-import { isAbove } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { compareToTarget } from "./block-cursor.ts";
 import { BUCKET_BYTES, sharedBytes, writeTableKey } from "./block-format.ts";
 import { firstTableEndingAt, type Table } from "./table.ts";

@@ -4,8 +4,7 @@
  * thread.
  */
 import { at } from "../../core/assert.ts";
-import { isAbove } from "../../core/stamp-order.ts";
-import type { Stamp } from "../../core/stamp.ts";
+import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { type VersionCursor, VersionKind } from "../../record/version.ts";
 
 export interface Retention {

@@ -13,7 +13,7 @@ import { PiecewiseFile } from "./piecewise-file.ts";
 import type { Table } from "./table.ts";
 import { readTableBlock, readTableFile } from "./table-file.ts";
 import type { TreeIdentity } from "../tree-options.ts";
-import { checkInFile } from "../values/value-check.ts";
+import { checkInFile } from "../values/value-file.ts";
 import type { ValueFiles } from "../values/value-files.ts";
 import { ValuePointer } from "../values/value-pointer-format.ts";
 

@@ -12,7 +12,6 @@ import type { Disk, DiskFile } from "../../env/disk.ts";
 import { VersionKind } from "../../record/version.ts";
 import { BlockBuilder, BUCKET_BYTES, tableKeyBucket } from "./block-format.ts";
 import { bloomAdd, bloomLines, bloomProbes } from "./bloom.ts";
-import { giveChunk, takeChunk } from "./chunk-pool.ts";
 import type { TableRecord, ValueReference } from "../manifest-format.ts";
 import { RunningKey } from "./running-key.ts";
 import { BlockPacker } from "./stored-block-format.ts";
@@ -26,6 +25,25 @@ import {
 } from "./table-format.ts";
 import type { TreeIdentity, TreeOptions } from "../tree-options.ts";
 import { ValuePointer } from "../values/value-pointer-format.ts";
+
+// Memory for tables that are being built, reused from table to table: the page faults of fresh memory cost as much as writing to
+// it. The number of kept chunks is limited. Each thread has its own.
+
+const CHUNK_BYTES = 1024 * 1024;
+const SPARE_CHUNKS_MAX = 32;
+
+const spareChunks: Uint8Array[] = [];
+
+/** A chunk of at least `byteCount` bytes with arbitrary content. */
+function takeChunk(byteCount: number): Uint8Array {
+  const spare = byteCount <= CHUNK_BYTES ? spareChunks.pop() : undefined;
+  return spare ?? new Uint8Array(Math.max(CHUNK_BYTES, byteCount));
+}
+
+/** Returns a chunk. The caller must not have a view of it any more. */
+function giveChunk(chunk: Uint8Array): void {
+  if (chunk.length === CHUNK_BYTES && spareChunks.length < SPARE_CHUNKS_MAX) spareChunks.push(chunk);
+}
 
 /** Bytes written per sync, approximately, so that no sync blocks the thread for long. */
 const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;

@@ -18,7 +18,6 @@ import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentChecksum } from "../.
 import type { ValueFileRecord } from "../manifest-format.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import { isLogSegment, stemOf, type ValuePointer } from "./value-pointer-format.ts";
-import { checkPointedTo, checkValue } from "./value-check.ts";
 import { checkValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES, valueSegmentChecksum } from "./value-segment-format.ts";
 
 export class ValueFile {
@@ -178,4 +177,29 @@ function checkedSegment(block: Uint8Array, identity: TreeIdentity, segmentId: nu
 function checkedValueSegment(block: Uint8Array, identity: TreeIdentity, number: number, path: string): number {
   checkValueSegmentHeader(block, identity, number, path);
   return valueSegmentChecksum(block);
+}
+
+// Verifies that a pointer leads to the intended value.
+
+/** Throws CORRUPTION if these are not the bytes of the pointer's value. */
+function checkValue(value: Uint8Array, pointer: ValuePointer, path: string): void {
+  if (crc32(value) === pointer.checksum) return;
+  throw corruption(path, pointer.valueOffset, "a value with a wrong checksum");
+}
+
+/** Like `checkValue`, for the whole command, which has its own checksum. */
+function checkPointedTo(command: Uint8Array, pointer: ValuePointer, path: string): void {
+  const { commandOffset, commandBytes, valueBytes } = pointer;
+  checkValue(command.subarray(commandBytes - valueBytes), pointer, path);
+  if (crc32(command.subarray(4)) === readU32(command, 0)) return;
+  throw corruption(path, commandOffset, "a command with a wrong checksum");
+}
+
+/** Reads and checks the command with an ordinary read. Throws CORRUPTION, IO. */
+export function checkInFile(file: DiskFile, pointer: ValuePointer): void {
+  const command = new Uint8Array(pointer.commandBytes);
+  if (file.read(command, pointer.commandOffset) !== command.length) {
+    throw corruption(file.path, pointer.commandOffset, "a value cut short");
+  }
+  checkPointedTo(command, pointer, file.path);
 }

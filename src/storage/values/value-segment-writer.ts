@@ -5,7 +5,7 @@
 import { assert } from "../../core/assert.ts";
 import type { FileNumber } from "../../core/ids.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
-import { removeGarbage } from "../remove-garbage.ts";
+import { removeGarbage } from "../garbage.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import { valueSegmentPath } from "./value-file-names.ts";
 import { encodeValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES } from "./value-segment-format.ts";

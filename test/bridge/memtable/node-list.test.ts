@@ -6,7 +6,7 @@ import { NewVersion } from "../../../src/bridge/memtable/new-version.ts";
 import { MemtableReader } from "../../../src/bridge/memtable/memtable-reader.ts";
 import { WAITING_NODES_MAX } from "../../../src/bridge/memtable/node-list.ts";
 import { HEAD, NODE_TOWER, warmNode } from "../../../src/bridge/memtable/memtable-format.ts";
-import { beginsSpan, warmSpan } from "../../../src/bridge/memtable/span-warming.ts";
+import { beginsSpan, warmSpan } from "../../../src/bridge/memtable/memtable-cursor.ts";
 import { compareBytes, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";

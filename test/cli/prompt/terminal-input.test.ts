@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createInterface } from "node:readline";
 import { PassThrough } from "node:stream";
 import type { ReadStream } from "node:tty";
-import { asTyped, TerminalInput } from "../../../src/cli/prompt/terminal-input.ts";
+import { asTyped, TerminalInput } from "../../../src/cli/prompt/prompt.ts";
 
 test("a line separator within a pasted value ends no line, however the terminal cuts its bytes", async () => {
   const terminal = new PassThrough();

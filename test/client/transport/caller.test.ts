@@ -14,7 +14,7 @@ import {
   UnknownOutcomeError,
 } from "../../../src/client.ts";
 import type { EnvelopeError } from "../../../src/core/errors.ts";
-import { SESSION_WINDOW } from "../../../src/core/session-window.ts";
+import { SESSION_WINDOW } from "../../../src/core/sessions.ts";
 import type { OperationRequest, Topology } from "../../../src/wire/binary-messages.ts";
 import { FakeNode, failure } from "../fake-node.ts";
 

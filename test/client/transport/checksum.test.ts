@@ -1,6 +1,6 @@
 /** Frames have the same checksum with every implementation. */
 import { expect, test } from "bun:test";
-import { checksum, portableChecksum } from "../../../src/client/transport/checksum.ts";
+import { checksum, portableChecksum } from "../../../src/client/transport/socket-channel.ts";
 import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { Random } from "../../../src/core/random.ts";
 

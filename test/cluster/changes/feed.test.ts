@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { feedPageOf } from "../../../src/cluster/changes/feed-tail.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
-import { encodeWhole } from "../../../src/core/bytes/whole-message.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { feedFilter } from "../../../src/record/feed-filter-format.ts";

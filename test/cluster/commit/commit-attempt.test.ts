@@ -2,9 +2,8 @@
 import { expect, test } from "bun:test";
 import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
 import { Attempt } from "../../../src/cluster/commit/attempt.ts";
-import { runBucketWork } from "../../../src/cluster/commit/bucket-steps.ts";
+import { runBucketWork, runJob } from "../../../src/cluster/commit/job-steps.ts";
 import { transactionJob } from "../../../src/cluster/commit/job.ts";
-import { runJob } from "../../../src/cluster/commit/job-steps.ts";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { ALL_FEATURES } from "../../../src/cluster/api/features.ts";
 import { NO_BYTES, Write } from "../../../src/cluster/api/write.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";
-import { OwnDisk } from "../../../src/cluster/link/own-disk.ts";
+import { OwnDisk } from "../../../src/cluster/link/disk-latency.ts";
 import { LeadingGroup, keyRead, put } from "../leading-group.ts";
 
 const everybody = () => true;

@@ -1,6 +1,6 @@
 /** Refusals are told apart while they are few, and counted while they are many. */
 import { expect, test } from "bun:test";
-import { RefusalLog } from "../../../src/cluster/members/refusal-log.ts";
+import { RefusalLog } from "../../../src/cluster/members/peer-refusals.ts";
 
 test("five lines a minute, then one with how many more there were", () => {
   const lines: string[] = [];

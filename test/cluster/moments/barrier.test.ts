@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Barrier } from "../../../src/cluster/moments/barrier.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { nodeId } from "../../../src/core/ids.ts";
-import { firstStampAt, isAbove } from "../../../src/core/stamp-order.ts";
+import { firstStampAt, isAbove } from "../../../src/core/stamp.ts";
 import { rangeOf } from "../../../src/record/command-format.ts";
 import { LeadingGroup, put, routerOver } from "../leading-group.ts";
 

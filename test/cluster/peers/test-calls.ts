@@ -1,7 +1,7 @@
 /** The real PeerCalls of node 1 over a line that a test holds: it shows what is asked, and lets the test answer. */
 import { PeerCalls } from "../../../src/cluster/peers/peer-calls.ts";
 import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
-import { encodeWhole } from "../../../src/core/bytes/whole-message.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 
 export function testCalls(call, onAsked) {
   let [nowMs, timers] = [0, []];

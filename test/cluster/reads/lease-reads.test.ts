@@ -4,7 +4,7 @@ import type { ReadMode } from "../../../src/cluster/api/request.ts";
 import { encodeOtherAnswer } from "../../../src/bridge/gets-format.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { PROOF_OF } from "../../../src/cluster/reads/pending-reads.ts";
-import { raftTimes } from "../../../src/cluster/group/raft-times.ts";
+import { raftTimes } from "../../../src/cluster/api/cluster-settings.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { NO_NODE, nodeId } from "../../../src/core/ids.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";

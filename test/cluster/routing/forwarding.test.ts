@@ -8,7 +8,7 @@ import { FENCED } from "../../../src/cluster/catalog/fence-set.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { Forwarder, type ForwardTransport } from "../../../src/cluster/routing/forwarder.ts";
 import { ConnectionOrdering, type Operation } from "../../../src/cluster/api/operation.ts";
-import { VersionWaiter } from "../../../src/cluster/writes/version-waiter.ts";
+import { VersionWaiter } from "../../../src/cluster/writes/pending-writes.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { ZERO_STAMP } from "../../../src/core/stamp.ts";
-import { encodeWhole } from "../../../src/core/bytes/whole-message.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import {

@@ -5,7 +5,7 @@ import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
 import { integerResult, OK, type Result, type StampedResult } from "../../../src/record/result.ts";
-import { SESSION_WINDOW } from "../../../src/core/session-window.ts";
+import { SESSION_WINDOW } from "../../../src/core/sessions.ts";
 import { encodeLimits, LIMITS_KEY } from "../../../src/record/system/limits-format.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { VersionStore } from "../../../src/shard/store/version-store.ts";

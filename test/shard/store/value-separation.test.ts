@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { CommandType, MODIFIER_NX } from "../../../src/record/command-format.ts";
-import type { ValueOptions } from "../../../src/storage/values/value-options.ts";
+import type { ValueOptions } from "../../../src/storage/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
 

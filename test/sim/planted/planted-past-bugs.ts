@@ -20,7 +20,7 @@ export const PLANTED_PAST_BUGS = {
     "null",
   ]),
   "a durable pin is lost at a restart": bug(500, [
-    "src/shard/apply/load-past.ts",
+    "src/shard/apply/apply-pins.ts",
     "if (pin !== null) store.pins.set(pin);",
     "",
   ]),

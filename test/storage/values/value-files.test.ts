@@ -4,7 +4,7 @@ import { crc32 } from "../../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { fileNumber, shardId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
-import { pickCollection } from "../../../src/storage/compaction/collection-pick.ts";
+import { pickCollection } from "../../../src/storage/compaction/collection-job.ts";
 import { Manifest } from "../../../src/storage/manifest.ts";
 import type { TableRecord, ValueFileRecord } from "../../../src/storage/manifest-format.ts";
 import {

@@ -1,7 +1,7 @@
 /** Parses the moments that commands name: times, versions and the tokens of snapshots. */
 import type { Moment } from "../../../cluster/moments/moments.ts";
-import { parseDuration } from "../../../core/text/duration.ts";
-import { stampNumber, stampOfNumber } from "../../../core/stamp-order.ts";
+import { parseDuration } from "../../../core/text/units.ts";
+import { stampNumber, stampOfNumber } from "../../../core/stamp.ts";
 import type { PastPoint } from "../../../wire/binary-messages.ts";
 
 export const INVALID_TOKEN = "ERR invalid snapshot: give the text that SNAPSHOT TAKE has returned";

@@ -2,7 +2,7 @@
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../../core/text/glob.ts";
-import { stampMs, stampOfNumber } from "../../../core/stamp-order.ts";
+import { stampMs, stampOfNumber } from "../../../core/stamp.ts";
 import type { Result } from "../../../record/result.ts";
 import type { PastPoint } from "../../../wire/binary-messages.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";

@@ -1,6 +1,5 @@
 /** SNAPSHOT holds a moment for READ AT SNAPSHOT; VERSIONS lists the history of a key. */
-import { stampMs, stampNumber, stampOfNumber } from "../../../core/stamp-order.ts";
-import { type Stamp, ZERO_STAMP } from "../../../core/stamp.ts";
+import { type Stamp, stampMs, stampNumber, stampOfNumber, ZERO_STAMP } from "../../../core/stamp.ts";
 import type { Result, ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../access/command-rights.ts";

@@ -1,10 +1,10 @@
-/**
- * Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128 KiB for
- * every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects speed only:
- * without the library it is skipped. Any thread.
- */
+/** Hints for the page cache of the kernel: how files will be read, and when to write them. Any thread. */
 import { FFIType, ptr } from "bun:ffi";
 import { cFunctions } from "../c-library.ts";
+
+// Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128 KiB for
+// every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects speed only:
+// without the library it is skipped.
 
 const MADV_RANDOM = 1;
 const MADV_WILLNEED = 3;
@@ -37,4 +37,20 @@ export class MemoryAdvice {
 function openLibrary(): Advise | null {
   const symbols = cFunctions({ madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } });
   return symbols === null ? null : (address, byteCount, advice) => symbols.madvise(address as never, byteCount, advice);
+}
+
+const SYNC_FILE_RANGE_WRITE = 2;
+const FUNCTIONS = {
+  sync_file_range: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.u32], returns: FFIType.i32 },
+} as const;
+
+let symbols: ReturnType<typeof cFunctions<typeof FUNCTIONS>> | undefined;
+
+/**
+ * Starts to write a range of a file to the disk without waiting for it (sync_file_range(2) on Linux, nothing elsewhere). Without
+ * its flags for waiting, the call does not consume write errors, so the next sync still reports them.
+ */
+export function startWriteback(fd: number, start: number, end: number): void {
+  if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
+  symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
