@@ -39,8 +39,8 @@ export interface Actor {
   readonly pace: Pace | null;
   /** Writes a refusal to the audit log, and returns the error in the words of the protocol. */
   refuse(task: Task): EnvelopeError;
-  /** Writes the record of an act. `next` gets null if that failed. It is not called if the client has gone. */
-  record(task: Task, next: (act: RecordedAct | null) => void): void;
+  /** Writes the record of an act. `next` gets null if that failed, and an error if the client has gone. */
+  record(task: Task, next: (act: RecordedAct | EnvelopeError | null) => void): void;
   /** How the audit log shows that an act failed with this error. */
   outcomeOf(error: EnvelopeError): string;
 }
@@ -52,7 +52,7 @@ export function perform<Value>(actor: Actor, task: Task, done: Done<Value>, work
   if (!task.permits(actor.principal)) return done(actor.refuse(task));
   if (!task.isAct) return work(done);
   actor.record(task, (act) => {
-    if (act === null) return done(NOT_RECORDED);
+    if (act === null || act instanceof EnvelopeError) return done(act ?? NOT_RECORDED);
     act.begin();
     const end: Done<Value> = (outcome) => {
       act.end(outcome instanceof EnvelopeError ? actor.outcomeOf(outcome) : null);

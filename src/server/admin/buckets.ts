@@ -66,6 +66,7 @@ export function alterBucket(actor: Actor, name: string, given: GivenSettings, do
   };
   if (!rows.some(isLimit)) onBucket(actor, name, alter, done, work);
   else if (rows.every(isLimit)) onBucket(actor, name, quota, done, work);
+  else if (!alter.permits(actor.principal)) done(actor.refuse(alter));
   else perform(actor, quota, done, (done) => onBucket(actor, name, alter, done, work));
 }
 

@@ -19,6 +19,7 @@ export interface ActingClient {
 
 /** ACL rules for passwords begin with these characters, and a misplaced one must not reach the audit log. */
 const HARMLESS_NAME = /^[^<>#]/;
+const CLIENT_GONE = new EnvelopeError("CANCELLED", "not done, for the client had gone");
 
 export class LoginActor implements Actor {
   readonly client: ActingClient;
@@ -47,8 +48,12 @@ export class LoginActor implements Actor {
     return new EnvelopeError("FORBIDDEN", `this user has no permissions to run the '${task.command}' command`);
   }
 
-  record(task: Task, next: (act: RecordedAct | null) => void): void {
-    const recorded = (act: RecordedAct | null): void => (this.client.isGone ? act?.abandon() : next(act));
+  record(task: Task, next: (act: RecordedAct | EnvelopeError | null) => void): void {
+    const recorded = (act: RecordedAct | null): void => {
+      if (!this.client.isGone) return next(act);
+      act?.abandon();
+      next(CLIENT_GONE);
+    };
     this.client.login.record(actName(task), this.#bucket, recorded, task.details);
   }
 

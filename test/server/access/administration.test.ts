@@ -1,0 +1,161 @@
+/** The functions of server/admin/ check the same rights and write the same audit records for REST as for RESP. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { EnvelopeError } from "../../../src/core/errors.ts";
+import { ConnectionLogin } from "../../../src/server/access/connection-login.ts";
+import { ANYBODY, NOBODY } from "../../../src/server/access/principal.ts";
+import { type Done, operatorAct, perform } from "../../../src/server/admin/actor.ts";
+import { LoginActor } from "../../../src/server/admin/login-actor.ts";
+import { asker, basic, type Served, serve, until } from "../http/served.ts";
+import { startClosedPort } from "./closed-port.ts";
+
+const PASSWORD = "long-enough";
+const GRANTS = [{ bucket: "b", prefix: "p", rights: ["read"] }];
+/** The same call in both protocols. The calls remove what they add. */
+const CALLS: readonly (readonly [command: string, request: string, body?: object])[] = [
+  ["ROLE ADD r GRANT b p* read", "POST /v1/roles", { name: "r", grants: GRANTS }],
+  ["ROLE ADD r GRANT b p* read", "POST /v1/roles", { name: "r", grants: GRANTS }],
+  ["ROLE SET r GRANT b p* read", "PUT /v1/roles/r", { grants: GRANTS }],
+  ["ROLE INFO r", "GET /v1/roles/r"],
+  ["ROLE LIST", "GET /v1/roles"],
+  ["USER ADD u PASSWORD short", "POST /v1/users", { name: "u", password: "short" }],
+  [`USER ADD >u PASSWORD ${PASSWORD}`, "POST /v1/users", { name: ">u", password: PASSWORD }],
+  [`USER ADD u PASSWORD ${PASSWORD} ROLES r`, "POST /v1/users", { name: "u", password: PASSWORD, roles: ["r"] }],
+  ["USER SET u RATE 5 DISABLED", "PATCH /v1/users/u", { rate: 5, enabled: false }],
+  ["USER INFO u", "GET /v1/users/u"],
+  ["USER INFO ann", "GET /v1/users/ann"],
+  ["USER LIST", "GET /v1/users"],
+  ["USER UNLOCK u", "POST /v1/users/u/unlock"],
+  ["USER PASSWORD old short", "PUT /v1/session/password", { oldPassword: "old", password: "short" }],
+  ["TOKEN ISSUE none 9 GRANT b p* read", "POST /v1/tokens", { user: "none", seconds: 9, grants: GRANTS }],
+  ["TOKEN REVOKE abc", "DELETE /v1/tokens/abc"],
+  ["TOKEN REVOKE a.b.c", "DELETE /v1/tokens/a.b.c"],
+  ["TOKEN REVOKE USER u", "DELETE /v1/users/u/tokens"],
+  ["TOKEN ROTATE NOW", "POST /v1/token-keys", { now: true }],
+  ["TOKEN LIST", "GET /v1/tokens"],
+  ["ROLE DEL r", "DELETE /v1/roles/r"],
+  ["ROLE DEL r FORCE", "DELETE /v1/roles/r?force"],
+  ["USER DEL u", "DELETE /v1/users/u"],
+  ["BUCKET ALTER 0 HISTORY 0", "PATCH /v1/buckets/0", { history: 0 }],
+];
+
+let path: string;
+let served: Served;
+let root: Served["ask"];
+let markCount = 0;
+
+beforeAll(async () => {
+  path = mkdtempSync(join(tmpdir(), "edb-admin-"));
+  served = await serve({ rateDelayMs: 0 }, { path, shards: 1 });
+  await served.ask("POST /v1/users", { name: "root", password: PASSWORD, roles: ["admin", "cluster"] });
+  root = asker(served.address, basic("root", PASSWORD));
+  await root("POST /v1/users", { name: "ann", password: PASSWORD, roles: ["reader"] });
+});
+afterAll(async () => {
+  await served.database.close();
+  rmSync(path, { recursive: true });
+});
+
+function recordsIn(log: string): string[] {
+  const lines = log.split("\n").filter((line) => /"event":"(act|ended|denied)"/.test(line));
+  return lines.map((line) => {
+    const { event, user, command, bucket, outcome, details } = JSON.parse(line);
+    return JSON.stringify([event, user, command, bucket, outcome, details]);
+  });
+}
+
+/** The audit records of `run`. An act before and one after it mark their place in the log. */
+async function recordsOf(run: () => Promise<void>): Promise<string[]> {
+  const name = `mark${++markCount}`;
+  await root(`DELETE /v1/users/${name}-start`);
+  await run();
+  await root(`DELETE /v1/users/${name}-end`);
+  const records = recordsIn(readFileSync(join(path, "audit.log"), "utf8").replace(/[^\n]*$/, ""));
+  const start = records.findLastIndex((record) => record.includes(`${name}-start`));
+  return records.slice(start + 1).filter((record) => !record.includes(`${name}-end`));
+}
+
+test.each(["root", "ann"])("%s gets the same errors and audit records over REST as over RESP", async (user) => {
+  const redis = new Bun.RedisClient(`redis://${user}:${PASSWORD}@${served.client}`);
+  const ask = asker(served.address, basic(user, PASSWORD));
+  const errors: Record<string, unknown[]> = { resp: [], rest: [] };
+  const overResp = await recordsOf(async () => {
+    for (const [command] of CALLS) {
+      const [name = "", ...words] = command.split(" ");
+      const error = await redis.send(name, words).then(
+        () => undefined,
+        (error) => error.message.replace(/^\w+ /, ""),
+      );
+      errors.resp!.push(error);
+    }
+  });
+  redis.close();
+  const overRest = await recordsOf(async () => {
+    for (const [, request, body] of CALLS) errors.rest!.push((await ask(request, body)).json?.error?.message);
+  });
+  expect(errors.rest).toEqual(errors.resp!);
+  expect(overRest).toEqual(overResp);
+  expect(overRest.length).toBeGreaterThan(20);
+});
+
+test("a change of a bucket that needs two rights is refused before any of it is recorded", async () => {
+  await root("POST /v1/users", { name: "operator", password: PASSWORD, roles: ["cluster"] });
+  const records = await recordsOf(async () => {
+    await served.ask("PATCH /v1/buckets/0", { rate: 5, history: 0 }, basic("operator", PASSWORD));
+  });
+  expect(records).toEqual(['["denied","operator","bucket|alter 0","0","command",null]']);
+});
+
+test("calls of administration count against the user's rate", async () => {
+  await root("POST /v1/users", { name: "slow", password: PASSWORD, rate: 10 });
+  const { json } = await root("POST /v1/tokens", { user: "slow", seconds: 60 });
+  const slow = asker(served.address, { authorization: `Bearer ${json.token}` });
+  const replies = await Promise.all(Array.from({ length: 40 }, () => slow("GET /v1/users/slow")));
+  expect(new Set(replies.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
+});
+
+/** An operator whose login and connection the test can end, with an audit log in memory. */
+async function startOperator() {
+  const { access, memory, started } = await startClosedPort();
+  const port = started.clientPort;
+  const owner = { remoteAddress: "127.0.0.1:1", principalChanged: () => {}, abort: () => {} };
+  const login = new ConnectionLogin(access, port.clock, owner);
+  login.principal = ANYBODY;
+  const client = { port, login, remoteAddress: owner.remoteAddress, share: null as never, isGone: false };
+  const actor = new LoginActor(client, "0");
+  const act = (work: (done: Done) => void) =>
+    new Promise<EnvelopeError | null>((resolve) => perform(actor, operatorAct("outer"), resolve, work));
+  return { client, actor, act, memory, stop: () => started.stop() };
+}
+
+test("an act does not run if its record fails, or if the right ends while it is written", async () => {
+  const { client, act, memory, stop } = await startOperator();
+  let runCount = 0;
+  const work = (done: Done): void => {
+    runCount += 1;
+    done(null);
+  };
+  const outcome = act(work);
+  client.login.principal = NOBODY;
+  expect((await outcome)?.code).toBe("UNAUTHENTICATED");
+  client.login.principal = ANYBODY;
+  memory.isFull = true;
+  expect((await act(work))?.code).toBe("IO");
+  expect(runCount).toBe(0);
+  memory.isFull = false;
+  await stop();
+});
+
+test("every act gets its outcome in the audit log when the client goes between two records", async () => {
+  const { client, actor, act, memory, stop } = await startOperator();
+  const outcome = act((done) => {
+    perform(actor, operatorAct("inner"), done, (done) => done(null));
+    client.isGone = true;
+  });
+  expect((await outcome)?.code).toBe("CANCELLED");
+  await until(() => recordsIn(memory.content).length === 4);
+  expect(recordsIn(memory.content).slice(2).join()).toMatch(/"inner","0","not done.*"outer","0","UNKNOWN not done/);
+  await stop();
+});
