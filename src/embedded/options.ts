@@ -1,15 +1,19 @@
 /**
- * The options of `open` and `serve`. They are not derived from the settings' schema, so that an editor shows each with its
- * description, and the package's declarations need no other package. The types in settings.ts check them against the schema.
+ * The options of `open` and `serve`. They are not derived from the table of settings, so that an editor shows each with
+ * its description, and the package's declarations need no other package. The types in settings.ts check them against
+ * the table.
  */
 import type { ConnectOptions } from "../client/settings.ts";
 import type { Logger } from "../env/environment.ts";
 
-/** The options of `open`. New options belong here, because programs may list all of OpenOptions (`Required<OpenOptions>`). */
+/**
+ * The options of `open`. New options belong here, because programs may list all of OpenOptions
+ * (`Required<OpenOptions>`).
+ */
 export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"> {
   /**
-   * First closes the database that this program has open on the directory, if there is one. For `bun --hot`, which runs the
-   * program again in the same process. Open calls are finished before.
+   * First closes the database that this program has open on the directory, if there is one. For `bun --hot`, which runs
+   * the program again in the same process. Open calls are finished before.
    */
   readonly replace?: boolean;
 }
@@ -35,7 +39,10 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
   /** Planned memory. Memtables, block cache and log tail are sized by it unless they are set. */
   readonly memoryBytes?: number;
 
-  /** When a write is acknowledged, in buckets without their own durability: "sync", "interval:<ms>" or "os" (default: "sync"). */
+  /**
+   * When a write is acknowledged, in buckets without their own durability: "sync", "interval:<ms>" or "os" (default:
+   * "sync").
+   */
   readonly durability?: string;
   /** The longest key (default: 64 KiB). */
   readonly keyBytesMax?: number;
@@ -52,7 +59,9 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
   readonly segmentBytes?: number;
   /** Limit of log that a start has to replay, per shard (default: 256 MiB). */
   readonly replayBytes?: number;
-  /** How the log is written: through the page cache, or past it if the file system supports that (default: "buffered"). */
+  /**
+   * How the log is written: through the page cache, or past it if the file system supports that (default: "buffered").
+   */
   readonly logIo?: "buffered" | "direct";
 
   /** One memtable (default: 64 MiB). */
@@ -90,7 +99,10 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
   /** Compaction backlog of a shard above which its writes are delayed (default: 1 GiB). */
   readonly debtBytes?: number;
 
-  /** Values of at least this length stay in the log, and tables point to them; above `valueBytesMax`: none (default: 1 GiB). */
+  /**
+   * Values of at least this length stay in the log, and tables point to them; above `valueBytesMax`: none (default: 1
+   * GiB).
+   */
   readonly separateValueBytes?: number;
   /** A file of separated values is collected if a smaller part of it is live; 0: never (default: 50). */
   readonly collectBelowPercent?: number;
@@ -126,7 +138,9 @@ export interface ServeOptions {
   readonly initialUser?: string;
   /** The file whose first line is the password of `initialUser`. */
   readonly initialPasswordFile?: string;
-  /** Serve all clients that can reach the ports, even from other machines, while there are no users (default: false). */
+  /**
+   * Serve all clients that can reach the ports, even from other machines, while there are no users (default: false).
+   */
   readonly insecureOpen?: boolean;
   /** Login timeout (default: 10,000). */
   readonly loginTimeoutMs?: number;
@@ -155,7 +169,10 @@ export interface ServeOptions {
   readonly connectionsMax?: number;
   /** Unanswered requests of one connection (default: 1,024). */
   readonly requestsInflightMax?: number;
-  /** Commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit (default: 0). */
+  /**
+   * Commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit (default:
+   * 0).
+   */
   readonly requestsPerSecond?: number;
   /** Limit of the mean wait of commands above the rate; more are refused (default: 1,000). */
   readonly rateDelayMs?: number;

@@ -1,5 +1,6 @@
 /**
- * The file in the data directory with the settings that were changed on this node while it ran. It is replaced as a whole.
+ * The file in the data directory with the settings that were changed on this node while it ran. It is replaced as a
+ * whole.
  *
  *   { "logLevel": { "value": "debug", "startValue": "info" } }
  *

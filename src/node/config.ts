@@ -233,8 +233,8 @@ function fittingMemtable(
 }
 
 /**
- * The settings for a directory with this number of shards. If memoryBytes is too small for them, each still gets the smallest
- * memtables that work, because a node with data must start.
+ * The settings for a directory with this number of shards. If memoryBytes is too small for them, each still gets the
+ * smallest memtables that work, because a node with data must start.
  */
 export function settingsForShards(settings: NodeSettings, shards: number): NodeSettings {
   const planned = { ...settings, ...planResources(settings.requested, shards) };

@@ -1,13 +1,13 @@
 /**
- * The settings of a running node. A change is stored before it takes effect: in the catalog if the schema marks the setting for the
- * cluster, otherwise in a file of this node. The value in force is the first of:
+ * The settings of a running node. A change is stored before it takes effect: in the catalog if its row marks the
+ * setting for the cluster, otherwise in a file of this node. The value in force is the first of:
  *
  *   1  the cluster's change
  *   2  this node's change, unless the operator has since started the node with another value
  *   3  the value of the start
  *
- * While some member's release cannot store the cluster's changes, they are this node's; `publish` hands them over later. Main
- * thread.
+ * While some member's release cannot store changes for the cluster, they apply to this node only. `publish` moves them
+ * to the catalog later. Main thread.
  */
 import { Feature, type Features } from "../cluster/api/features.ts";
 import type { SettingsCatalog } from "../cluster/catalog/settings-catalog.ts";

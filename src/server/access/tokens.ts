@@ -2,13 +2,13 @@
  * Signed tokens: JSON Web Tokens (RFC 7519) with HMAC-SHA-256, which a client uses instead of a password.
  *
  *   header   alg HS256, kid: the key in the catalog that signed it
- *   claims   iss "envelopedb", sub: the user, uid: that user's id, jti, iat, exp, lim: the limits of the token, a list of
- *            {bucket, prefix (base64url), rights}, and rev: the version of the catalog of users when it was issued
+ *   claims   iss "envelopedb", sub: the user, uid: that user's id, jti, iat, exp, lim: the limits of the token, a
+ *            list of {bucket, prefix (base64url), rights}, and rev: the version of the catalog at the time of issue
  *
- * A token never has more rights than its user: an operation must be permitted by the token's limits and by the user's present
- * grants. The keys are secrets of the catalog, because every node has to issue and verify tokens. Signatures with a key pair
- * would protect only against an attacker who can read one key and not the other, so the simpler solution is used. A replaced key
- * verifies tokens until the last one that it may have signed has expired.
+ * A token never has more rights than its user: an operation must be permitted by the token's limits and by the user's
+ * present grants. The keys are secrets of the catalog, because every node has to issue and verify tokens. Signatures
+ * with a key pair would protect only against an attacker who can read one key and not the other, so the simpler
+ * solution is used. A replaced key verifies tokens until the last one that it may have signed has expired.
  *
  * A revocation is an entry of the catalog, named by the id of a token or of a user. A user's entry revokes the tokens
  * that were issued with an older version of the catalog, so no clocks are compared. Main thread only.

@@ -5,7 +5,7 @@
  *   KEEPOLD | DROPOLD                  the previous password stays valid, or is dropped
  *   REVOKETOKENS                       all tokens of the user end
  *   ROLES <role>[,<role>…] | none
- *   GRANT <bucket> <prefix>* <rights>  as often as needed; the bucket is a glob, rights are read,write,admin,cluster or all
+ *   GRANT <bucket> <prefix>* <rights>  repeatable; the bucket is a glob, rights are read,write,admin,cluster or all
  *   NOGRANTS                           removes all grants
  *   ENABLED | DISABLED
  *   RATE <commands a second>           0: the default rate

@@ -1,4 +1,6 @@
-/** What the administration of users, roles and tokens shares: writes to the catalog, and its rules. Main thread only. */
+/**
+ * What the administration of users, roles and tokens shares: writes to the catalog, and its rules. Main thread only.
+ */
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { type AccessKind, type AccessRecord, Right } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";

@@ -1,4 +1,6 @@
-/** Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only. */
+/**
+ * Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only.
+ */
 import type { EnvelopeError } from "../../core/errors.ts";
 import type { ClusterReport, Reports, SettingScope } from "../../core/reports/node-figures.ts";
 import type { SettingChanges } from "../../record/system/cluster-settings-format.ts";

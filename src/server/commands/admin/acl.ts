@@ -2,12 +2,13 @@
  * ACL: manages users in Redis's syntax, which covers a part of what USER can do.
  *
  *   ACL WHOAMI | USERS | LIST | CAT | GETUSER <name> | DELUSER <name> [<name> …]
- *   ACL SETUSER <name> [reset] [on|off] [><password>|resetpass] [~<prefix>*|allkeys] [+@read] [+@write] [+@admin] [+@all] [-@all] [bucket=<name>|nobucket]
+ *   ACL SETUSER <name> [reset] [on|off] [><password>|resetpass] [~<prefix>*|allkeys]
+ *       [+@read] [+@write] [+@admin] [+@all] [-@all] [bucket=<name>|nobucket]
  *   ACL DRYRUN <name> <command> [<argument> …]   whether the user may run it, in the bucket of this connection
  *   ACL LOG [<count>|RESET]                      recent refusals of this node
  *
- * +@admin is the rights admin and cluster. SETUSER changes users whose grants are for all buckets and have the same rights, as
- * those that it made itself; others are for USER SET. No answer holds a password or its hash.
+ * +@admin is the rights admin and cluster. SETUSER changes users whose grants are for all buckets and have the same
+ * rights, as those that it made itself; others are for USER SET. No answer holds a password or its hash.
  */
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";

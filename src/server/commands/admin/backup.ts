@@ -1,6 +1,6 @@
 /**
- * BACKUP: what the subcommands `backup` and `restore` ask of a node. No state belongs to a connection or a node, so each request
- * may go to another member. A pin is its stamp in 16 hexadecimal digits, a dash, and its holder.
+ * BACKUP: what the subcommands `backup` and `restore` ask of a node. No state belongs to a connection or a node, so
+ * each request may go to another member. A pin is its stamp in 16 hexadecimal digits, a dash, and its holder.
  */
 import { Feature } from "../../../cluster/api/features.ts";
 import type { Moment } from "../../../cluster/moments/moments.ts";

@@ -4,8 +4,8 @@
  *   TOKEN ISSUE <user> <seconds> [GRANT <bucket> <prefix>* <rights>]…   a map: its id, the token, its end
  *   TOKEN REVOKE <token|id>                                             invalid from now on, on all nodes
  *   TOKEN REVOKE USER <user>                                            the same for all present tokens of the user
- *   TOKEN ROTATE [NOW]                                                  a new key signs from now on; NOW: older keys become invalid
- *   TOKEN LIST                                                          a map with the ids of the keys and of revoked tokens
+ *   TOKEN ROTATE [NOW]                                                  signs with a new key; NOW ends the older keys
+ *   TOKEN LIST                                                          a map: ids of keys and of revoked tokens
  *
  * The revocation of an id without its token is kept for the longest lifetime of tokens.
  */

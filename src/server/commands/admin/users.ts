@@ -3,7 +3,8 @@
  *
  *   USER LIST | INFO <name> | DEL <name>
  *   USER ADD <name> PASSWORD <password> [ROLES …] [GRANT …]… [BUCKET …] [DISABLED]
- *   USER SET <name> [PASSWORD <password> [KEEPOLD]] [DROPOLD] [REVOKETOKENS] [ROLES …] [GRANT …]… [BUCKET …] [ENABLED|DISABLED]
+ *   USER SET <name> [PASSWORD <password> [KEEPOLD]] [DROPOLD] [REVOKETOKENS] [ROLES …] [GRANT …]… [BUCKET …]
+ *       [ENABLED|DISABLED]
  *   USER UNLOCK <name>                                            forgets failed logins of this name, on every node
  *   USER RIGHTS [<name>]                                          a map: the rights of the user, or of this connection
  *   USER PASSWORD <old> <new> [KEEPOLD] [REVOKETOKENS]            changes the caller's own password
