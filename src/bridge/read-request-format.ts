@@ -9,6 +9,7 @@
  *                       bound: optional blob, and when it is there u8 inclusive
  *             5 stamped u32 bucket, blob key, u8 metadata only
  *             6 stamped, watched: the same (Feature.watchedKeys)
+ *             7 get with a query: u32 bucket, blob key, blob query (Feature.queries)
  *            20 past    u32 bucket, a query of past-read-format.ts (Feature.moments)
  *            30 feed    the fields of FEED (Feature.changes)
  *            40 backup  backup-read-format.ts (Feature.backups)
@@ -32,9 +33,17 @@ const READ = {
   backup: 40,
 } as const satisfies Record<ReadRequest["type"], number>;
 const READ_WATCHED = 6;
+const READ_QUERY = 7;
 const FEED = record({ bucket: u32, after: nullable(u64), prefix: blob, isExact: flag, withPrevious: flag });
 
 export function encodeRead(read: ReadRequest, into: ByteWriter): void {
+  if (read.type === "get" && read.query !== undefined) {
+    into.u8(READ_QUERY);
+    into.u32(read.bucket);
+    into.blob(read.key);
+    into.blob(read.query);
+    return;
+  }
   into.u8(read.type === "stamped" && read.isWatched ? READ_WATCHED : READ[read.type]);
   switch (read.type) {
     case "get":
@@ -79,6 +88,14 @@ export function decodeRead(from: ByteReader): ReadRequest {
   switch (type) {
     case READ.get:
       return { type: "get", bucket: from.u32(), key: from.blob(), metadataOnly: from.flag() };
+    case READ_QUERY:
+      return {
+        type: "get",
+        bucket: from.u32(),
+        key: from.blob(),
+        metadataOnly: false,
+        query: new Uint8Array(from.blob()),
+      };
     case READ.stamped:
     case READ_WATCHED: {
       const isWatched = type === READ_WATCHED;

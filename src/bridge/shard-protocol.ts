@@ -20,8 +20,17 @@ import type {
 
 /** A read of one shard. Each is answered by a Result. */
 export type ReadRequest =
-  /** Result: version or nil. With `metadataOnly` the value is not read, and `value` is empty. */
-  | { readonly type: "get"; readonly bucket: number; readonly key: Uint8Array; readonly metadataOnly: boolean }
+  /**
+   * Result: version or nil. With `metadataOnly` the value is not read, and `value` is empty. With a `query` the result
+   * may be that of the query instead (keys/query.ts).
+   */
+  | {
+      readonly type: "get";
+      readonly bucket: number;
+      readonly key: Uint8Array;
+      readonly metadataOnly: boolean;
+      readonly query?: Uint8Array | undefined;
+    }
   /**
    * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer instead
    * of nil: the mark of the absent key (cluster/writes/watched-keys.ts).

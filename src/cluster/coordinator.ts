@@ -64,8 +64,19 @@ export interface Keys {
   ): void;
   /** As `transact`, for a command on any number of keys. The connection must have no other operation under way. */
   transactBulk(ordering: Ordering, bucket: BucketRef, bulk: Bulk, waiter: Waiter, tag: number): void;
-  /** Reads one key in the connection's read mode: version or nil. The read may wait until `Clients.executeReads`. */
-  read(ordering: Ordering, bucket: BucketRef, key: ByteRange, metadataOnly: boolean, waiter: Waiter, tag: number): void;
+  /**
+   * Reads one key in the connection's read mode: version or nil. The read may wait until `Clients.executeReads`. With
+   * an encoded `query`, pass the result to `finishQuery`.
+   */
+  read(
+    ordering: Ordering,
+    bucket: BucketRef,
+    key: ByteRange,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+    query?: Uint8Array,
+  ): void;
   /** Reads one key and the stamp of its version at the leader, whatever the connection's read mode: stamped or nil. */
   readStamped(
     ordering: Ordering,

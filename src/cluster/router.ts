@@ -5,9 +5,11 @@
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
+import { transactionKeys } from "../keys/command-keys.ts";
+import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { SYNC } from "../core/durability.ts";
-import { encodeTransaction, type Transaction, transactionKeys } from "../record/transaction-format.ts";
+import { encodeTransaction, type Transaction } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
 import {
   type BucketWork,
@@ -41,7 +43,7 @@ export class Router implements Keys {
   readonly keyUse: KeyUse;
   readonly #node: RoutingParts;
   /** Reused for every read on the short way. */
-  readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false };
+  readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
 
   constructor(node: RoutingParts, keyUse: KeyUse) {
@@ -52,6 +54,8 @@ export class Router implements Keys {
   }
 
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {
+    if (write.type !== CommandType.put && !isCommandAgreed(write.type, this.#node.features))
+      return ownWaiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     if (ordering.keyOrder?.holdsWrites === true)
       return this.#writeLater(ordering, bucket, write.copy(), ownWaiter, tag);
     if (this.keyUse.isOn && write.type !== CommandType.transaction) this.keyUse.count(bucket.name, write.key, true);
@@ -79,6 +83,7 @@ export class Router implements Keys {
     metadataOnly: boolean,
     ownWaiter: Waiter,
     tag: number,
+    query?: Uint8Array,
   ): void {
     if (this.keyUse.isOn) this.keyUse.count(bucket.name, key, false);
     if (ordering.keyOrder?.holds(key) === true)
@@ -86,17 +91,19 @@ export class Router implements Keys {
     const { aheadMs } = this.#node.time;
     const waiter = aheadMs === 0 ? ownWaiter : waiterBy(ownWaiter, -aheadMs);
     const lane = this.#laneOf(bucket, key);
-    if (this.#readDirectly(ordering, lane, this.#keyRead(bucket, key, metadataOnly, false), waiter, tag)) return;
-    const read = { type: "get", bucket: bucket.id, key: copyOf(key), metadataOnly } as const;
+    if (this.#readDirectly(ordering, lane, this.#keyRead(bucket, key, metadataOnly, false, query), waiter, tag)) return;
+    const sent = query !== undefined && this.#node.features.isAgreed(Feature.queries) ? query : undefined;
+    const read = { type: "get", bucket: bucket.id, key: copyOf(key), metadataOnly, query: sent } as const;
     this.dispatcher.submit({ kind: "read", read }, lane.group.shard, { bucket, ordering, waiter, tag });
   }
 
-  #keyRead(bucket: BucketRef, key: ByteRange, metadataOnly: boolean, isStamped: boolean): KeyRead {
+  #keyRead(bucket: BucketRef, key: ByteRange, metadataOnly: boolean, isStamped: boolean, query?: Uint8Array): KeyRead {
     const read = this.#read;
     read.bucket = bucket.id;
     read.key = key;
     read.metadataOnly = metadataOnly;
     read.isStamped = isStamped;
+    read.query = query;
     return read;
   }
 
@@ -128,6 +135,8 @@ export class Router implements Keys {
   ): void {
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);
+    if (transaction.operations.some((one) => one.kind === "write" && !isCommandAgreed(one.type, this.#node.features)))
+      return waiter.resolve(tag, NOT_UPGRADED_FOR_COMMAND);
     const origin = { ordering, bucket, waiter, tag };
     const { keyOrder } = ordering;
     const followsAll =

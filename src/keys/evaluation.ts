@@ -9,29 +9,23 @@
 import { unreachable } from "../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { combinedBits, decodeCombinedBits } from "../record/strings/bit-combination-format.ts";
-import { CommandType, KEY_BYTES_LIMIT, MODIFIER_NX } from "../record/command-format.ts";
-import { errorResult, integerResult, NIL, OK, type Result } from "../record/result.ts";
+import { CommandType } from "../record/command-format.ts";
+import { errorResult, NIL, type Result } from "../record/result.ts";
 import {
   type Condition,
   type EncodedOperation,
   type EncodedTransaction,
   transactionIn,
 } from "../record/transaction-format.ts";
-import { applyKeyCommand } from "./apply-key.ts";
+import { TOO_LARGE } from "./key-context.ts";
+import { applyKeyCommand, writeRow } from "./command-table.ts";
 import { type KeyState, TransactionContext } from "./transaction-context.ts";
 
 /** Limit of all results together, as a multiple of the longest value. */
 export const RESULT_VALUES_MAX = 4;
 
 export const CONFLICT = errorResult("CONFLICT", "a condition of the transaction does not hold; nothing was done");
-export const TOO_LARGE = errorResult(
-  "TOO_LARGE",
-  "the transaction writes more than the longest value, or reads more than four of them; nothing was done",
-);
 const TOO_DEEP = errorResult("INVALID_ARGUMENT", "a transaction within a transaction has none in it");
-const NO_SUCH_KEY = errorResult("NO_KEY", "no such key");
-const LONG_KEY = errorResult("INVALID_ARGUMENT", "the new key is too long");
 
 export class Evaluation {
   readonly changes: TransactionContext;
@@ -87,19 +81,10 @@ export class Evaluation {
   executeCommand(isInner: boolean): Result {
     const { changes } = this;
     const { command } = changes;
-    switch (command.type) {
-      case CommandType.transaction:
-        return isInner ? TOO_DEEP : this.#inner(command.value());
-      case CommandType.rename:
-        return rename(changes);
-      case CommandType.copy:
-        return copy(changes);
-      case CommandType.combineBits:
-        return combineBits(changes);
-      default:
-        // There is always room for changes that are not written yet.
-        return this.#counted(applyKeyCommand(changes) ?? TOO_LARGE);
-    }
+    if (command.type === CommandType.transaction) return isInner ? TOO_DEEP : this.#inner(command.value());
+    const row = writeRow(command.type);
+    // There is always room for changes that are not written yet.
+    return this.#counted(row?.place === "transaction" ? row.apply(changes) : (applyKeyCommand(changes) ?? TOO_LARGE));
   }
 
   #counted(result: Result): Result {
@@ -135,46 +120,4 @@ function read(changes: TransactionContext, key: Uint8Array, metadataOnly: boolea
   const { valueStart, valueEnd, expiryMs } = changes.store;
   const value = metadataOnly ? EMPTY_BYTES : changes.presentValue();
   return { kind: "version", valueBytes: valueEnd - valueStart, expiryMs, value };
-}
-
-/** As RENAME, and with MODIFIER_NX as RENAMENX. */
-function rename(changes: TransactionContext): Result {
-  const { command } = changes;
-  const to = command.value();
-  const isGuarded = (command.modifiers & MODIFIER_NX) !== 0;
-  if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
-  if (!changes.isPresent()) return NO_SUCH_KEY;
-  if (isGuarded && changes.isPresentAt(to)) return integerResult(0);
-  if (compareBytes(command.key(), to) !== 0) {
-    copyTo(changes, to);
-    changes.remove();
-  }
-  return isGuarded ? integerResult(1) : OK;
-}
-
-/** As COPY with REPLACE, and with MODIFIER_NX without. */
-function copy(changes: TransactionContext): Result {
-  const to = changes.command.value();
-  const isGuarded = (changes.command.modifiers & MODIFIER_NX) !== 0;
-  if (to.length > KEY_BYTES_LIMIT) return LONG_KEY;
-  if (!changes.isPresent() || (isGuarded && changes.isPresentAt(to))) return integerResult(0);
-  copyTo(changes, to);
-  return integerResult(1);
-}
-
-/** As BITOP. */
-function combineBits(changes: TransactionContext): Result {
-  const { combination, keys } = decodeCombinedBits(changes.command.value());
-  const values = keys.map((key) => (changes.isPresentAt(key) ? changes.presentValue() : EMPTY_BYTES));
-  const result = combinedBits(combination, values);
-  if (result.length > changes.valueBytesMax) return TOO_LARGE;
-  if (result.length > 0) changes.put(result, 0, result.length, 0);
-  else if (changes.isPresent()) changes.remove();
-  return integerResult(result.length);
-}
-
-/** The command's key exists. */
-function copyTo(changes: TransactionContext, to: Uint8Array): void {
-  changes.isPresent();
-  changes.copyTo(to);
 }

@@ -1,8 +1,9 @@
 /**
- * The state that a command on one key reads and writes: that of the shard (command-context.ts), or that of a transaction in
- * progress (transaction-context.ts). Writes return false if there is no room; then nothing was written. Any thread.
+ * The state that a command reads and writes: that of the shard (command-context.ts), or that of a transaction in
+ * progress (transaction-context.ts). A write returns false if there is no room; then nothing was written. Any thread.
  */
 import type { CommandReader } from "../record/command-format.ts";
+import { errorResult } from "../record/result.ts";
 
 /** A version that was found: its value lies at [valueStart, valueEnd) of `valueBytes`, whose reading may throw CORRUPTION. */
 export interface FoundValue {
@@ -35,3 +36,15 @@ export interface KeyContext {
   /** Writes a tombstone for the command's key. */
   remove(): boolean;
 }
+
+/** The state inside a transaction, where a command may use other keys than its own. */
+export interface SeveralKeysContext extends KeyContext {
+  isPresentAt(key: Uint8Array): boolean;
+  /** Writes the version that `isPresent` found under another key, too. */
+  copyTo(key: Uint8Array): void;
+}
+
+export const TOO_LARGE = errorResult(
+  "TOO_LARGE",
+  "the transaction writes more than the longest value, or reads more than four of them; nothing was done",
+);

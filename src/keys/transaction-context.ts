@@ -5,11 +5,12 @@
  * for it. Any thread.
  */
 import { byteString } from "../core/bytes/bytes.ts";
-import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
+import { CommandReader, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
-import type { FoundValue, KeyContext } from "./key-context.ts";
+import { writeRow } from "./command-table.ts";
+import type { FoundValue, KeyContext, SeveralKeysContext } from "./key-context.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
 export const KEY_OVERHEAD_BYTES = 256;
@@ -37,7 +38,7 @@ interface PendingVersion {
   readonly byteCount: number;
 }
 
-export class TransactionContext implements KeyContext, FoundValue {
+export class TransactionContext implements SeveralKeysContext, FoundValue {
   /** The operation that is carried out. */
   readonly command = new CommandReader();
   readonly #outer: KeyState;
@@ -138,7 +139,6 @@ export class TransactionContext implements KeyContext, FoundValue {
     return true;
   }
 
-  /** Writes the version that `isPresent` found under another key, too. */
   copyTo(key: Uint8Array): void {
     const value = this.#found === null ? this.#foundValue() : this.#foundValue().share();
     this.#change(key, value, this.expiryMs);
@@ -200,7 +200,6 @@ export class TransactionContext implements KeyContext, FoundValue {
 
 /** Whether the transaction has set or removed the expiry of this version. */
 function changesExpiry({ cause, expiryMs }: PendingVersion): boolean {
-  if (cause === CommandType.put || cause === CommandType.conditionalPut) return expiryMs !== 0;
-  const isOnExpiry = cause === CommandType.expire || cause === CommandType.persist || cause === CommandType.getExpire;
-  return isOnExpiry || (cause & Cause.withExpiry) !== 0;
+  const expiry = writeRow(cause)?.expiry;
+  return expiry === "given" ? expiryMs !== 0 : expiry === "changed" || (cause & Cause.withExpiry) !== 0;
 }

@@ -11,7 +11,8 @@ import { integerResult, type Result, type StampedResult } from "../record/result
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
-import { Evaluation, TOO_LARGE } from "./evaluation.ts";
+import { Evaluation } from "./evaluation.ts";
+import { TOO_LARGE } from "./key-context.ts";
 import type { KeyState } from "./transaction-context.ts";
 
 export interface PlainWrite {

@@ -15,10 +15,10 @@
  *             (12) session id u64, sequence u32                    FLAG_SESSION: executed once (session-format.ts)
  *                  key, value
  *
- * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends on the type
- * and is described at each CommandType. Numbers here are persisted: never reuse one.
+ * The leader stamps a command when it proposes it; only then is the checksum final. The meaning of `value` depends
+ * on the type, and is described below or at the type's row in keys/. Numbers here are persisted: never reuse one.
  *
- * Length: every type of command is described here.
+ * Length: every command of the system is described here.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { copyBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
@@ -28,97 +28,69 @@ import { corruption, type EnvelopeError } from "../core/errors.ts";
 export const COMMAND_HEADER_BYTES = 28;
 export const KEY_BYTES_LIMIT = 0xff_ffff;
 
-export const CommandType = {
-  /** Sets key to value, with an optional expiry. */
-  put: 1,
-  /** Removes the key. Result: integer, 1 if it was there. */
-  delete: 2,
-  /** Reserved for transactions. */
-  commit: 3,
-  /** Reserved for transactions. */
-  rollback: 4,
-  /** SET with conditions, decided by the MODIFIER_* bits. Result: ok or nil; with MODIFIER_GET the old value or nil. */
-  conditionalPut: 5,
-  /** Adds the i64 in the value (8 bytes) to the decimal text at the key. Result: integer, NOT_AN_INTEGER or OVERFLOW. */
-  increment: 6,
-  /** Appends the value. Result: integer, the new length. */
-  append: 7,
-  /** Sets the expiry field (MODIFIER_* NX, XX, GT, LT of EXPIRE). Result: integer, 1 if it was set. */
-  expire: 8,
-  /** Removes the expiry. Result: integer, 1 if there was one. */
-  persist: 9,
-  /** Removes the key. Result: the old value or nil. */
-  getDelete: 10,
-  /** Reads and changes the expiry: FLAG_EXPIRY sets it, MODIFIER_PERSIST removes it. Result: the value or nil. */
-  getExpire: 11,
+/** The commands of the system bucket. */
+export const SystemCommand = {
   /** In the system bucket of every shard: the bucket whose id is the value (u32) has been dropped. Result: ok. */
   fence: 12,
-  /** Catalog (shard 0): creates the bucket named by the key; value: MessagePack profile. Result: integer id, or BUCKET_EXISTS. */
+  /**
+   * Catalog (shard 0): creates the bucket named by the key; value: MessagePack profile. Result: integer id, or
+   * BUCKET_EXISTS.
+   */
   createBucket: 13,
   /** Catalog (shard 0): drops the bucket named by the key. Result: integer, the id to fence, or NO_BUCKET. */
   dropBucket: 14,
-  /** Catalog (shard 0): gives the name a new, empty id (FLUSHDB). Result: integer, the old id to fence, or NO_BUCKET. */
+  /**
+   * Catalog (shard 0): gives the name a new, empty id (FLUSHDB). Result: integer, the old id to fence, or NO_BUCKET.
+   */
   renewBucket: 15,
   /** Catalog (shard 0): the fence of the id in the value (u32) is in every shard. Result: ok. */
   fenceDone: 16,
-  /** Opens the session of the session field; the value (u32) is its lifetime after each use, in ms. Result: ok, or OVERLOADED. */
-  openSession: 17,
-  /** Ends the session in the command's session field. Result: ok. */
-  closeSession: 18,
-  /** Catalog (shard 0): stores the cluster's initial members (MemberList), unless they are stored already. Result: ok. */
+  /**
+   * Catalog (shard 0): stores the cluster's initial members (MemberList), unless they are stored already. Result: ok.
+   */
   foundCluster: 19,
   /**
-   * Catalog (shard 0): the member named by the key joins, or has a new address; value: Admission (member-format.ts). Result:
-   * integer, its id, or MEMBER_EXISTS, or UNAVAILABLE before the first members are stored.
+   * Catalog (shard 0): the member named by the key joins, or has a new address; value: Admission (member-format.ts).
+   * Result: integer, its id, or MEMBER_EXISTS, or UNAVAILABLE before the first members are stored. /
    */
   admitMember: 20,
-  /** Catalog (shard 0): the member of this key begins to leave; value: Retirement (member-format.ts). Result: ok or NO_MEMBER. */
-  retireMember: 21,
-  /** Catalog (shard 0): removes the leaving member named by the key, whose id is the value (u32). Result: ok, or NO_MEMBER. */
-  forgetMember: 22,
-  /** Writes bytes over a part of the value (part-format.ts). Result: integer, the new length, or TOO_LARGE. */
-  setRange: 23,
-  /** Sets one bit of the value (part-format.ts). Result: integer, the old bit, or TOO_LARGE. */
-  setBit: 24,
-  /** Adds the decimal number in the value to the one at the key. Result: the sum (bytes), NOT_A_FLOAT, OVERFLOW or TOO_LARGE. */
-  incrementFloat: 25,
   /**
-   * Several operations on keys of one bucket (transaction-format.ts); the command's key is one of them. Result: `results`, one
-   * for each operation, or CONFLICT if a condition fails, or TOO_LARGE.
+   * Catalog (shard 0): the member of this key begins to leave; value: Retirement (member-format.ts). Result: ok or
+   * NO_MEMBER.
    */
-  transaction: 26,
-  /** Only in a transaction: gives the key the name in the value, with its expiry; MODIFIER_NX. Result: as RENAME, RENAMENX. */
-  rename: 27,
-  /** Only in a transaction: copies the key to the name in the value, with its expiry; MODIFIER_NX. Result: 1 if copied. */
-  copy: 28,
+  retireMember: 21,
   /**
-   * Catalog (shard 0): sets the user, role, token key or revocation named by the key to the value (record/system/access-format.ts).
-   * Result: integer, its revision, or CONFLICT if its old revision is not the one that the value expects.
+   * Catalog (shard 0): removes the leaving member named by the key, whose id is the value (u32). Result: ok, or
+   * NO_MEMBER.
+   */
+  forgetMember: 22,
+  /**
+   * Catalog (shard 0): sets the user, role, token key or revocation named by the key to the value
+   * (record/system/access-format.ts). Result: integer, its revision, or CONFLICT if its old revision is not the one
+   * that the value expects. /
    */
   changeAccess: 29,
-  /** Catalog (shard 0): removes the entry named by the key, whose revision is the value (u32). Result: ok, or CONFLICT. */
+  /**
+   * Catalog (shard 0): removes the entry named by the key, whose revision is the value (u32). Result: ok, or CONFLICT.
+   */
   removeAccess: 30,
-  /** Catalog (shard 0): like changeAccess, for the first user only. Result: integer, or CONFLICT if there has been a user. */
+  /**
+   * Catalog (shard 0): like changeAccess, for the first user only. Result: integer, or CONFLICT if there has been a
+   * user.
+   */
   foundAccess: 31,
   /**
-   * Catalog (shard 0): changes settings of the bucket named by the key; value: MessagePack map of the profile fields that change.
-   * Result: integer, its id, or NO_BUCKET.
+   * Catalog (shard 0): changes settings of the bucket named by the key; value: MessagePack map of the profile fields
+   * that change. Result: integer, its id, or NO_BUCKET. /
    */
   alterBucket: 32,
   /** In the system bucket of every shard: sets the limits for all later entries (limits-format.ts). Result: ok. */
   setLimits: 33,
   /**
-   * Catalog (shard 0): sets the number of replicas of each shard (u32). Result: ok, or INVALID_ARGUMENT, or UNAVAILABLE before
-   * the first members are stored.
+   * Catalog (shard 0): sets the number of replicas of each shard (u32). Result: ok, or INVALID_ARGUMENT, or UNAVAILABLE
+   * before the first members are stored. /
    */
   setReplication: 34,
-  /** Reads and changes integers inside the value (bit-field-format.ts). Result: `results`, an integer or nil for each operation, or TOO_LARGE. */
-  bitField: 35,
-  /**
-   * Only within a transaction: sets the key to the combined bits of other keys, without an expiry, or removes it if they are all
-   * empty (bit-combination-format.ts). Result: integer, the new length.
-   */
-  combineBits: 36,
   /** The steps of a two-phase commit, in the system bucket (commit-format.ts). */
   lockPart: 37,
   stagePart: 38,
@@ -128,21 +100,70 @@ export const CommandType = {
   forgetCommit: 42,
   /** In the system bucket of every shard: the settings of a bucket (bucket-settings-format.ts). Result: ok. */
   setBucket: 43,
-  /** In the system bucket of every shard: pins a moment (pin-format.ts). Result: integer, the holders that were refused. */
+  /**
+   * In the system bucket of every shard: pins a moment (pin-format.ts). Result: integer, the holders that were refused.
+   */
   pinMoment: 44,
   /** In the system bucket of every shard: renews or releases pins (pin-format.ts). Result: ok, or HISTORY_GONE. */
   renewPins: 45,
-  /** Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or TOO_LARGE. */
+  /**
+   * Catalog (shard 0): changes settings of the cluster (cluster-settings-format.ts). Result: bytes, the new entry; or
+   * TOO_LARGE.
+   */
   changeSettings: 56,
-  /** Records in the bucket's change feed that the key has expired, if it has and that is not recorded yet. Result: ok. */
-  noteExpiry: 48,
-  /** Catalog (shard 0): stores the run of a backup under its id, the key (backup-runs-format.ts). Result: bytes, the database. */
+  /**
+   * Catalog (shard 0): stores the run of a backup under its id, the key (backup-runs-format.ts). Result: bytes, the
+   * database.
+   */
   reportBackup: 59,
+} as const;
+
+/** The commands of the session bucket. */
+export const SessionCommand = {
+  /**
+   * Opens the session of the session field; the value (u32) is its lifetime after each use, in ms. Result: ok, or
+   * OVERLOADED.
+   */
+  openSession: 17,
+  /** Ends the session in the command's session field. Result: ok. */
+  closeSession: 18,
+} as const;
+
+/** The commands on keys that other code names. Their rows in keys/ describe them. */
+// biome-ignore format: a list
+export const NamedKeyCommand = {
+  put: 1, delete: 2, conditionalPut: 5, increment: 6, append: 7, expire: 8, persist: 9, getDelete: 10, getExpire: 11,
+  setRange: 23, setBit: 24, incrementFloat: 25, rename: 27, copy: 28, bitField: 35, combineBits: 36, noteExpiry: 48,
+} as const;
+
+/** Other commands on keys take a number from this range and state it only in their row. `Cause` begins at 126. */
+export const ROW_NUMBERS = { first: 64, last: 125 } as const;
+
+export const CommandType = {
+  ...NamedKeyCommand,
+  ...SystemCommand,
+  ...SessionCommand,
+  /** Reserved for transactions. */
+  commit: 3,
+  /** Reserved for transactions. */
+  rollback: 4,
+  /**
+   * Several operations on keys of one bucket (transaction-format.ts); the command's key is one of them. Result:
+   * `results`, one for each operation, or CONFLICT if a condition fails, or TOO_LARGE. /
+   */
+  transaction: 26,
 } as const;
 export type CommandType = (typeof CommandType)[keyof typeof CommandType];
 
-/** 1 at the number of each CommandType. */
-const KNOWN_TYPES = new Uint8Array(256);
+/** Whether a row of the command table may have this number. */
+export function isRowNumber(type: number): boolean {
+  return (
+    (type >= ROW_NUMBERS.first && type <= ROW_NUMBERS.last) || Object.values<number>(NamedKeyCommand).includes(type)
+  );
+}
+
+/** 1 at each number that a log may contain. */
+const KNOWN_TYPES = new Uint8Array(256).fill(1, ROW_NUMBERS.first, ROW_NUMBERS.last + 1);
 for (const type of Object.values(CommandType)) KNOWN_TYPES[type] = 1;
 
 export const FLAG_EXPIRY = 1;
@@ -157,12 +178,6 @@ export const MODIFIER_KEEPTTL = 8;
 export const MODIFIER_PERSIST = 16;
 export const MODIFIER_GT = 32;
 export const MODIFIER_LT = 64;
-
-/** Whether a command on one key answers with the old value. */
-export function answersValue(type: CommandType, modifiers: number): boolean {
-  if (type === CommandType.conditionalPut) return (modifiers & MODIFIER_GET) !== 0;
-  return type === CommandType.getDelete || type === CommandType.getExpire;
-}
 
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 const FLAGS_OFFSET = 5;

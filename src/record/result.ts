@@ -18,7 +18,13 @@ export type Result =
   | ResultsResult
   | StampedResult
   | WrittenResult
-  | { readonly kind: "error"; readonly code: ErrorCode; readonly message: string };
+  | ErrorResult;
+
+export interface ErrorResult {
+  readonly kind: "error";
+  readonly code: ErrorCode;
+  readonly message: string;
+}
 
 /** The write is done, and as durable as its bucket promises. */
 export interface OkResult {
@@ -134,7 +140,7 @@ export function integerResult(value: number | bigint): Result {
   return { kind: "integer", value: BigInt(value) };
 }
 
-export function errorResult(code: ErrorCode, message: string): Result {
+export function errorResult(code: ErrorCode, message: string): ErrorResult {
   return { kind: "error", code, message };
 }
 

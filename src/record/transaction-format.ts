@@ -132,28 +132,6 @@ export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
   return { conditions, operations };
 }
 
-/**
- * All keys that a transaction reads or changes, inner transactions included, in order. Throws
- * INVALID_ARGUMENT if an inner transaction does not parse.
- */
-export function transactionKeys({ conditions, operations }: Transaction): readonly Uint8Array[] {
-  const keys = conditions.map(({ key }) => key);
-  for (const operation of operations) {
-    if (operation.kind === "read" || operation.type === CommandType.put) keys.push(operation.key);
-    else if (operation.type === CommandType.transaction) keys.push(...outerKeys(operation.value, none));
-    else keys.push(...commandKeys(operation.type, operation.key, operation.value));
-  }
-  return keys;
-}
-
-/**
- * The same for an encoded transaction. An inner transaction that does not parse has no keys here, because it changes nothing.
- * Throws INVALID_ARGUMENT if the outer one does not parse.
- */
-export function encodedKeys(bytes: Uint8Array): readonly Uint8Array[] {
-  return outerKeys(bytes, (inner) => (transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none)));
-}
-
 /** Whether a condition is `untouched`. False if the conditions are invalid. */
 export function hasMarks(bytes: Uint8Array): boolean {
   const reader = READER.over(bytes);
@@ -173,31 +151,6 @@ export function transactionIn(bytes: Uint8Array): EncodedTransaction | EnvelopeE
     if (cause instanceof EnvelopeError) return cause;
     throw cause;
   }
-}
-
-/** The keys of the outer transaction; `inner` finds those of inner ones. */
-function outerKeys(bytes: Uint8Array, inner: (bytes: Uint8Array) => readonly Uint8Array[]): readonly Uint8Array[] {
-  const { conditions, operations } = decodeTransaction(bytes);
-  const keys = conditions.map(({ key }) => key);
-  const reader = new CommandReader();
-  for (const operation of operations) {
-    if (operation.kind === "read") keys.push(operation.key);
-    else {
-      reader.readWhole(operation.command);
-      const isInner = reader.type === CommandType.transaction;
-      keys.push(...(isInner ? inner(reader.value()) : commandKeys(reader.type, reader.key(), reader.value())));
-    }
-  }
-  return keys;
-}
-
-function none(): readonly Uint8Array[] {
-  return [];
-}
-
-function commandKeys(type: CommandType, key: Uint8Array, value: Uint8Array): readonly Uint8Array[] {
-  if (type === CommandType.combineBits) return [key, ...decodeCombinedBits(value).keys];
-  return type === CommandType.rename || type === CommandType.copy ? [key, value] : [key];
 }
 
 function countOf(reader: ByteReader): number {

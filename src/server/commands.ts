@@ -2,9 +2,7 @@
 import { type CommandEntry, CommandTable, type KeyCommand } from "./command/command-table.ts";
 import { ACL_COMMANDS } from "./commands/admin/acl.ts";
 import { BACKUP_COMMANDS } from "./commands/admin/backup.ts";
-import { BIT_FIELD_COMMANDS } from "./commands/strings/bit-fields.ts";
 import { BIT_COMMANDS } from "./commands/strings/bits.ts";
-import { BIT_OPERATION_COMMANDS } from "./commands/strings/bit-operations.ts";
 import { BUCKET_COMMANDS } from "./commands/admin/buckets.ts";
 import { CLIENT_COMMANDS } from "./commands/connection/client.ts";
 import { COMMAND_COMMANDS } from "./commands/connection/command.ts";
@@ -15,10 +13,8 @@ import { DEBUG_COMMANDS } from "./commands/admin/debug.ts";
 import { EXPIRY_COMMANDS } from "./commands/keys/expiry.ts";
 import { INFO_COMMANDS } from "./commands/admin/info.ts";
 import { INTERACTIVE_COMMANDS } from "./commands/keys/interactive.ts";
-import { JSON_COMMANDS } from "./commands/strings/json.ts";
 import { KEY_COMMANDS } from "./commands/keys/keys.ts";
 import { LCS_COMMANDS } from "./commands/strings/lcs.ts";
-import { PART_COMMANDS } from "./commands/strings/parts.ts";
 import { LOGIN_COMMANDS } from "./commands/connection/login.ts";
 import { PUBSUB_COMMANDS } from "./commands/connection/pubsub.ts";
 import { readCommands } from "./commands/keys/read.ts";
@@ -31,7 +27,7 @@ import { SCRIPTING_COMMANDS } from "./commands/connection/scripting.ts";
 import { SENTINEL_COMMANDS } from "./commands/connection/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/admin/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/keys/snapshots.ts";
-import { STRING_COMMANDS } from "./commands/strings/strings.ts";
+import { JSON_COMMANDS, STRING_COMMANDS } from "./commands/strings/strings.ts";
 import { SWAP_COMMANDS } from "./commands/keys/swap.ts";
 import { TRANSACTION_COMMANDS } from "./commands/keys/transactions.ts";
 import { TOKEN_COMMANDS } from "./commands/admin/tokens.ts";
@@ -40,10 +36,7 @@ import { USER_COMMANDS } from "./commands/admin/users.ts";
 /** Commands that need only keys and a place for the reply. They run for any client, and in a shard's worker. */
 export const COMMANDS_ON_KEYS: readonly KeyCommand[] = [
   ...STRING_COMMANDS,
-  ...PART_COMMANDS,
   ...BIT_COMMANDS,
-  ...BIT_FIELD_COMMANDS,
-  ...BIT_OPERATION_COMMANDS,
   ...LCS_COMMANDS,
   ...COUNTER_COMMANDS,
   ...KEY_COMMANDS,

@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { utf8, viewOf } from "../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { logIndex, shardId, term } from "../../src/core/ids.ts";
+import { transactionKeys } from "../../src/keys/command-keys.ts";
 import {
   commandBytes,
   CommandReader,
@@ -40,7 +41,7 @@ import {
   resultKey,
   sessionKey,
 } from "../../src/record/system/session-format.ts";
-import { decodeTransaction, encodeTransaction, transactionKeys } from "../../src/record/transaction-format.ts";
+import { decodeTransaction, encodeTransaction } from "../../src/record/transaction-format.ts";
 import { decodeSegmentHeader, encodeSegmentHeader, segmentChecksum } from "../../src/record/segment-format.ts";
 
 const GOLDEN = {
@@ -94,13 +95,15 @@ test("the values of commands that change a part of a value", () => {
   expect(bitOffset(viewOf(encodeBit(7, 2)), 0, 5)).toBe(-1);
 });
 
-test("a type has the number it was given, and no other is read", () => {
+test("a type has the number it was given, and only those and the numbers for rows are read", () => {
   expect([CommandType.setRange, CommandType.setBit, CommandType.incrementFloat]).toEqual([23, 24, 25]);
   const numbers = new Set<number>(Object.values(CommandType));
   for (let number = 0; number < 256; number++) {
     const bytes = PUT.slice();
     bytes[4] = number;
-    expect(new CommandReader().over(bytes).read(0, bytes.length)).toBe(numbers.has(number) ? bytes.length : -1);
+    expect(new CommandReader().over(bytes).read(0, bytes.length)).toBe(
+      numbers.has(number) || (number >= 64 && number <= 125) ? bytes.length : -1,
+    );
   }
 });
 

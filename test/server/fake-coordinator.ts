@@ -13,6 +13,7 @@ import { compareBytes, equalBytes } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import type { Random } from "../../src/core/random.ts";
 import { globMatches } from "../../src/core/text/glob.ts";
+import { transactionKeys } from "../../src/keys/command-keys.ts";
 import { CONFLICT } from "../../src/keys/evaluation.ts";
 import { Workspace } from "../../src/keys/workspace.ts";
 import { type ByteRange, copyOf } from "../../src/record/command-format.ts";
@@ -25,7 +26,7 @@ import {
   type ScanEntry,
   type StampedResult,
 } from "../../src/record/result.ts";
-import { type Transaction, transactionKeys } from "../../src/record/transaction-format.ts";
+import type { Transaction } from "../../src/record/transaction-format.ts";
 
 type Entry = StampedResult;
 

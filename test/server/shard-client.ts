@@ -2,10 +2,11 @@
 import type { Waiter } from "../../src/cluster/api/request.ts";
 import { Write } from "../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../src/core/bytes/bytes.ts";
+import { finishQuery, type Query } from "../../src/keys/query.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../../src/record/command-format.ts";
 import { OK, type Result } from "../../src/record/result.ts";
 import { encodeTransaction, type Transaction } from "../../src/record/transaction-format.ts";
-import type { CommandClient, Portions, WriteReply } from "../../src/server/command/command-client.ts";
+import type { CommandClient, Portions } from "../../src/server/command/command-client.ts";
 import { COMMANDS_ON_KEYS } from "../../src/server/commands.ts";
 import { ReplyShape, writeResult } from "../../src/server/command/reply-shape.ts";
 import { BufferPool } from "../../src/wire/buffer-pool.ts";
@@ -82,10 +83,10 @@ export class ShardClient implements CommandClient {
     this.readFor(request, keyIndex, shape !== ReplyShape.plain, this.#replyAs(shape), 0);
   }
 
-  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void {
+  query(request: RequestArguments, query: Query): void {
     const resolve = (_: number, result: Result): void =>
-      write(this.#reply, result.kind === "version" ? result.value : null);
-    this.readFor(request, keyIndex, false, { resolve }, 0);
+      writeResult(this.#reply, ReplyShape.plain, finishQuery(query, result), 0);
+    this.readFor(request, 1, false, { resolve }, 0);
   }
 
   write(

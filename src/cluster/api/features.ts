@@ -7,6 +7,8 @@
  * new frame to one peer. Do not ask when applying or receiving, because another node may have agreed earlier.
  */
 import type { NodeId } from "../../core/ids.ts";
+import { COMMAND_FEATURES } from "../../keys/command-table.ts";
+import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 
 /** Persisted and sent to peers; a number is never reused. */
 export const Feature = {
@@ -19,7 +21,7 @@ export const Feature = {
   /** One entry of the catalog revokes all tokens of a user. */
   userRevocation: 4,
   /** Commands on integers inside values, and on the bits of several values. */
-  bitOperations: 5,
+  bitOperations: BIT_OPERATIONS,
   /** The leader of a shard notices that a watched key was created and removed again. */
   watchedKeys: 6,
   /** A forwarded write can ask for its version. */
@@ -46,14 +48,19 @@ export const Feature = {
   tenantShares: 20,
   /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
   commitAtLocks: 21,
+  /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
+  queries: 23,
 } as const;
-export type Feature = (typeof Feature)[keyof typeof Feature];
+/** One of the numbers above, or the feature in the row of a command on keys. */
+export type Feature = number;
 
 /** The largest number; also limits lists from peers. */
 const FEATURES_MAX = 1000;
 
 /** What this build announces, in ascending order. */
-export const OWN_FEATURES: readonly number[] = Object.values(Feature).sort((a, b) => a - b);
+export const OWN_FEATURES: readonly number[] = [
+  ...new Set([...Object.values(Feature), ...COMMAND_FEATURES.keys()]),
+].sort((a, b) => a - b);
 
 export interface Features {
   /** Whether every member of the cluster has announced it. Once true it stays true, even after restarts. */
@@ -82,5 +89,9 @@ export function featureNames(features: readonly number[]): string {
 }
 
 function nameOf(feature: number): string {
-  return Object.entries(Feature).find(([, number]) => number === feature)?.[0] ?? `feature ${feature}`;
+  return (
+    Object.entries(Feature).find(([, number]) => number === feature)?.[0] ??
+    COMMAND_FEATURES.get(feature) ??
+    `feature ${feature}`
+  );
 }

@@ -125,7 +125,8 @@ export function workBytes(work: Work): number {
   if (work.kind === "call") return work.body.length + 128;
   const { read } = work;
   if (read.type === "past" && "key" in read.query) return read.query.key.length + 128;
-  return (read.type === "get" || read.type === "stamped" ? read.key.length : 64) + 128;
+  if (read.type === "get") return read.key.length + (read.query?.length ?? 0) + 128;
+  return (read.type === "stamped" ? read.key.length : 64) + 128;
 }
 
 /** The id of the bucket that work is on. */

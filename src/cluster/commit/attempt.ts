@@ -17,7 +17,7 @@
  */
 import { retryOf } from "../../core/errors.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
-import { TOO_LARGE } from "../../keys/evaluation.ts";
+import { TOO_LARGE } from "../../keys/key-context.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
   type AttemptId,

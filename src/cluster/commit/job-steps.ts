@@ -1,7 +1,8 @@
 /** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { CONFLICT, TOO_LARGE } from "../../keys/evaluation.ts";
+import { CONFLICT } from "../../keys/evaluation.ts";
+import { TOO_LARGE } from "../../keys/key-context.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";

@@ -1,17 +1,13 @@
 /** What a two-phase commit is to do: the keys that it needs, and the function that computes its writes. Main thread only. */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { answersValue, writeRow } from "../../keys/command-table.ts";
+import { transactionKeys } from "../../keys/command-keys.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import type { Workspace } from "../../keys/workspace.ts";
-import { answersValue, CommandType, rangeOf } from "../../record/command-format.ts";
+import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type LockedKey, Wanted } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
-import {
-  type Condition,
-  type RangeCondition,
-  type Transaction,
-  transactionKeys,
-  type TransactionOperation,
-} from "../../record/transaction-format.ts";
+import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { WriteGrowth } from "../writes/write-growth.ts";
 import type { WriteOptions } from "../api/write.ts";
 
@@ -172,8 +168,5 @@ function sharedUse(bucket: string, key: Uint8Array, wanted: number): KeyUse {
 }
 
 function wantedBy(type: CommandType, modifiers: number): number {
-  if (type === CommandType.put) return Wanted.nothing;
-  const ignoresValue =
-    type === CommandType.delete || (type === CommandType.conditionalPut && !answersValue(type, modifiers));
-  return ignoresValue ? Wanted.metadata : Wanted.value;
+  return answersValue(type, modifiers) ? Wanted.value : Wanted[writeRow(type)?.reads ?? "value"];
 }

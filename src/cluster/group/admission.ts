@@ -127,7 +127,13 @@ export class Admission implements UsageGroup {
   read(work: Exclude<Work, Write>, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
     if (work.kind === "read" && (work.read.type === "get" || (work.read.type === "stamped" && !work.read.isWatched))) {
       const { type, bucket, key, metadataOnly } = work.read;
-      return this.get({ bucket, key: rangeOf(key), metadataOnly, isStamped: type === "stamped" }, terms, waiter, tag);
+      const query = work.read.type === "get" ? work.read.query : undefined;
+      return this.get(
+        { bucket, key: rangeOf(key), metadataOnly, isStamped: type === "stamped", query },
+        terms,
+        waiter,
+        tag,
+      );
     }
     // A pinned moment outlives a fence, so the shard decides about reads of the past.
     const isPast = work.kind === "read" && (work.read.type === "past" || work.read.type === "backup");

@@ -1,9 +1,10 @@
 /** The keys as one attempt of a transaction sees them: the versions that it has read, under its own writes. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
+import { transactionKeys } from "../../keys/command-keys.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
-import { type Transaction, transactionKeys, type TransactionOperation } from "../../record/transaction-format.ts";
+import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { type BucketKey, type Host, KEY_COST_BYTES, nameOf } from "./host.ts";
 import type { OwnWrites } from "./range-page.ts";
 import { WrittenKeys } from "./written-keys.ts";

@@ -6,9 +6,9 @@ import { compareBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { encodedKeys } from "../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
 import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/system/commit-format.ts";
-import { encodedKeys } from "../../record/transaction-format.ts";
 import { CallType } from "../api/call-type.ts";
 import { bucketOf, keyOf, type Work } from "../api/operation.ts";
 

@@ -8,6 +8,7 @@
 
 import type { SharedState } from "../../bridge/shared-state.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { validKeys } from "./claims.ts";
 
@@ -25,14 +26,9 @@ interface Extension {
  * have applied it to know that they cannot read its keys.
  */
 export function mayExtend(type: CommandType): boolean {
-  return (
-    type === CommandType.expire ||
-    type === CommandType.persist ||
-    type === CommandType.getExpire ||
-    type === CommandType.conditionalPut ||
-    type === CommandType.transaction ||
-    type === CommandType.lockPart
-  );
+  const row = writeRow(type);
+  if (row === undefined) return type === CommandType.transaction || type === CommandType.lockPart;
+  return row.expiry !== "kept" && row.reads !== "nothing";
 }
 
 export class PendingExtensions {

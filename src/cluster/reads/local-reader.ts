@@ -16,6 +16,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { logIndex, NO_NODE, type NodeId } from "../../core/ids.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { Clock } from "../../env/clock.ts";
+import { answerQuery } from "../../keys/query.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { NIL, type Result, stampedResult, ValueInPlace } from "../../record/result.ts";
 import { VersionKind } from "../../record/version.ts";
@@ -180,7 +181,7 @@ export class LocalReader {
   }
 
   #evaluate(read: GatheredRead, hash: number, isOneOfMany: boolean): boolean {
-    const { bucket, key, metadataOnly, proof } = read;
+    const { bucket, key, metadataOnly, query, proof } = read;
     const isProven = proof === "index";
     const onLease = !isProven && this.#isOnLease(proof);
     let gate = isProven || onLease ? null : this.#roundGate();
@@ -203,9 +204,14 @@ export class LocalReader {
     this.shardCount += 1;
     read.limitMs = this.#limitMs(read, hash);
     read.waiter = this.#rows.missed(read, hash, read.waiter);
-    if (isOneOfMany || read.isStamped) this.#addMiss(read, hash, gate, onLease);
+    if ((isOneOfMany && query === undefined) || read.isStamped) this.#addMiss(read, hash, gate, onLease);
     else
-      this.#ask({ type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly }, read, gate, onLease);
+      this.#ask(
+        { type: "get", bucket, key: key.bytes.slice(key.start, key.end), metadataOnly, query },
+        read,
+        gate,
+        onLease,
+      );
     return false;
   }
 
@@ -276,12 +282,15 @@ export class LocalReader {
   }
 
   #answer(
-    { metadataOnly, isStamped, asker, waiter, tag }: GatheredRead,
+    { metadataOnly, isStamped, query, asker, waiter, tag }: GatheredRead,
     found: MemtableReader | null,
     gate: ReadGate | null,
   ): void {
     let result: Result = NIL;
-    if (found !== null && found.kind !== VersionKind.tombstone) {
+    const isPresent = found !== null && found.kind !== VersionKind.tombstone;
+    const answer = isPresent && query !== undefined ? answerQuery(query, found) : null;
+    if (answer !== null) result = answer;
+    else if (isPresent) {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
       if (gate === null && !metadataOnly && !isStamped)
         return waiter.resolve(tag, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs));

@@ -19,6 +19,8 @@ export interface KeyRead {
   metadataOnly: boolean;
   /** The result is `stamped` instead of `version`. */
   isStamped?: boolean;
+  /** See keys/query.ts. Unlike the key, these bytes must not change afterwards. */
+  query?: Uint8Array | undefined;
 }
 
 /** Which state a read must see, and the proof that it does. */
@@ -39,6 +41,7 @@ export class GatheredRead implements KeyRead, ReadTerms {
   readonly key = { bytes: EMPTY_BYTES as Uint8Array, start: 0, end: 0 };
   metadataOnly = false;
   isStamped = false;
+  query: Uint8Array | undefined = undefined;
   minIndex = 0;
   asker = NO_NODE;
   proof: Proof = "round";
@@ -58,7 +61,7 @@ export class ReadBatch {
 
   /** Takes a copy of the read. A key that does not fit gets its own array and fills the batch. */
   add(
-    { bucket, key, metadataOnly, isStamped = false }: KeyRead,
+    { bucket, key, metadataOnly, isStamped = false, query }: KeyRead,
     terms: ReadTerms,
     waiter: Waiter,
     tag: number,
@@ -74,6 +77,7 @@ export class ReadBatch {
     read.bucket = bucket;
     read.metadataOnly = metadataOnly;
     read.isStamped = isStamped;
+    read.query = query;
     read.minIndex = terms.minIndex;
     read.asker = terms.asker;
     read.proof = terms.proof;

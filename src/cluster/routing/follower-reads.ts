@@ -222,13 +222,13 @@ export class FollowerReads {
   #read(operation: Operation, index: number, limitMs: number): void {
     const { work } = operation;
     assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
-    const { bucket, key, metadataOnly } = work.read;
+    const { bucket, key, metadataOnly, query } = work.read;
     if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
     if (this.#group.isFenced(bucket)) return this.#answer(operation, FENCED);
     const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
     // Not before everything sent to the shard: the next read of the connection, from memory, might otherwise see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
-    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly }, minIndex, waiter, 0, limitMs);
+    this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly, query }, minIndex, waiter, 0, limitMs);
   }
 
   #answer(operation: Operation, result: Result): void {

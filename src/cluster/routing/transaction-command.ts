@@ -2,16 +2,11 @@
  * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { encodedKeys, transactionKeys } from "../../keys/command-keys.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
-import {
-  encodedKeys,
-  type Transaction,
-  TRANSACTION_KEYS_MAX,
-  TRANSACTION_OPERATIONS_MAX,
-  transactionKeys,
-} from "../../record/transaction-format.ts";
+import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 
 const RANGES_MAX = 1024;

@@ -18,7 +18,9 @@
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import type { Clock } from "../../env/clock.ts";
-import { type Command, CommandType } from "../../record/command-format.ts";
+import { writeRow } from "../../keys/command-table.ts";
+import type { WriteRow } from "../../keys/command.ts";
+import type { Command } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { BucketQuota, Waiter } from "../api/request.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
@@ -39,11 +41,7 @@ const FULL: Result = errorResult("QUOTA_EXCEEDED", "the bucket has used up its q
 
 /** The node that received a value may permit longer ones than the cluster, and applying a put never refuses it. */
 const TOO_LARGE: Result = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
-const WHOLE_VALUES: ReadonlySet<CommandType> = new Set([
-  CommandType.put,
-  CommandType.conditionalPut,
-  CommandType.append,
-]);
+const WHOLE_VALUES: ReadonlySet<WriteRow["growth"] | undefined> = new Set(["sets", "maySet", "appends"] as const);
 
 /** The used part of the catalog. */
 export interface QuotaSource {
@@ -142,7 +140,8 @@ export class BucketUsage {
   /** The error with which a write to the bucket is refused; null if it is accepted, and then counted. */
   refusal(command: Command): Result | null {
     const { type, bucket, value } = command;
-    if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(type)) return TOO_LARGE;
+    if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(writeRow(type)?.growth))
+      return TOO_LARGE;
     const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
     if (quota === null || !this.#growth.of(command).isAny) return null;
     const growth = this.#growth;

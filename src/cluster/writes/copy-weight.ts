@@ -1,25 +1,15 @@
 /**
- * How many bytes of long values are copied when a command is applied. A command of a few bytes may change, copy or answer values of
- * many MiB.
+ * How many bytes of long values are copied when a command is applied. A command of a few bytes may change, copy or
+ * answer values of many MiB.
  *
- * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value that was not
- * written or changed since this node began to lead, and is no longer in a memtable, counts as short. Main thread only.
+ * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value
+ * counts as short if it has left the memtables and was not written since this node began to lead. Main thread only.
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
-import { EnvelopeError } from "../../core/errors.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import {
-  answersValue,
-  type ByteRange,
-  bytesIn,
-  type Command,
-  CommandReader,
-  CommandType,
-  rangeOf,
-} from "../../record/command-format.ts";
-import { transactionIn } from "../../record/transaction-format.ts";
-import { sourcesOf, WriteGrowth } from "./write-growth.ts";
-import { NO_BYTES } from "../api/write.ts";
+import { writeRow } from "../../keys/command-table.ts";
+import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
+import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
 const LONG_BYTES_MIN = 64 * 1024;
@@ -33,9 +23,7 @@ export class CopyWeight {
   readBytes = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
   readonly #known = new Map<number, number>();
-  readonly #growth = new WriteGrowth();
-  /** For the commands of a transaction, and of one within it. */
-  readonly #commands = [new CommandReader(), new CommandReader()] as const;
+  readonly #readsKey = (key: Uint8Array): void => this.#reads(rangeOf(key));
   #bucket = 0;
 
   constructor(memtables: Pick<MemtableSet, "find">) {
@@ -46,7 +34,8 @@ export class CopyWeight {
     if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
     this.#bucket = command.bucket;
-    this.#add(command, 0);
+    if (command.type !== CommandType.transaction) this.#add(command);
+    else for (const one of plainCommands(command, this.#readsKey)) this.#add(one);
     return this;
   }
 
@@ -55,65 +44,25 @@ export class CopyWeight {
     for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
   }
 
-  #add(command: Command, depth: number): void {
+  #add(command: Command): void {
     const { type, modifiers, key, value } = command;
-    const valueBytes = value.end - value.start;
-    switch (type) {
-      case CommandType.transaction:
-        return this.#addTransaction(bytesIn(value), depth);
-      case CommandType.put:
-        return this.#writes(key, valueBytes);
-      case CommandType.conditionalPut:
-        if (answersValue(type, modifiers)) this.#reads(key);
-        return this.#writes(key, valueBytes);
-      case CommandType.append:
-        return this.#writes(key, this.#lengthOf(key) + valueBytes);
-      case CommandType.setRange:
-      case CommandType.setBit:
-      case CommandType.bitField: {
-        const { byteCount } = this.#growth.of({ ...command, key: NO_BYTES });
-        return this.#writes(key, Math.max(this.#lengthOf(key), byteCount));
-      }
-      case CommandType.expire:
-      case CommandType.persist:
-        return this.#writes(key, this.#lengthOf(key));
-      case CommandType.getExpire:
-        this.#reads(key);
-        return this.#writes(key, this.#lengthOf(key));
-      case CommandType.getDelete:
-        return this.#reads(key);
-      case CommandType.rename:
-      case CommandType.copy:
-        return this.#writes(value, this.#lengthOf(key));
-      case CommandType.combineBits:
-        return this.#addCombination(command);
-      default:
-        return;
+    const row = writeRow(type);
+    if (row === undefined) return;
+    const { copied, growth } = row;
+    const givenBytes = value.end - value.start;
+    if (row.answersValue(modifiers)) this.#reads(key);
+    if (typeof copied === "number") return;
+    if (copied === "given") return this.#writes(key, givenBytes);
+    if (copied === "whole") {
+      const byteCount = this.#lengthOf(key) + (growth === "appends" ? givenBytes : 0);
+      return this.#writes(key, Math.max(byteCount, typeof growth === "function" ? growth(value) : 0));
     }
-  }
-
-  #addCombination(command: Command): void {
-    let longest = 0;
-    for (const source of sourcesOf(command)) {
-      this.#reads(source);
-      longest = Math.max(longest, this.#lengthOf(source));
-    }
-    this.#writes(command.key, longest);
-  }
-
-  #addTransaction(bytes: Uint8Array, depth: number): void {
-    const transaction = transactionIn(bytes);
-    const reader = this.#commands[depth];
-    // An invalid transaction, or one at a deeper level, changes nothing.
-    if (transaction instanceof EnvelopeError || reader === undefined) return;
-    for (const operation of transaction.operations) {
-      if (operation.kind === "read") {
-        if (!operation.metadataOnly) this.#reads(rangeOf(operation.key));
-        continue;
-      }
-      reader.readWhole(operation.command);
-      this.#add(reader.command(), depth + 1);
-    }
+    const { target, sources } = rolesOf(command);
+    if (copied === "sources") for (const source of sources) this.#reads(source);
+    this.#writes(
+      target,
+      sources.reduce((longest, source) => Math.max(longest, this.#lengthOf(source)), 0),
+    );
   }
 
   #reads(key: ByteRange): void {

@@ -5,9 +5,11 @@
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { Clock } from "../../env/clock.ts";
-import { type ByteRange, type Command, CommandType } from "../../record/command-format.ts";
+import { writeRow } from "../../keys/command-table.ts";
+import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
+import type { ByteRange, Command } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { type Growth, plainCommands, sourcesOf, targetOf, WriteGrowth } from "./write-growth.ts";
+import { type Growth, WriteGrowth } from "./write-growth.ts";
 
 const KEPT_MS = 1_000;
 
@@ -61,7 +63,8 @@ export class KeyLengths {
     this.sweep();
     let hasAll = true;
     for (const one of plainCommands(command)) {
-      for (const key of withTargets ? [...sourcesOf(one), targetOf(one)] : sourcesOf(one)) {
+      const { target, sources } = rolesOf(one);
+      for (const key of withTargets ? [...sources, target] : sources) {
         const length = this.#lengths.get(nameOf(key)) ?? this.#ask(key);
         hasAll &&= length.untilMs !== Number.POSITIVE_INFINITY;
       }
@@ -83,22 +86,20 @@ export class KeyLengths {
     for (const one of plainCommands(command)) {
       const { byteCount, keyCount, copyCount, isAny } = GROWTH.of(one);
       if (!isAny) continue;
-      const name = nameOf(targetOf(one));
-      const copied = sourcesOf(one).reduce(
-        (most, key) => Math.max(most, lengthOf(nameOf(key)) ?? this.#valueBytesMax()),
-        0,
-      );
+      const { target, sources } = rolesOf(one);
+      const [name, growth] = [nameOf(target), writeRow(one.type)?.growth];
+      const copied = sources.reduce((most, key) => Math.max(most, lengthOf(nameOf(key)) ?? this.#valueBytesMax()), 0);
       const [added, before] = [byteCount + (copyCount > 0 ? copied : 0), lengthOf(name)];
       const found = this.#lengths.get(name)?.foundBytes ?? null;
       const held = covered.get(name) ?? (found === null ? null : name.length + found);
-      const after = one.type === CommandType.append ? (held ?? 0) + added : Math.max(held ?? 0, added);
+      const after = growth === "appends" ? (held ?? 0) + added : Math.max(held ?? 0, added);
       covered.set(name, after);
       add(gross, added, keyCount);
       add(net, after - (held ?? 0), held === null ? keyCount : 0);
       if (before === undefined) continue;
       const valueBytes = Math.max(copied, byteCount - name.length);
-      if (one.type === CommandType.append) written.set(name, before + valueBytes);
-      else written.set(name, one.type === CommandType.put ? valueBytes : Math.max(before, valueBytes));
+      if (growth === "appends") written.set(name, before + valueBytes);
+      else written.set(name, growth === "sets" ? valueBytes : Math.max(before, valueBytes));
     }
     if (isAdmitted) for (const [name, bytesMax] of written) this.#lengths.get(name)!.bytesMax = bytesMax;
     return { gross, net };

@@ -8,8 +8,9 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { bytesIn, type Command, CommandReader, CommandType, MODIFIER_XX } from "../../record/command-format.ts";
-import { RANGE_HEADER_BYTES } from "../../record/strings/part-format.ts";
+import { writeRow } from "../../keys/command-table.ts";
+import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
+import { bytesIn, type Command, CommandType, MODIFIER_XX } from "../../record/command-format.ts";
 import { errorResult } from "../../record/result.ts";
 import { type EncodedTransaction, hasMarks, transactionIn } from "../../record/transaction-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -88,19 +89,19 @@ export class WatchedKeys {
   }
 
   /** Whether a write may be proposed. If so, the keys that it may create are forgotten. */
-  admits(term: number, { type, modifiers, bucket, key, value }: Command): boolean {
-    if (type !== CommandType.transaction) {
-      const isMaking = mayMake(type, modifiers, value.end - value.start);
-      if (isMaking) this.forget(bucket, key.bytes, key.start, key.end);
-      return true;
+  admits(term: number, command: Command): boolean {
+    const { type, bucket, value } = command;
+    if (type === CommandType.transaction && hasMarks(bytesIn(value))) {
+      const transaction = transactionIn(bytesIn(value));
+      // An invalid transaction changes nothing.
+      if (!(transaction instanceof EnvelopeError || this.#isUntouched(term, bucket, transaction))) return false;
     }
-    const bytes = bytesIn(value);
-    if (!this.any && !hasMarks(bytes)) return true;
-    const transaction = transactionIn(bytes);
-    // An invalid transaction changes nothing.
-    if (transaction instanceof EnvelopeError) return true;
-    if (!this.#isUntouched(term, bucket, transaction)) return false;
-    if (this.any) this.#forgetMade(bucket, transaction, false);
+    if (!this.any) return true;
+    for (const one of plainCommands(command)) {
+      if (!mayCreate(one)) continue;
+      const { bytes, start, end } = rolesOf(one).target;
+      this.forget(bucket, bytes, start, end);
+    }
     return true;
   }
 
@@ -130,21 +131,6 @@ export class WatchedKeys {
     return isUntouched;
   }
 
-  #forgetMade(bucket: number, { operations }: EncodedTransaction, isInner: boolean): void {
-    const command = new CommandReader();
-    for (const operation of operations) {
-      if (operation.kind === "read") continue;
-      command.readWhole(operation.command);
-      const { type, modifiers, bytes, keyStart, keyEnd, valueStart, valueEnd } = command;
-      if (type === CommandType.transaction) {
-        const inner = isInner ? null : transactionIn(command.value());
-        if (inner !== null && !(inner instanceof EnvelopeError)) this.#forgetMade(bucket, inner, true);
-      } else if (type === CommandType.rename || type === CommandType.copy) {
-        this.forget(bucket, bytes, valueStart, valueEnd);
-      } else if (mayMake(type, modifiers, valueEnd - valueStart)) this.forget(bucket, bytes, keyStart, keyEnd);
-    }
-  }
-
   /** A write may create the key. */
   forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
     this.#keys.delete(murmur3(bytes, start, end, bucket));
@@ -153,20 +139,8 @@ export class WatchedKeys {
 }
 
 /** Whether a command may create an absent key. */
-function mayMake(type: CommandType, modifiers: number, valueBytes: number): boolean {
-  switch (type) {
-    case CommandType.delete:
-    case CommandType.expire:
-    case CommandType.persist:
-    case CommandType.noteExpiry:
-    case CommandType.getDelete:
-    case CommandType.getExpire:
-      return false;
-    case CommandType.conditionalPut:
-      return (modifiers & MODIFIER_XX) === 0;
-    case CommandType.setRange:
-      return valueBytes > RANGE_HEADER_BYTES;
-    default:
-      return true;
-  }
+function mayCreate({ type, modifiers, value }: Command): boolean {
+  const growth = writeRow(type)?.growth ?? "none";
+  if (growth === "maySet") return (modifiers & MODIFIER_XX) === 0;
+  return typeof growth === "function" ? growth(value) >= 0 : growth !== "none";
 }

@@ -33,9 +33,9 @@ import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
+import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { CommandType } from "../command-format.ts";
-import { isInPlace } from "../command-place.ts";
 import { integerResult, type Result } from "../result.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
 
@@ -349,7 +349,7 @@ function writeKey({ bucket, key, isExclusive, wanted, addedBytes, mark }: Locked
 
 function readKey(): LockedKey {
   const bucket = READER.u32();
-  if (!isInPlace(CommandType.put, bucket)) throw READER.invalid("a key of a hidden bucket");
+  if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET) throw READER.invalid("a key of a hidden bucket");
   const flags = READER.u8();
   const addedBytes = READER.u32();
   const key = READER.blob();

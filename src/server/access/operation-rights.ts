@@ -1,39 +1,15 @@
 /**
- * The rights that each operation needs, in any protocol. RESP commands (command-rights.ts) and requests of the binary protocol
- * (binary/rights.ts) name their operation here and have no rights of their own. The node that holds the connection checks them,
- * once; nodes trust each other's forwarded operations.
- *
- * An operation needs `read` if its answer depends on a value: it returns the value, a part of it, a number made of it, or whether
- * it equals another one. A writer may learn only whether a key existed and how long its value is now.
+ * The rights that each operation needs, in any protocol. Those of a write stand in its row in keys/. The node that
+ * holds the connection checks them, once; nodes trust each other's forwarded operations.
  */
+import { writeRow } from "../../keys/command-table.ts";
+import { NamedKeyCommand } from "../../record/command-format.ts";
 import { Right } from "../../record/system/access-format.ts";
 
 const { read, write, admin } = Right;
 
-/** On the key, or on each of them. */
-const KEY_RIGHTS = {
-  get: read,
-  getField: read,
-  /** Length, expiry and whether it is there. */
-  metadata: read,
-  put: write,
-  delete: write,
-  append: write,
-  setRange: write,
-  expire: write,
-  persist: write,
-  /** A shared lock delays writers too. */
-  lock: write,
-  increment: read | write,
-  incrementFloat: read | write,
-  /** Answers with the old bit. */
-  setBit: read | write,
-  bitField: read | write,
-  /** The bits of all keys can be read in the new one. */
-  combineBits: read | write,
-  /** The value can be read under its new name. */
-  rename: read | write,
-} as const;
+/** On the key, for the operations that have no row. A shared lock delays writers too, so it needs `write`. */
+const KEY_RIGHTS = { get: read, getField: read, metadata: read, lock: write } as const;
 
 /** On the bucket as a whole; for `scan` on the prefix that is scanned. */
 const BUCKET_RIGHTS = {
@@ -45,12 +21,17 @@ const BUCKET_RIGHTS = {
   emptyBucket: admin,
 } as const;
 
-export type KeyOperationName = keyof typeof KEY_RIGHTS;
+const RIGHTS_BY_NAME = new Map<string, number>([
+  ...Object.entries(KEY_RIGHTS),
+  ...Object.entries(NamedKeyCommand).map(([name, type]) => [name, writeRow(type)!.rights] as const),
+]);
+
+export type KeyOperationName = keyof typeof KEY_RIGHTS | keyof typeof NamedKeyCommand;
 export type BucketOperationName = keyof typeof BUCKET_RIGHTS;
 
 /** `tellsValue`: it also returns the old value, or is done only if the old value equals a given one. */
 export function keyRights(operation: KeyOperationName, tellsValue = false): number {
-  return tellsValue ? KEY_RIGHTS[operation] | read : KEY_RIGHTS[operation];
+  return RIGHTS_BY_NAME.get(operation)! | (tellsValue ? read : 0);
 }
 
 export function bucketRights(operation: BucketOperationName): number {

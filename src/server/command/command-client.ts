@@ -14,6 +14,7 @@ import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Query } from "../../keys/query.ts";
 import type { ByteRange, CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
@@ -36,9 +37,6 @@ import type { Invocation, Scripting } from "../scripts/scripting.ts";
 import type { ReadChoice, Session } from "../port/session.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
-
-/** Writes the reply that is made of a value; null: the key does not exist. The value is valid during the call. */
-export type WriteReply = (reply: RespWriter, value: Uint8Array | null) => void;
 
 export interface CommandClient {
   readonly limits: Pick<ClientPortSettings, "valueBytesMax" | "outputBytesMax">;
@@ -64,7 +62,8 @@ export interface CommandClient {
   timeOf(request: RequestArguments, keyIndex: number): number;
   /** Reads a key; the result in this shape is the reply. */
   read(request: RequestArguments, keyIndex: number, shape: ReplyShape): void;
-  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void;
+  /** Runs a read command on the key in the first argument; its result is the reply. */
+  query(request: RequestArguments, query: Query): void;
   /** Writes a key; the result in this shape is the reply. `valueIndex` 0: the command has no value. */
   write(
     type: CommandType,

@@ -7,7 +7,6 @@ export const RATE_LIMITED = "RATELIMIT too many commands a second; it was not ex
 export const SYNTAX = "ERR syntax error";
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
-export const NOT_A_FLOAT = "ERR value is not a valid float";
 /** Clients know `valueBytesMax` by Redis's name. */
 export const VALUE_TOO_LARGE = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 export const INVALID_BUCKET_NAME = "ERR invalid bucket name";
@@ -87,4 +86,3 @@ function cut(request: RequestArguments, index: number, byteCount: number): strin
 }
 
 /** For a command that older replicas could not apply. */
-export const NOT_AGREED = "ERR nodes of an older version do not know this command: upgrade all nodes first";

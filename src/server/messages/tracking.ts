@@ -13,10 +13,10 @@ import type { Waiter } from "../../cluster/api/request.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import { hasPrefix, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { Right } from "../../record/system/access-format.ts";
-import { CommandType, copyOf, MODIFIER_GET, rangeOf } from "../../record/command-format.ts";
+import { copyOf, rangeOf } from "../../record/command-format.ts";
 import { type NoticeReader, Want } from "../../record/notice-format.ts";
-import type { Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandInfo } from "../command/command-info.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
@@ -111,7 +111,11 @@ export class Tracking implements KeyEventSink {
     return {
       resolve: (tag, result) => {
         waiter.resolve(tag, result);
-        if (!hasWritten(type, modifiers, result) && !tracker.takeOwnWrite(name)) tracker.invalidate([key]);
+        if (
+          !(result.kind !== "error" && writeRow(type)?.provesWrite(result, modifiers) === true) &&
+          !tracker.takeOwnWrite(name)
+        )
+          tracker.invalidate([key]);
       },
     };
   }
@@ -186,20 +190,4 @@ function keysOf(entry: CommandInfo, request: RequestArguments, isScript: boolean
   const keys: Uint8Array[] = [];
   for (let i = first; first > 0 && i <= last && keys.length <= COMMAND_KEYS_MAX; i += step) keys.push(request.view(i));
   return keys;
-}
-
-const ALWAYS_WRITING: ReadonlySet<CommandType> = new Set([
-  CommandType.put,
-  CommandType.increment,
-  CommandType.incrementFloat,
-  CommandType.append,
-]);
-const COUNTING: ReadonlySet<CommandType> = new Set([CommandType.delete, CommandType.expire, CommandType.persist]);
-
-/** Whether the result proves that the command has written a version. */
-function hasWritten(type: CommandType, modifiers: number, result: Result): boolean {
-  if (result.kind === "error") return false;
-  if (type === CommandType.conditionalPut) return result.kind === "ok" || modifiers === MODIFIER_GET;
-  if (type === CommandType.getDelete) return result.kind === "bytes";
-  return ALWAYS_WRITING.has(type) || (COUNTING.has(type) && result.kind === "integer" && result.value === 1n);
 }

@@ -7,9 +7,10 @@ import type { Result } from "../../record/result.ts";
 /** Assumed size of a value before the first one. */
 const BYTES_AT_FIRST = 128 * 1024;
 
-/** Bytes of the value that a result is. */
+/** The bytes of the values in a result. */
 export function valueBytesOf(result: Result): number {
   if (result.kind === "written") return valueBytesOf(result.result);
+  if (result.kind === "results") return result.results.reduce((total, one) => total + valueBytesOf(one), 0);
   if (result.kind === "version" || result.kind === "stamped") return result.valueBytes;
   return result.kind === "bytes" ? result.bytes.length : 0;
 }

@@ -13,7 +13,9 @@ import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { NO_BYTES, Write } from "../../cluster/api/write.ts";
 import type { Connection } from "../../env/network.ts";
-import { answersValue, type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
+import { answersValue } from "../../keys/command-table.ts";
+import type { Query } from "../../keys/query.ts";
+import { type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
@@ -21,7 +23,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
-import type { ConnectedClient, ShownClient, WriteReply } from "../command/command-client.ts";
+import type { ConnectedClient, ShownClient } from "../command/command-client.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
 import type { Push } from "../messages/push.ts";
@@ -264,10 +266,6 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   // ── for the handlers: replies that come later ──
 
-  /**
-   * Takes the slot of the command being executed; `answer` writes the reply, in the same call or later. `isValue`: what is read
-   * for it may be as large as values.
-   */
   defer(isValue = false): number {
     return this.#open(ReplyShape.plain, isValue);
   }
@@ -289,7 +287,6 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   // ── for the handlers: operations on one key ──
 
-  /** What time it is for a key, as far as its expiry goes. */
   timeOf(request: RequestArguments, keyIndex: number): number {
     return this.coordinator.keysOf(this.session.bucket).timeOf(this.session.bucket, KEY.point(request, keyIndex));
   }
@@ -302,15 +299,13 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
-  /** Reads a value that the reply is made of. */
-  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void {
+  query(request: RequestArguments, query: Query): void {
     const tag = this.#open(ReplyShape.plain, true);
     this.share.willRead();
-    this.readFor(request, keyIndex, false, new ValueReply(this, write), tag);
+    this.readFor(request, 1, false, new ValueReply(this, query), tag, query.encoded);
     if (this.replies.openReadBytes > GATHERED_BYTES_MAX) this.coordinator.clients.executeReads();
   }
 
-  /** Proposes a command; its result is the reply. `valueIndex` 0: no value. */
   write(
     type: CommandType,
     modifiers: number,
@@ -326,20 +321,27 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value), this, this.#open(ReplyShape.plain, false));
+    this.writeFor(
+      WRITE.set(type, KEY.point(request, keyIndex), value),
+      this,
+      this.#open(ReplyShape.plain, answersValue(type, 0)),
+    );
   }
 
-  /** As `read`, for a waiter of its own (a command on several keys). */
-  readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {
-    const { session } = this;
+  readFor(
+    request: RequestArguments,
+    at: number,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+    query?: Uint8Array,
+  ): void {
+    const { bucket, ordering } = this.session;
     this.touch();
-    if (this.transactions.isInside) {
-      this.transactions.add({ kind: "read", key: request.copy(keyIndex), metadataOnly }, waiter, tag);
-      return;
-    }
-    this.coordinator
-      .keysOf(session.bucket)
-      .read(session.ordering, session.bucket, KEY.point(request, keyIndex), metadataOnly, waiter, tag);
+    if (this.transactions.isInside)
+      this.transactions.add({ kind: "read", key: request.copy(at), metadataOnly }, waiter, tag);
+    else
+      this.coordinator.keysOf(bucket).read(ordering, bucket, KEY.point(request, at), metadataOnly, waiter, tag, query);
   }
 
   writeFor(write: Write, waiter: Waiter, tag: number): void {

@@ -10,18 +10,13 @@ import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { Waiting } from "../../core/waiting.ts";
+import { transactionKeys } from "../../keys/command-keys.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
-import {
-  type Condition,
-  type RangeCondition,
-  type Transaction,
-  type TransactionOperation,
-  transactionKeys,
-} from "../../record/transaction-format.ts";
+import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { KeyWalk } from "../scan/key-walk.ts";
 import { bytesOf } from "./byte-strings.ts";
 import type { ScriptHost } from "./host.ts";

@@ -4,6 +4,7 @@ import type { Feature } from "../../cluster/api/features.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import { assert } from "../../core/assert.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { finishQuery, type Query } from "../../keys/query.ts";
 import { allocate, spendOnBytes } from "../../lua/meter.ts";
 import type { Value } from "../../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
@@ -12,7 +13,7 @@ import { encodeTransaction, type Transaction } from "../../record/transaction-fo
 import { BufferPool } from "../../wire/buffer-pool.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
-import type { CommandClient, Portions, WriteReply } from "../command/command-client.ts";
+import type { CommandClient, Portions } from "../command/command-client.ts";
 import { fieldOf, ReplyShape, writeResult } from "../command/reply-shape.ts";
 import { luaString, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./host.ts";
@@ -95,9 +96,9 @@ export class ScriptClient implements CommandClient {
     this.#reply(shape, this.#read(request, keyIndex, shape !== ReplyShape.plain));
   }
 
-  readWith(request: RequestArguments, keyIndex: number, write: WriteReply): void {
-    const result = this.#read(request, keyIndex, false);
-    if (result !== null) this.answer(0, (reply) => write(reply, result.kind === "version" ? result.value : null));
+  query(request: RequestArguments, query: Query): void {
+    const read = this.#read(request, 1, false);
+    if (read !== null) this.#reply(ReplyShape.plain, finishQuery(query, read));
   }
 
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void {

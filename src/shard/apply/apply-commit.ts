@@ -46,11 +46,11 @@ const STEPS = {
 };
 
 /** Each step decodes its value before it writes, so an invalid one changes nothing. */
-export function applyCommitStep(context: CommandContext, type: keyof typeof STEPS): Result | null {
+export function applyCommitStep(context: CommandContext): Result | null {
   const { command } = context;
   if (command.bucket !== SYSTEM_BUCKET || !isCommitKey(command.key())) return OUT_OF_PLACE;
   try {
-    return STEPS[type](context);
+    return STEPS[command.type as keyof typeof STEPS](context);
   } catch (cause) {
     if (!(cause instanceof EnvelopeError) || cause.code !== "PROTOCOL") throw cause;
     return errorResult("INVALID_ARGUMENT", cause.message);

@@ -9,9 +9,8 @@
  */
 
 import { compareBytes } from "../../core/bytes/bytes.ts";
-import { FLOAT_TEXT_BYTES_MAX } from "../../core/text/extended-float.ts";
 import { SESSION_BUCKET } from "../../core/ids.ts";
-import { CommandType } from "../../record/command-format.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import {
   decodeKeptResult,
@@ -106,24 +105,11 @@ export function keepOutcome(context: CommandContext, result: Result): void {
 
 function longestValue(context: CommandContext): number {
   const { command, valueBytesMax } = context;
-  switch (command.type) {
-    case CommandType.put:
-    case CommandType.conditionalPut:
-      return command.valueEnd - command.valueStart;
-    case CommandType.append:
-    case CommandType.setRange:
-    case CommandType.setBit:
-    case CommandType.bitField:
-    case CommandType.expire:
-    case CommandType.persist:
-    case CommandType.getExpire:
-      // The present value is written again, and may exceed a limit that was lowered.
-      return Math.max(valueBytesMax, context.isPresent() ? context.store.valueEnd - context.store.valueStart : 0);
-    case CommandType.incrementFloat:
-      return Math.min(valueBytesMax, FLOAT_TEXT_BYTES_MAX);
-    default:
-      return SHORT_VALUE_BYTES;
-  }
+  const copied = writeRow(command.type)?.copied ?? 0;
+  if (typeof copied === "number") return Math.max(SHORT_VALUE_BYTES, Math.min(valueBytesMax, copied));
+  if (copied === "given") return command.valueEnd - command.valueStart;
+  // The present value is written again, and may exceed a limit that was lowered.
+  return Math.max(valueBytesMax, context.isPresent() ? context.store.valueEnd - context.store.valueStart : 0);
 }
 
 /** The open session of the command, or null. */

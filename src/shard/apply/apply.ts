@@ -13,7 +13,15 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import type { CommandResult } from "../../bridge/shard-protocol.ts";
-import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
+import { encodedKeys } from "../../keys/command-keys.ts";
+import {
+  CommandReader,
+  CommandType,
+  FLAG_SESSION,
+  ROW_NUMBERS,
+  type SessionCommand,
+  type SystemCommand,
+} from "../../record/command-format.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryKind,
@@ -23,9 +31,8 @@ import {
   entryTerm,
 } from "../../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { errorResult, type Result } from "../../record/result.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
-import { encodedKeys } from "../../record/transaction-format.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
 import { applyReportBackup } from "./apply-backup-run.ts";
@@ -37,7 +44,7 @@ import {
   applyFenceDone,
   applyRenewBucket,
 } from "./apply-catalog.ts";
-import { applyKeyCommand } from "../../keys/apply-key.ts";
+import { applyKeyCommand, writeRow } from "../../keys/command-table.ts";
 import {
   applyAdmitMember,
   applyForgetMember,
@@ -238,65 +245,48 @@ export class Applier {
   }
 }
 
+type Apply = (context: CommandContext) => Result | null;
+
+/** The commands that have no row in keys/. A new type does not compile until it is listed here. */
+const FUNCTIONS: Record<keyof typeof SystemCommand | keyof typeof SessionCommand | "transaction", Apply> = {
+  fence: applyFence,
+  createBucket: applyCreateBucket,
+  dropBucket: applyDropBucket,
+  renewBucket: applyRenewBucket,
+  fenceDone: applyFenceDone,
+  alterBucket: applyAlterBucket,
+  setLimits: applySetLimits,
+  setBucket: applySetBucket,
+  pinMoment: applyPinMoment,
+  renewPins: applyRenewPins,
+  foundCluster: applyFoundCluster,
+  admitMember: applyAdmitMember,
+  retireMember: applyRetireMember,
+  forgetMember: applyForgetMember,
+  reportBackup: applyReportBackup,
+  changeSettings: applyChangeSettings,
+  setReplication: applySetReplication,
+  changeAccess: applyChangeAccess,
+  removeAccess: applyRemoveAccess,
+  foundAccess: applyFoundAccess,
+  openSession: applyOpenSession,
+  closeSession: applyCloseSession,
+  transaction: applyTransaction,
+  lockPart: applyCommitStep,
+  stagePart: applyCommitStep,
+  decideCommit: applyCommitStep,
+  finishPart: applyCommitStep,
+  resolveCommit: applyCommitStep,
+  forgetCommit: applyCommitStep,
+};
+const FUNCTION_OF = new Map<number, Apply>(
+  Object.entries(FUNCTIONS).map(([name, apply]) => [CommandType[name as keyof typeof FUNCTIONS], apply]),
+);
+
 function applyCommand(context: CommandContext): Result | null {
-  switch (context.command.type) {
-    case CommandType.fence:
-      return applyFence(context);
-    case CommandType.createBucket:
-      return applyCreateBucket(context);
-    case CommandType.dropBucket:
-      return applyDropBucket(context);
-    case CommandType.renewBucket:
-      return applyRenewBucket(context);
-    case CommandType.fenceDone:
-      return applyFenceDone(context);
-    case CommandType.alterBucket:
-      return applyAlterBucket(context);
-    case CommandType.setLimits:
-      return applySetLimits(context);
-    case CommandType.setBucket:
-      return applySetBucket(context);
-    case CommandType.pinMoment:
-      return applyPinMoment(context);
-    case CommandType.renewPins:
-      return applyRenewPins(context);
-    case CommandType.foundCluster:
-      return applyFoundCluster(context);
-    case CommandType.admitMember:
-      return applyAdmitMember(context);
-    case CommandType.retireMember:
-      return applyRetireMember(context);
-    case CommandType.forgetMember:
-      return applyForgetMember(context);
-    case CommandType.reportBackup:
-      return applyReportBackup(context);
-    case CommandType.changeSettings:
-      return applyChangeSettings(context);
-    case CommandType.setReplication:
-      return applySetReplication(context);
-    case CommandType.changeAccess:
-      return applyChangeAccess(context);
-    case CommandType.removeAccess:
-      return applyRemoveAccess(context);
-    case CommandType.foundAccess:
-      return applyFoundAccess(context);
-    case CommandType.openSession:
-      return applyOpenSession(context);
-    case CommandType.closeSession:
-      return applyCloseSession(context);
-    case CommandType.lockPart:
-    case CommandType.stagePart:
-    case CommandType.decideCommit:
-    case CommandType.finishPart:
-    case CommandType.resolveCommit:
-    case CommandType.forgetCommit:
-      return applyCommitStep(context, context.command.type);
-    case CommandType.noteExpiry:
-      // It changes only the feed (changes/feed-writer.ts).
-      return OK;
-    case CommandType.transaction:
-      return applyTransaction(context);
-    default:
-      return applyKeyCommand(context);
-  }
+  const { type } = context.command;
+  if (writeRow(type) !== undefined) return applyKeyCommand(context);
+  // A replica that skipped a command of a newer build would differ from the others without notice.
+  assert(type < ROW_NUMBERS.first, "this build knows every command in its log");
+  return (FUNCTION_OF.get(type) ?? applyKeyCommand)(context);
 }

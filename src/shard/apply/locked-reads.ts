@@ -1,7 +1,8 @@
 /** Reads the keys and counts the ranges of a lock that has just been applied. Only the leader does. Shard thread. */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { RESULT_VALUES_MAX, TOO_LARGE } from "../../keys/evaluation.ts";
+import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
+import { TOO_LARGE } from "../../keys/key-context.ts";
 import { type Lock, type LockedKey, type LockedRange, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { isVisible } from "../../record/version.ts";

@@ -7,6 +7,7 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { CommandType, FLAG_EXPIRY } from "../../record/command-format.ts";
 import { type FeedFilter, passes } from "../../record/feed-filter-format.ts";
 import {
@@ -116,19 +117,6 @@ export class Tap implements WriteObserver {
   }
 }
 
-const EVENT_OF: ReadonlyMap<number, KeyEvent> = new Map([
-  [CommandType.increment, "incrby"],
-  [CommandType.incrementFloat, "incrbyfloat"],
-  [CommandType.append, "append"],
-  [CommandType.setRange, "setrange"],
-  [CommandType.setBit, "setbit"],
-  [CommandType.bitField, "setbit"],
-  [CommandType.expire, "expire"],
-  [CommandType.persist, "persist"],
-  [CommandType.rename, "rename_to"],
-  [CommandType.copy, "copy_to"],
-]);
-
 /** The events that accompany the main one. */
 function flagsOf({ cause, expiryMs }: NewVersion, event: KeyEvent): number {
   const type = cause & ~Cause.withExpiry;
@@ -140,7 +128,8 @@ function flagsOf({ cause, expiryMs }: NewVersion, event: KeyEvent): number {
 function eventOf(version: NewVersion): KeyEvent {
   const { kind, expiryMs } = version;
   const cause = version.cause & ~Cause.withExpiry;
-  if (kind === VersionKind.tombstone) return cause === CommandType.rename ? "rename_from" : "del";
-  if (cause === CommandType.getExpire) return expiryMs === 0 ? "persist" : "expire";
-  return EVENT_OF.get(cause) ?? "set";
+  const row = writeRow(cause);
+  if (kind === VersionKind.tombstone) return row?.growth === "moves" ? "rename_from" : "del";
+  const event = row?.event ?? "set";
+  return typeof event === "function" ? event(expiryMs) : event;
 }

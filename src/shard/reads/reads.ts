@@ -9,6 +9,7 @@ import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { answerQuery } from "../../keys/query.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
 import { isVisible, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { ValuePointer } from "../../storage/values/value-pointer-format.ts";
@@ -30,6 +31,7 @@ const SAMPLE_DEPTH_MAX = 48;
 const POINTER = new ValuePointer();
 
 type SampledPage = Extract<Result, { kind: "page" }>;
+type GetRequest = Omit<Extract<ReadRequest, { type: "get" }>, "type">;
 type PageRequest = Extract<ReadRequest, { type: "page" }>;
 
 export function answerRead(
@@ -39,9 +41,9 @@ export function answerRead(
 ): Result | ScanWalk {
   switch (read.type) {
     case "get":
-      return get(store, read.bucket, read.key, read.metadataOnly, nowMs);
+      return get(store, read, nowMs);
     case "stamped":
-      return stamped(store, read.bucket, read.key, read.metadataOnly, nowMs);
+      return stamped(store, read, nowMs);
     case "page": {
       store.undecided.checkBucket(read.bucket);
       using cursor = store.cursor();
@@ -62,9 +64,11 @@ export function answerRead(
   }
 }
 
-function get(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly: boolean, nowMs: number): Result {
+function get(store: VersionStore, { bucket, key, metadataOnly, query }: GetRequest, nowMs: number): Result {
   if (!store.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket))) return NIL;
   if (!isVisible(store.kind, store.expiryMs, nowMs)) return NIL;
+  const answer = query === undefined ? null : answerQuery(query, store);
+  if (answer !== null) return answer;
   return {
     kind: "version",
     valueBytes: store.valueEnd - store.valueStart,
@@ -73,8 +77,8 @@ function get(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly:
   };
 }
 
-function stamped(store: VersionStore, bucket: number, key: Uint8Array, metadataOnly: boolean, nowMs: number): Result {
-  const result = get(store, bucket, key, metadataOnly, nowMs);
+function stamped(store: VersionStore, read: GetRequest, nowMs: number): Result {
+  const result = get(store, read, nowMs);
   return result.kind === "version" ? stampedResult(store, result.value) : result;
 }
 

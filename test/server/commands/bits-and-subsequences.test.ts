@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
-import { bitAt, countBits, findBit } from "../../../src/server/commands/strings/bit-search.ts";
+import { bitAt, countBits, findBit } from "../../../src/keys/strings/bit-search.ts";
 import { commonSubsequence } from "../../../src/server/commands/strings/common-subsequence.ts";
 import { newSeed } from "../../seed.ts";
 

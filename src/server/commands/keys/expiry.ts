@@ -4,6 +4,7 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { keyCommand, type KeyCommand, type KeyHandler } from "../../command/command-table.ts";
+import { rowCommand } from "../../command/row-command.ts";
 import { absoluteExpiry, type ExpiryOption } from "./expiry-time.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { echo } from "../../command/texts.ts";
@@ -36,9 +37,8 @@ export const EXPIRY_COMMANDS: readonly KeyCommand[] = [
   keyCommand("pexpiretime <key>", 2, "When a key expires, in milliseconds since 1970",
     (client, request) => client.read(request, 1, ReplyShape.expiryMs),
     { rights: READ_KEYS, flags: "readonly fast @keyspace", docs: "generic 7.0.0 O(1)" }),
-  keyCommand("persist <key>", 2, "Removes the expiry of a key",
-    (client, request) => client.write(CommandType.persist, 0, request, 1, 0, 0, ReplyShape.plain),
-    { rights: onKeys("persist"), flags: "write fast @keyspace", docs: "generic 2.2.0 O(1)", keySpecs: "RW update" }),
+  rowCommand("persist", "Removes the expiry of a key",
+    { flags: "write fast @keyspace", docs: "generic 2.2.0 O(1)", keySpecs: "RW update" }),
 ];
 
 const MODIFIERS: ReadonlyMap<string, number> = new Map([

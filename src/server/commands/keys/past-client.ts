@@ -42,8 +42,7 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
       };
       readFor(request, keyIndex, !isValue, { resolve }, client.defer(isValue));
     },
-    readWith: (request, keyIndex, write) =>
-      readFor(request, keyIndex, false, new ValueReply(client, write), client.defer(true)),
+    query: (request, query) => readFor(request, 1, false, new ValueReply(client, query), client.defer(true)),
     portions: () => withoutTransaction(client.portions()),
     write: neverWrites,
     writeValue: neverWrites,

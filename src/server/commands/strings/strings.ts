@@ -1,4 +1,5 @@
 /** Commands on whole values: SET and GET in all forms, and commands that change bytes in place. */
+import { invalid } from "../../../keys/command.ts";
 import {
   CommandType,
   MODIFIER_GET,
@@ -7,11 +8,13 @@ import {
   MODIFIER_PERSIST,
   MODIFIER_XX,
 } from "../../../record/command-format.ts";
+import { NIL } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { Need } from "../../command/command-info.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
+import { rowCommand } from "../../command/row-command.ts";
 import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry-time.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
 import { SYNTAX } from "../../command/texts.ts";
@@ -25,10 +28,8 @@ export const STRING_COMMANDS: readonly KeyCommand[] = [
       keySpecs: "RW access update variable_flags (RW and ACCESS due to the optional `GET` argument)" }),
   keyCommand("get <key>", 2, "The value of a key", (client, request) => client.read(request, 1, ReplyShape.plain),
     { rights: READ_KEYS, flags: "readonly fast @string", docs: "string 1.0.0 O(1)" }),
-  keyCommand("getdel <key>", 2, "The value of a key, which is removed",
-    (client, request) => client.write(CommandType.getDelete, 0, request, 1, 0, 0, ReplyShape.plain),
-    { rights: onKeys("delete", true), flags: "write fast @string", docs: "string 6.2.0 O(1)",
-      keySpecs: "RW access delete" }),
+  rowCommand("getdel", "The value of a key, which is removed",
+    { flags: "write fast @string", docs: "string 6.2.0 O(1)", keySpecs: "RW access delete" }),
   keyCommand(`getex <key> [${EXPIRY}|PERSIST]`, -2, "The value of a key, whose expiry may change", getex,
     { rights: onKeys("expire", true), flags: "write fast @string", docs: "string 6.2.0 O(1)",
       keySpecs: "RW access update (RW and UPDATE because it changes the TTL)" }),
@@ -44,13 +45,21 @@ export const STRING_COMMANDS: readonly KeyCommand[] = [
   keyCommand("psetex <key> <ms> <value>", 4, "Sets a key with an expiry in milliseconds",
     (client, request) => setWithExpiry(client, request, "px", "psetex"),
     { rights: onKeys("put"), flags: "write denyoom @string", docs: "string 2.6.0 O(1)", keySpecs: "OW update" }),
-  keyCommand("append <key> <value>", 3, "Appends to a value",
-    (client, request) => client.write(CommandType.append, 0, request, 1, 2, 0, ReplyShape.plain),
-    { rights: onKeys("append"), flags: "write denyoom fast @string", docs: "string 2.0.0 O(1)",
-      keySpecs: "RW insert" }),
+  rowCommand("append", "Appends to a value",
+    { flags: "write denyoom fast @string", docs: "string 2.0.0 O(1)", keySpecs: "RW insert" }),
   keyCommand("strlen <key>", 2, "The length of a value",
     (client, request) => client.read(request, 1, ReplyShape.length),
     { rights: READ_KEYS, flags: "readonly fast @string", docs: "string 2.2.0 O(1)", keySpecs: "RO" }),
+  rowCommand("setrange", "Writes over a part of a value",
+    { flags: "write denyoom @string", docs: "string 2.2.0 O(1)", keySpecs: "RW update" }),
+  rowCommand("getrange", "A part of a value", { flags: "readonly @string", docs: "string 2.4.0 O(N)" }),
+  rowCommand("getrange", "A part of a value",
+    { alias: "substr", flags: "readonly @string", docs: "string 1.0.0 O(N)" }),
+];
+
+// biome-ignore format: a table
+export const JSON_COMMANDS: readonly KeyCommand[] = [
+  rowCommand("jget", "A field of a JSON value, by path: name, address.city, tags[0]", { flags: "readonly fast" }),
 ];
 
 type Modifiers = ReadonlyMap<string, number>;
@@ -131,7 +140,8 @@ function getex(client: CommandClient, request: RequestArguments): void {
     return;
   }
   // A missing key has no expiry, so an invalid time is not an error.
-  client.readWith(request, 1, (reply, value) => (value === null ? reply.nil() : reply.error(expiryMs)));
+  const error = invalid(expiryMs.replace(/^ERR /, ""));
+  client.query(request, { run: (value) => (value === null ? NIL : error), encoded: undefined });
 }
 
 function setWithExpiry(client: CommandClient, request: RequestArguments, option: ExpiryOption, command: string): void {

@@ -1,0 +1,134 @@
+/**
+ * Counters: decimal numbers stored as text. Only the canonical form of an i64 is an integer, as in Redis (util.c,
+ * string2ll): no sign except "-", no spaces, no leading zeros, no "-0". Any thread.
+ */
+import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import { utf8, viewOf } from "../../core/bytes/bytes.ts";
+import {
+  addExtendedFloats,
+  type ExtendedFloat,
+  FLOAT_TEXT_BYTES_END,
+  FLOAT_TEXT_BYTES_MAX,
+  formatExtendedFloat,
+  INFINITE,
+  parseExtendedFloat,
+} from "../../core/text/extended-float.ts";
+import { errorResult, type ErrorResult, integerResult, type Result } from "../../record/result.ts";
+import { Right } from "../../record/system/access-format.ts";
+import { ALWAYS, type CommandWords, NEVER, NO_INTEGER, VALUE_TOO_LONG, type WriteRow } from "../command.ts";
+import type { KeyContext } from "../key-context.ts";
+
+const I64_MIN = -(2n ** 63n);
+const I64_MAX = 2n ** 63n - 1n;
+/** "-9223372036854775808" */
+const TEXT_BYTES_MAX = 20;
+/** Digits that a double holds exactly. */
+const SAFE_DIGITS = 15;
+const EXPONENT = 0x65;
+const LOWER_CASE = 0x20;
+const ZERO: ExtendedFloat = { mantissa: 0n, exponent: 0 };
+
+const NO_FLOAT = errorResult("NOT_A_FLOAT", "value is not a valid float");
+const NOT_FINITE = errorResult("OVERFLOW", "increment would produce NaN or Infinity");
+const OVERFLOW = errorResult("OVERFLOW", "increment or decrement would overflow");
+
+const scratch = new Uint8Array(TEXT_BYTES_MAX);
+
+const AMOUNT = new Uint8Array(8);
+const AMOUNT_VIEW = viewOf(AMOUNT);
+
+// biome-ignore format: a table
+export const COUNTER_WRITES: readonly WriteRow[] = [
+  // The value is the amount as an i64. Result: the sum, NOT_AN_INTEGER or OVERFLOW.
+  { number: CommandType.increment, place: "keys", feature: null, keys: "own", rights: Right.read | Right.write,
+    reads: "value", growth: () => TEXT_BYTES_MAX, copied: TEXT_BYTES_MAX, expiry: "kept", event: "incrby",
+    answersValue: NEVER, provesWrite: ALWAYS,
+    apply: applyIncrement, call: { syntax: "incrby <key> <amount>", arity: 3, parse: parseAmount } },
+  // The value is the amount as text. Result: the sum as text, NOT_A_FLOAT, OVERFLOW or TOO_LARGE.
+  { number: CommandType.incrementFloat, place: "keys", feature: null, keys: "own", rights: Right.read | Right.write,
+    reads: "value", growth: floatGrowth, copied: FLOAT_TEXT_BYTES_MAX, expiry: "kept", event: "incrbyfloat",
+    answersValue: NEVER, provesWrite: ALWAYS,
+    apply: applyIncrementFloat, call: { syntax: "incrbyfloat <key> <amount>", arity: 3, parse: parseFloatAmount } },
+];
+
+/** The value of an increment. It is valid until the next call, because the coordinator copies what it keeps. */
+export function encodeAmount(amount: bigint): Uint8Array {
+  AMOUNT_VIEW.setBigInt64(0, amount, true);
+  return AMOUNT;
+}
+
+function parseAmount(words: CommandWords): Uint8Array | ErrorResult {
+  const amount = words.integer(2);
+  return amount === null ? NO_INTEGER : encodeAmount(amount);
+}
+
+function parseFloatAmount(words: CommandWords): Uint8Array | ErrorResult {
+  const amount = words.view(2);
+  return parseExtendedFloat(amount, 0, amount.length) === null ? NO_FLOAT : amount;
+}
+
+function applyIncrement(context: KeyContext): Result | null {
+  const { command, store } = context;
+  let old: bigint | null = 0n;
+  let expiryMs = 0;
+  if (context.isPresent()) {
+    // A long text is no integer. It is not examined, because that may require reading or copying its bytes.
+    const isLong = store.valueEnd - store.valueStart > TEXT_BYTES_MAX;
+    old = isLong ? null : parseCounter(store.valueBytes, store.valueStart, store.valueEnd);
+    if (old === null) return NO_INTEGER;
+    expiryMs = store.expiryMs;
+  }
+  if (command.valueEnd - command.valueStart !== 8) return NO_INTEGER;
+  const sum = old + command.view.getBigInt64(command.valueStart, true);
+  if (sum < I64_MIN || sum > I64_MAX) return OVERFLOW;
+  const digits = sum.toString();
+  for (let i = 0; i < digits.length; i++) scratch[i] = digits.charCodeAt(i);
+  return context.put(scratch, 0, digits.length, expiryMs) ? integerResult(sum) : null;
+}
+
+/** The integer in these bytes, or null. */
+export function parseCounter(bytes: Uint8Array, start: number, end: number): bigint | null {
+  if (end - start > TEXT_BYTES_MAX) return null;
+  const isNegative = bytes[start] === 0x2d;
+  const first = isNegative ? start + 1 : start;
+  if (first >= end) return null;
+  if (bytes[first] === 0x30) return end - start === 1 ? 0n : null;
+  let magnitude = 0;
+  for (let i = first; i < end; i++) {
+    const digit = bytes[i]! - 0x30;
+    if (digit < 0 || digit > 9) return null;
+    magnitude = magnitude * 10 + digit;
+  }
+  if (end - first <= SAFE_DIGITS) return BigInt(isNegative ? -magnitude : magnitude);
+  const exact = exactMagnitude(bytes, first, end);
+  const value = isNegative ? -exact : exact;
+  return value < I64_MIN || value > I64_MAX ? null : value;
+}
+
+/** The value of a range that contains only digits. */
+function exactMagnitude(bytes: Uint8Array, start: number, end: number): bigint {
+  let magnitude = 0n;
+  for (let i = start; i < end; i++) magnitude = magnitude * 10n + BigInt(bytes[i]! - 0x30);
+  return magnitude;
+}
+
+function applyIncrementFloat(context: KeyContext): Result | null {
+  const { command, store } = context;
+  const isPresent = context.isPresent();
+  // A long text is no number. It is not examined, because that may require reading or copying its bytes.
+  if (isPresent && store.valueEnd - store.valueStart >= FLOAT_TEXT_BYTES_END) return NO_FLOAT;
+  const old = isPresent ? parseExtendedFloat(store.valueBytes, store.valueStart, store.valueEnd) : ZERO;
+  const amount = parseExtendedFloat(command.bytes, command.valueStart, command.valueEnd);
+  if (old === null || amount === null) return NO_FLOAT;
+  const sum = addExtendedFloats(old, amount);
+  if (sum === INFINITE) return NOT_FINITE;
+  const bytes = utf8(formatExtendedFloat(sum));
+  if (bytes.length > context.valueBytesMax) return VALUE_TOO_LONG;
+  return context.put(bytes, 0, bytes.length, isPresent ? store.expiryMs : 0) ? { kind: "bytes", bytes } : null;
+}
+
+/** An amount with an exponent may give a long text: 1e300 has three hundred digits. */
+function floatGrowth({ bytes, start, end }: ByteRange): number {
+  for (let i = start; i < end; i++) if ((bytes[i]! | LOWER_CASE) === EXPONENT) return FLOAT_TEXT_BYTES_MAX;
+  return end - start;
+}
