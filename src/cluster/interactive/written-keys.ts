@@ -15,7 +15,7 @@ export class WrittenKeys {
   }
 
   /** Those from `low` on and below `high`; null: no bound. */
-  *between(low: Uint8Array, high: Uint8Array | null, isReverse: boolean): Generator<Uint8Array, void> {
+  *between(low: Uint8Array, high: Uint8Array | null, isReverse: boolean): Generator<Uint8Array, undefined> {
     this.#sortIn();
     const keys = this.#sorted;
     const first = this.#countBelow(low, keys.length);

@@ -6,9 +6,9 @@
  * The source decides whether the pages are of one moment. If not, a key that exists throughout is returned once; one that is
  * created or removed meanwhile may be returned or not. Main thread only.
  */
-import type { BucketRef, ShardScan, Waiter } from "../../cluster/api/request.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Keys } from "../../cluster/coordinator.ts";
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { PageMerge } from "../../core/key-merge.ts";
 import { stampNumber } from "../../core/stamp.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
 import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
@@ -34,24 +34,13 @@ interface ScanEvents {
   ended(): void;
 }
 
-/** Entries of a shard that have not been merged yet. */
-interface Source {
-  entries: readonly ScanReplyEntry[];
-  place: number;
-  /** Of their keys and values. */
-  byteCount: number;
-  /** Whether the shard has more. */
-  isCut: boolean;
-  isAsked: boolean;
-}
-
 export class ScanStream implements Waiter {
-  readonly #coordinator: ScanSource;
+  readonly #source: ScanSource;
   readonly #bucket: BucketRef;
   readonly #scan: ScanRequest | ScanAtRequest;
   readonly #events: ScanEvents;
-  readonly #sources: Source[] = [];
   readonly #pageEntries: number;
+  #merge: PageMerge<ScanReplyEntry>;
   #page: ScanReplyEntry[] = [];
   #pageBytes = 0;
   #left: number;
@@ -61,8 +50,9 @@ export class ScanStream implements Waiter {
   #pumping = false;
   #ended = false;
 
-  constructor(coordinator: ScanSource, bucket: BucketRef, scan: ScanRequest | ScanAtRequest, events: ScanEvents) {
-    this.#coordinator = coordinator;
+  constructor(source: ScanSource, bucket: BucketRef, scan: ScanRequest | ScanAtRequest, events: ScanEvents) {
+    this.#source = source;
+    this.#merge = new PageMerge(source.shardCount, scan);
     this.#bucket = bucket;
     this.#scan = scan;
     this.#events = events;
@@ -72,15 +62,12 @@ export class ScanStream implements Waiter {
   }
 
   start(): void {
-    for (let shard = 0; shard < this.#coordinator.shardCount; shard++) {
-      this.#sources.push({ entries: [], place: 0, byteCount: 0, isCut: true, isAsked: false });
-    }
     this.#pump();
   }
 
   /** Memory of unsent entries. */
   get heldBytes(): number {
-    return this.#sources.reduce((sum, { byteCount }) => sum + byteCount, this.#pageBytes);
+    return this.#merge.byteCount + this.#pageBytes;
   }
 
   grant(credits: number): void {
@@ -102,7 +89,7 @@ export class ScanStream implements Waiter {
   stop(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#sources.length = 0;
+    this.#merge = new PageMerge(0, this.#scan);
     this.#page = [];
     this.#pageBytes = 0;
     if (this.#askedCount === 0) this.#events.ended();
@@ -111,23 +98,15 @@ export class ScanStream implements Waiter {
   /** The answer of a shard, which is the tag. */
   resolve(shard: number, result: Result): void {
     this.#askedCount -= 1;
-    const source = this.#sources[shard];
-    if (source === undefined) {
-      if (this.#askedCount === 0) this.#events.ended();
-      return;
-    }
-    source.isAsked = false;
+    if (this.#ended) return this.#askedCount === 0 ? this.#events.ended() : undefined;
     if (result.kind === "error") {
       this.#events.failed(result);
       this.stop();
       return;
     }
     const { entries, isCut, isOwned = false } = result.kind === "entries" ? result : NOTHING;
-    if (this.#scan.type === "scanAt") source.entries = entries.map(replyEntry);
-    else source.entries = entries.map(isOwned ? withoutVersion : detached);
-    source.place = 0;
-    source.byteCount = bytesOf(source.entries);
-    source.isCut = isCut;
+    const owned = this.#scan.type === "scanAt" ? replyEntry : isOwned ? withoutVersion : detached;
+    this.#merge.give(shard, entries.map(owned), isCut);
     this.#pump();
   }
 
@@ -136,64 +115,34 @@ export class ScanStream implements Waiter {
     if (this.#pumping) return;
     this.#pumping = true;
     while (!this.#ended && this.#credits > 0 && this.#events.mayLeave()) {
-      this.#askThoseEmpty();
+      if (this.#askedCount === 0 && this.#merge.isWaiting) this.#ask();
       if (this.#ended || this.#askedCount > 0) break;
-      this.#merge();
+      this.#fillPage();
       if (this.#isPageFull || this.#isOver) this.#send();
     }
     this.#pumping = false;
     if (this.#hasAllCredits && this.#credits === 0 && !this.#ended) this.#events.starved();
   }
 
-  #askThoseEmpty(): void {
-    for (let shard = 0; shard < this.#sources.length; shard++) {
-      const source = this.#sources[shard]!;
-      if (source.isAsked || !source.isCut || source.place < source.entries.length) continue;
-      source.isAsked = true;
+  #ask(): void {
+    const { prefix, isReverse, keysOnly } = this.#scan;
+    const limits = { entriesMax: Math.min(this.#pageEntries, this.#left), bytesMax: SHARD_PAGE_BYTES };
+    for (const { shard, bounds } of this.#merge.wanted()) {
       this.#askedCount += 1;
-      const question = this.#question(source.entries.at(-1)?.key ?? null);
-      this.#coordinator.scan(this.#bucket, shard, question, this, shard);
+      this.#source.scan(this.#bucket, shard, { prefix, ...bounds, isReverse, keysOnly, ...limits }, this, shard);
       if (this.#ended) return;
     }
   }
 
-  #question(last: Uint8Array | null): ShardScan {
-    const { prefix, lower, upper, isReverse, keysOnly } = this.#scan;
-    const bound = last === null ? null : { key: last, isInclusive: false };
-    return {
-      prefix,
-      lower: bound !== null && !isReverse ? bound : lower,
-      upper: bound !== null && isReverse ? bound : upper,
-      isReverse,
-      keysOnly,
-      entriesMax: Math.min(this.#pageEntries, this.#left),
-      bytesMax: SHARD_PAGE_BYTES,
-    };
-  }
-
-  /** Takes entries in order until the page is full, or until the next entry depends on a shard's answer. */
-  #merge(): void {
+  /** Takes entries until the page is full, or until the next entry depends on a shard's answer. */
+  #fillPage(): void {
     while (!this.#isPageFull) {
-      const source = this.#nextSource();
-      if (source === null) return;
-      const entry = source.entries[source.place]!;
-      source.place += 1;
+      const entry = this.#merge.take();
+      if (entry === undefined) return;
       this.#page.push(entry);
       this.#pageBytes += entry.key.length + entry.value.length;
       this.#left -= 1;
-      if (source.place === source.entries.length && source.isCut) return;
     }
-  }
-
-  #nextSource(): Source | null {
-    const sign = this.#scan.isReverse ? -1 : 1;
-    let next: Source | null = null;
-    for (const source of this.#sources) {
-      const entry = source.entries[source.place];
-      if (entry === undefined) continue;
-      if (next === null || sign * compareBytes(entry.key, next.entries[next.place]!.key) < 0) next = source;
-    }
-    return next;
   }
 
   get #isPageFull(): boolean {
@@ -201,7 +150,7 @@ export class ScanStream implements Waiter {
   }
 
   get #isOver(): boolean {
-    return this.#left === 0 || this.#sources.every(({ entries, place, isCut }) => place === entries.length && !isCut);
+    return this.#left === 0 || this.#merge.isOver;
   }
 
   #send(): void {
@@ -210,25 +159,9 @@ export class ScanStream implements Waiter {
     this.#page = [];
     this.#pageBytes = 0;
     this.#credits -= 1;
-    for (const source of this.#sources) dropTaken(source);
     this.#events.page(page, isLast);
     if (isLast) this.stop();
   }
-}
-
-/**
- * A long value that has been sent must not stay in memory while the client reads. The last key is needed to continue.
- */
-function dropTaken(source: Source): void {
-  const last = source.entries[source.place - 1];
-  if (last === undefined) return;
-  source.entries = [{ ...last, value: EMPTY_BYTES }, ...source.entries.slice(source.place)];
-  source.place = 1;
-  source.byteCount = bytesOf(source.entries);
-}
-
-function bytesOf(entries: readonly ScanReplyEntry[]): number {
-  return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
 const NOTHING: EntriesResult = { kind: "entries", entries: [], isCut: false };

@@ -4,8 +4,9 @@
  * Shard thread.
  */
 import type { KeyBound } from "../../bridge/shard-protocol.ts";
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { nextRun } from "../../core/key-merge.ts";
 import { MAX_STAMP, stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { ScanEntry } from "../../record/result.ts";
@@ -88,7 +89,7 @@ export function readPage(
       else iterator.first();
     }
     for (let count = 1, byteCount = 0; ; count++) {
-      shard = nextShard(iterators, isReverse);
+      shard = nextRun(iterators, isReverse);
       if (shard < 0) return { entries, byteCount, lastKey: null };
       const iterator = iterators[shard]!;
       if (iterator.valid) {
@@ -121,37 +122,24 @@ function copyOfKey(key: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** The iterator whose key comes next, or −1. A paused one takes part with the last key that it has passed. */
-function nextShard(iterators: readonly ShardIterator[], isReverse: boolean): number {
-  let next = -1;
-  for (let shard = 0; shard < iterators.length; shard++) {
-    const { valid, isPaused, key } = iterators[shard]!;
-    if (!valid && !isPaused) continue;
-    if (next < 0 || compareBytes(key, iterators[next]!.key) > 0 === isReverse) next = shard;
-  }
-  return next;
-}
-
 /** Never before the last applied command, or a key that this command found expired would reappear. */
 function readingMs({ applier }: ReadableParts, clock: Clock): number {
   return Math.max(clock.wallMs(), stampMilliseconds(applier.stampHigh, applier.stampLow));
 }
 
-type Parts = Pick<Recovered, "store" | "applier" | "quarantine">;
-
 /**
- * Keeps the moment of a direct scan between its pages (direct-reads.ts), by a snapshot in memory on every shard. All shards run on
+ * Keeps the moment of a direct scan between its pages, by a read point on every shard. All shards run on
  * this thread, so they are taken in one instant. Without snapshots the scan continues in the present.
  */
 export class DirectMoment {
   /** The shards and where each is read; empty while no moment is held. */
-  shards: readonly Parts[] = [];
+  shards: readonly ReadableParts[] = [];
   points: readonly ReadPoint[] = [];
   readonly #held: HeldReadPoint[] = [];
   #bucket = 0;
 
   /** Call it directly after the first page, which was read at `present`. */
-  take(shards: readonly Parts[], bucket: number, present: readonly ReadPoint[]): void {
+  take(shards: readonly ReadableParts[], bucket: number, present: readonly ReadPoint[]): void {
     this.release();
     this.shards = shards;
     this.#bucket = bucket;

@@ -60,6 +60,11 @@ export class ShardIterator implements Disposable {
     this.#state = store.state();
   }
 
+  /** For a merge, a paused iterator takes part with the last key that it has passed. */
+  get hasKey(): boolean {
+    return this.valid || this.isPaused;
+  }
+
   get key(): Uint8Array {
     return this.#key;
   }

@@ -1,7 +1,6 @@
 /**
  * The bugs that the engine's simulation must find, as changes of a few lines of production text (see `plant-bug.ts`).
  */
-import { readU32 } from "../../../src/core/bytes/bytes.ts";
 import type { EngineProfile } from "../../../src/sim/engine/engine-profiles.ts";
 import type { Change } from "./planted-bugs.ts";
 
