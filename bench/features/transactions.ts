@@ -16,7 +16,7 @@ import { median, medians, takeTurns } from "../support/turns.ts";
 
 const WARM_UP_ROUNDS = 3;
 const ROUNDS = 7;
-const SEED_OF_BUCKET_0 = 1;
+const PLACE_OF_BUCKET_0 = { seed: 1, shard: null };
 const VALUE = "v".repeat(100);
 const {
   values,
@@ -38,7 +38,7 @@ const shape = { nodes: Number(values.nodes), workers: Number(values.workers), sh
 const tokens = new TokenTable(2);
 const keys = Object.groupBy(
   Array.from({ length: 50_000 }, (_, i) => `key:${i}`),
-  (key) => tokens.shardOf(SEED_OF_BUCKET_0, utf8(key), 0, key.length),
+  (key) => tokens.shardOf(PLACE_OF_BUCKET_0, utf8(key), 0, key.length),
 );
 const keyIn = (shard: number, i: number): string => keys[shard % 2]![i % keys[shard % 2]!.length]!;
 

@@ -999,6 +999,13 @@ export declare type Bucket = Message<"envelopedb.v1.Bucket"> & {
    * @generated from field: repeated envelopedb.v1.Setting more = 7;
    */
   more: Setting[];
+
+  /**
+   * The shard of a bucket whose placement is single.
+   *
+   * @generated from field: optional uint32 shard = 8;
+   */
+  shard?: number | undefined;
 };
 
 /**

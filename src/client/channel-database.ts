@@ -134,13 +134,13 @@ class ChannelBuckets implements Buckets {
   async list(options: CallOptions = {}): Promise<readonly BucketInfo[]> {
     const request = (deadlineMs: number): BinaryRequest => ({ type: "listBuckets", deadlineMs });
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [] }) => {
+    return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
       // A newer node may have settings that this client does not know.
       const known = more
         .map((pair) => parseSettings(Object.fromEntries([pair])))
         .filter((one) => typeof one !== "string");
       const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
-      return { name, durability, ...showSettings(settings, "field") };
+      return { name, durability, ...showSettings(settings, "field"), ...(shard !== undefined && { shard }) };
     });
   }
 

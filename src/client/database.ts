@@ -352,6 +352,8 @@ export type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
 export interface BucketInfo extends Partial<ShownSettings<"field">> {
   readonly name: string;
   readonly durability: string;
+  /** The shard of a bucket with the placement `single`. */
+  readonly shard?: number;
 }
 
 /** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */

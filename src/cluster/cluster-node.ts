@@ -96,7 +96,7 @@ export class ClusterNode implements NodeParts {
     this.times = raftTimes(settings.heartbeatMs, settings.electionMs);
     this.random = new Random(environment.seed);
     this.tokens = new TokenTable(shardCount, identity.pointsPerShard);
-    this.catalog = new Catalog(settings.durability);
+    this.catalog = new Catalog(settings.durability, identity.hasSingleDatabases ? shardCount : null);
     this.members = new Members(identity, settings.peers, log);
     this.features = new FeatureAgreement(identity, this.members, settings.valueBytesMax, log);
     this.limits = new LogLimits(shardCount, this.features.unloggedValueBytesMax);

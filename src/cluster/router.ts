@@ -8,6 +8,7 @@ import { NO_NODE } from "../core/ids.ts";
 import { transactionKeys } from "../keys/command-keys.ts";
 import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../keys/command-table.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
+import type { Result } from "../record/result.ts";
 import { SYNC } from "../core/durability.ts";
 import { encodeTransaction, type Transaction } from "../record/transaction-format.ts";
 import { Commits } from "./commit/commits.ts";
@@ -36,6 +37,8 @@ import { areTogether, bulkBytes, checkedKeys, isEncodable, tooLong } from "./rou
 import { NO_BYTES, Write, type WriteOptions } from "./api/write.ts";
 
 type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
+
+const NO_ENTRIES: Result = { kind: "entries", entries: [], isCut: false };
 
 export class Router implements Keys {
   readonly dispatcher: Dispatcher;
@@ -140,7 +143,7 @@ export class Router implements Keys {
     const origin = { ordering, bucket, waiter, tag };
     const { keyOrder } = ordering;
     const followsAll =
-      keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket.seed, keys);
+      keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket, keys);
     const isFree = keyOrder === null || !(followsAll || keys.some((key) => keyOrder.holds(rangeOf(key))));
     if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
     const owned = ownedTransaction(transaction);
@@ -186,8 +189,8 @@ export class Router implements Keys {
     if (!isEncodable(bucket.name, transaction)) return false;
     const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
     if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
-    // An unknown bucket has no seed yet. Without locks, `splitRefusal` checks the keys later.
-    if (bucket.id === 0 ? hasLocks && keys.length > 1 : !areTogether(tokens, bucket.seed, keys)) return false;
+    // The place of an unknown bucket is unknown too. Without locks, `splitRefusal` checks the keys later.
+    if (bucket.id === 0 ? hasLocks && keys.length > 1 : !areTogether(tokens, bucket, keys)) return false;
     if (transaction.isBulk === true && bulkBytes(transaction) > this.#node.commonValueBytesMax) return false;
     const value = encodeTransaction(transactionBy(transaction, time.aheadMs));
     if (value.length > this.#node.settings.valueBytesMax)
@@ -256,6 +259,7 @@ export class Router implements Keys {
   }
 
   scan(bucket: BucketRef, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
+    if (bucket.shard !== null && bucket.shard !== shard) return waiter.resolve(tag, NO_ENTRIES);
     this.#ask({ type: "scan", bucket: bucket.id, asOf: null, ...scan }, shard, { bucket, ordering: null, waiter, tag });
   }
 
@@ -269,8 +273,8 @@ export class Router implements Keys {
     return Math.max(time.wallMs(), this.#laneOf(bucket, key).group.newestStampMs) - time.aheadMs;
   }
 
-  #laneOf({ seed }: BucketRef, { bytes, start, end }: ByteRange): Lane {
-    return this.#node.lanes[this.#node.tokens.shardOf(seed, bytes, start, end)]!;
+  #laneOf(bucket: BucketRef, { bytes, start, end }: ByteRange): Lane {
+    return this.#node.lanes[this.#node.tokens.shardOf(bucket, bytes, start, end)]!;
   }
 
   #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {

@@ -86,6 +86,8 @@ export function bucketPath(bucket: string): string {
 
 export interface Bucket extends ShownSettings<"name"> {
   readonly name: string;
+  /** Absent if the bucket is spread. */
+  readonly shard?: number;
 }
 
 /** Buckets 1 to 15 exist for SELECT of Redis clients, and are mostly unused. */

@@ -92,6 +92,16 @@ const DURABILITY: SettingType<number, string, "sync" | "os" | `interval:${number
   display: String,
 };
 
+const PLACEMENT: SettingType<"spread" | "single"> = {
+  form: "text",
+  unset: "spread",
+  unsetText: "spread",
+  syntax: "spread or single",
+  parse: (text) => (["spread", "single"] as const).find((word) => word === text.toLowerCase()) ?? null,
+  show: (value) => value,
+  display: String,
+};
+
 const TABLE = [
   {
     field: "durability",
@@ -164,6 +174,18 @@ const TABLE = [
     feature: "moments",
     isChangeable: true,
     isCopiedToShards: true,
+  },
+  {
+    field: "placement",
+    name: "placement",
+    word: "placement",
+    label: "Placement",
+    description: "Whether the keys are spread over all shards, or lie in a single one.",
+    type: PLACEMENT,
+    right: "admin",
+    feature: "placement",
+    isChangeable: false,
+    isCopiedToShards: false,
   },
 ] as const satisfies readonly BucketSetting<string>[];
 

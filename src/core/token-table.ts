@@ -1,9 +1,10 @@
 /**
- * Which shard owns a key. The token of a key is murmur3-32 over its bytes (or over its {tag}, as in Redis Cluster). The seed is
- * the first id of the key's bucket, so that emptying the bucket moves no key to another shard. Tokens are laid out on a ring on
- * which every shard owns the same number of points. A token belongs to the shard of the first point at or after it (Karger et
- * al., "Consistent Hashing and Random Trees", 1997). The layout depends only on the number of shards and of points. Both are
- * fixed when a cluster is created, and stored in `node.meta`.
+ * Which shard owns a key. A bucket with the placement `single` has all its keys in one shard. In any other bucket, the
+ * token of a key decides: murmur3-32 over its bytes (or over its {tag}, as in Redis Cluster), with the bucket's seed.
+ *
+ * Tokens are laid out on a ring on which every shard owns the same number of points. A token belongs to the shard of the
+ * first point at or after it (Karger et al., "Consistent Hashing and Random Trees", 1997). The layout depends only on the
+ * number of shards and of points. Both are fixed when a cluster is created, and stored in `node.meta`.
  *
  * Any thread, and the portable client; the look-up is on the hot path.
  */
@@ -17,6 +18,14 @@ import { murmur3 } from "./bytes/murmur3.ts";
 export const POINTS_PER_SHARD = 64;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
+
+/** Where the keys of a bucket lie. Emptying the bucket changes neither field, so it moves no key to another shard. */
+export interface BucketPlace {
+  /** The first id of the bucket. */
+  readonly seed: number;
+  /** The only shard of the bucket; null if its keys are spread over all shards. */
+  readonly shard: number | null;
+}
 
 export class TokenTable {
   readonly shardCount: number;
@@ -52,9 +61,10 @@ export class TokenTable {
     return this.#owners[low === points.length ? 0 : low]!;
   }
 
-  /** The shard that owns a key of a bucket with this seed. */
-  shardOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
+  shardOf(place: BucketPlace, bytes: Uint8Array, start: number, end: number): number {
     if (this.shardCount === 1) return 0;
+    const { seed, shard } = place;
+    if (shard !== null) return shard;
     let open = start;
     while (open < end && bytes[open] !== OPEN_BRACE) open++;
     if (open < end) {

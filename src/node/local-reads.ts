@@ -56,8 +56,9 @@ export class LocalReads {
   }
 
   /** A copy of the value of the key in the first `keyEnd` bytes of `key`, or null. Throws CORRUPTION. */
-  get({ id, seed }: BucketRef, key: Uint8Array, keyEnd: number): Uint8Array | null | typeof NOT_NOW {
-    const shard = this.#tokens.shardOf(seed, key, 0, keyEnd);
+  get(bucket: BucketRef, key: Uint8Array, keyEnd: number): Uint8Array | null | typeof NOT_NOW {
+    const { id } = bucket;
+    const shard = this.#tokens.shardOf(bucket, key, 0, keyEnd);
     const { locks } = this.#node.lanes[shard]!.group;
     if (locks.any && locks.blocksRead(id, { bytes: key, start: 0, end: keyEnd }, 0)) return NOT_NOW;
     const parts = this.#shards[shard]!.currentParts;

@@ -48,10 +48,21 @@ export function decodeBucketRequest(
 }
 
 export function encodeBuckets(buckets: readonly BucketDescription[], into: ByteWriter): void {
-  const fieldsOf = ({ name, id, seed, durability, keyCount, historyMs, changesMs = 0, more }: BucketDescription) => {
+  const fieldsOf = ({
+    name,
+    id,
+    seed,
+    durability,
+    keyCount,
+    historyMs,
+    changesMs = 0,
+    more,
+    shard,
+  }: BucketDescription) => {
     const fields: Plain[] = [name, id, seed, durability, keyCount];
     if (historyMs !== undefined || more !== undefined) fields.push(historyMs ?? 0, changesMs);
-    return more === undefined ? fields : [...fields, more];
+    if (more !== undefined) fields.push(more, ...(shard === undefined ? [] : [shard]));
+    return fields;
   };
   pack([buckets.map(fieldsOf)], into);
 }
@@ -66,6 +77,7 @@ export function decodeBucket(from: PackReader): BucketDescription {
   const later = {
     ...(extra >= 2 && { historyMs: from.count(), changesMs: from.count() }),
     ...(extra >= 3 && { more: decodeSettingTexts(from) }),
+    ...(extra >= 4 && { shard: from.count(U32_MAX) }),
   };
   closeFields(from, extra - Object.keys(later).length);
   return { name, id, seed, durability, keyCount, ...later };

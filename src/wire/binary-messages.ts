@@ -376,6 +376,8 @@ export interface BucketDescription {
   readonly changesMs?: number;
   /** The other settings that are set; absent if there are none. */
   readonly more?: SettingTexts;
+  /** The only shard of the bucket; absent if it is spread. */
+  readonly shard?: number;
 }
 
 export interface ScanReplyEntry {

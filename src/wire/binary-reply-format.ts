@@ -15,7 +15,8 @@
  *   entries    [isCut bool, [entry…]]
  *   versions   as page
  *   snapshot   [version uint, id, node str]
- *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?]
+ *   buckets    [[bucket…]]        bucket: [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?,
+ *              shard?]
  *              more: [[name str, value str]…], the other settings that are set
  *   session    [session]
  *   topology   [version, shardCount, pointsPerShard, [member…], [leader…]]

@@ -6,7 +6,7 @@ import { TokenTable } from "../../src/core/token-table.ts";
 
 function shardOf(table: TokenTable, key: string, bucket = 1): number {
   const bytes = utf8(`..${key}..`);
-  return table.shardOf(bucket, bytes, 2, bytes.length - 2);
+  return table.shardOf({ seed: bucket, shard: null }, bytes, 2, bytes.length - 2);
 }
 
 test("a key's shard is part of the format: these never change", () => {

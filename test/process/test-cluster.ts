@@ -51,6 +51,8 @@ export interface ClusterShape {
   /** Number of founding nodes; the others join when they are started. Default: all. */
   readonly founders?: number;
   readonly shards: number;
+  /** The nodes are not told `shards`. Other flags must make them choose that number. */
+  readonly choosesShards?: boolean;
   /** Default: the choice of the node. */
   readonly workers?: number;
   /** More flags for every node. */
@@ -292,7 +294,7 @@ export class TestCluster {
     return [
       ...["--id", `n${node + 1}`, "--data", this.dataOf(node), ...this.#membershipOf(node)],
       ...["--client", `127.0.0.1:${this.clientPorts[node]}`, "--http", `127.0.0.1:${this.#httpPorts[node]}`],
-      ...["--shards", String(this.#shape.shards)],
+      ...(this.#shape.choosesShards === true ? [] : ["--shards", String(this.#shape.shards)]),
       ...(this.#shape.workers === undefined ? [] : ["--workers", String(this.#shape.workers)]),
       ...["--heartbeat-ms", String(HEARTBEAT_MS), "--election-ms", String(ELECTION_MS), "--log-level", "warn"],
       ...(this.#shape.flags ?? []),

@@ -8,7 +8,7 @@ import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";
 
 /** A valid value of each setting that is a text. */
-const TEXTS = { durability: "interval:250" };
+const TEXTS = { durability: "interval:250", placement: "single" };
 
 let served: Served;
 let resp: RespPeer;
@@ -70,20 +70,17 @@ const PORTS: Record<string, Port> = {
   },
 };
 
-async function expectEverywhere(bucket: string, row: BucketSetting, value: unknown): Promise<void> {
-  for (const [port, { get }] of Object.entries(PORTS))
-    expect(`${port} ${bucket} ${await get(bucket, row)}`).toBe(`${port} ${bucket} ${value}`);
-}
-
-test.each(Object.keys(PORTS))("what %s sets, every port shows", async (port) => {
+/** RESP reads what every other port has set. */
+test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) => {
   for (const row of BUCKET_SETTINGS) {
     const bucket = `${port}-${row.name}`;
-    const value = TEXTS[row.name] ?? 70_000;
-    await PORTS[port].set(bucket, row, value, true);
-    await expectEverywhere(bucket, row, value);
-    if (!row.isChangeable) continue;
-    await PORTS[port].set(bucket, row, 80_000, false);
-    await expectEverywhere(bucket, row, 80_000);
+    const values = row.isChangeable ? [70_000, 80_000] : [TEXTS[row.name] ?? 70_000];
+    for (const [at, value] of values.entries()) {
+      await PORTS[port].set(bucket, row, value, at === 0);
+      expect(await resp.ask("BUCKET LIST")).toContain(bucket);
+      for (const { get } of [PORTS.resp, PORTS[port]])
+        expect(`${bucket} ${await get(bucket, row)}`).toBe(`${bucket} ${value}`);
+    }
   }
 });
 

@@ -82,6 +82,7 @@ export class FakeCoordinator implements Coordinator {
         name: String(i),
         id: i + 1,
         seed: i + 1,
+        shard: null,
         settings: { ...UNSET, durability: 0 },
         keys: new Map(),
       });
@@ -139,7 +140,7 @@ export class FakeCoordinator implements Coordinator {
     ref: (name: string) => {
       let found = this.#buckets.get(name);
       if (found === undefined) {
-        found = { name, id: 0, seed: 0, settings: { ...UNSET, durability: 0 }, keys: new Map() };
+        found = { name, id: 0, seed: 0, shard: null, settings: { ...UNSET, durability: 0 }, keys: new Map() };
         this.#buckets.set(name, found);
       }
       return found;

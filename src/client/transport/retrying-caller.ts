@@ -4,6 +4,7 @@
  *
  * admission.ts limits open and waiting calls.
  */
+import type { BucketPlace } from "../../core/token-table.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { BinaryReply, BinaryRequest, Once, Topology } from "../../wire/binary-messages.ts";
 import { CallLimiter } from "./call-limiter.ts";
@@ -58,7 +59,7 @@ export class RetryingCaller {
     this.#retrying = retrying;
     this.settings = settings;
     this.admission = new CallLimiter(settings);
-    this.routes = new Routes((bucket) => this.#askSeed(bucket));
+    this.routes = new Routes((bucket) => this.#askPlace(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
     this.sessions = new Sessions(
       { open: () => this.#openSession(), close: (session) => this.#closeSession(session) },
@@ -181,14 +182,15 @@ export class RetryingCaller {
     throw lastError(found, doubt);
   }
 
-  async #askSeed(bucket: string): Promise<number | null> {
+  async #askPlace(bucket: string): Promise<BucketPlace | null> {
     try {
       const { buckets } = await this.#ask(
         (deadlineMs) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }),
         this.settings.timeoutMs,
         "buckets",
       );
-      return buckets[0]?.seed ?? null;
+      const [found] = buckets;
+      return found === undefined ? null : { seed: found.seed, shard: found.shard ?? null };
     } catch (cause) {
       // A call for the bucket itself will report the error.
       if (cause instanceof EnvelopeError) return null;

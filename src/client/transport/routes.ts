@@ -1,29 +1,29 @@
 /**
- * Which node leads the shard of a key, as far as known from the nodes' reports and the seeds of buckets. It may be wrong, because
- * nodes forward requests for shards that they do not lead.
+ * Which node leads the shard of a key, as far as known from the nodes' reports and the places of buckets. It may be
+ * wrong, because nodes forward requests for shards that they do not lead.
  */
-import { TokenTable } from "../../core/token-table.ts";
+import { type BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { Topology } from "../../wire/binary-messages.ts";
 
-/** A bucket that was dropped and created again has another seed. */
-const SEED_AGE_MS_MAX = 60_000;
+/** A bucket that was dropped and created again has another place. */
+const PLACE_AGE_MS_MAX = 60_000;
 /** Limit of the ring's size. */
 const POINTS_DRAWN_MAX = 256 * 1024;
 
-interface KnownSeed {
+interface KnownPlace {
   /** Null while the request for it is open. */
-  seed: number | null;
+  place: BucketPlace | null;
   askedAt: number;
 }
 
 export class Routes {
-  readonly #ask: (bucket: string) => Promise<number | null>;
-  readonly #seeds = new Map<string, KnownSeed>();
+  readonly #ask: (bucket: string) => Promise<BucketPlace | null>;
+  readonly #places = new Map<string, KnownPlace>();
   #topology: Topology | null = null;
   #tokens: TokenTable | null = null;
 
-  /** `ask` returns the seed of a bucket; null if there is no such bucket, or it is unknown. */
-  constructor(ask: (bucket: string) => Promise<number | null>) {
+  /** `ask` returns the place of a bucket; null if there is no such bucket, or it is unknown. */
+  constructor(ask: (bucket: string) => Promise<BucketPlace | null>) {
     this.#ask = ask;
   }
 
@@ -37,7 +37,7 @@ export class Routes {
     this.#tokens = isDrawn ? new TokenTable(shardCount, pointsPerShard) : null;
   }
 
-  /** The name of the node that leads the key's shard; null if unknown. Requests the bucket's seed for later calls. */
+  /** The name of the node that leads the key's shard; null if unknown. Requests the bucket's place for later calls. */
   leaderOf(bucket: string, key: Uint8Array): string | null {
     const shard = this.shardOf(bucket, key);
     return shard === null ? null : this.leaderOfShard(shard);
@@ -46,26 +46,26 @@ export class Routes {
   shardOf(bucket: string, key: Uint8Array): number | null {
     if (this.#tokens === null) return null;
     if (this.#tokens.shardCount === 1) return 0;
-    const seed = this.#seedOf(bucket);
-    return seed === null ? null : this.#tokens.shardOf(seed, key, 0, key.length);
+    const place = this.#placeOf(bucket);
+    return place === null ? null : this.#tokens.shardOf(place, key, 0, key.length);
   }
 
   leaderOfShard(shard: number): string | null {
-    const place = this.#topology?.leaders[shard] ?? -1;
-    return this.#topology?.members[place]?.name ?? null;
+    const position = this.#topology?.leaders[shard] ?? -1;
+    return this.#topology?.members[position]?.name ?? null;
   }
 
-  #seedOf(bucket: string): number | null {
+  #placeOf(bucket: string): BucketPlace | null {
     const now = performance.now();
-    const known = this.#seeds.get(bucket);
-    if (known !== undefined && now - known.askedAt < SEED_AGE_MS_MAX) return known.seed;
-    const entry = known ?? { seed: null, askedAt: now };
+    const known = this.#places.get(bucket);
+    if (known !== undefined && now - known.askedAt < PLACE_AGE_MS_MAX) return known.place;
+    const entry = known ?? { place: null, askedAt: now };
     entry.askedAt = now;
-    this.#seeds.set(bucket, entry);
-    void this.#ask(bucket).then((seed) => {
-      entry.seed = seed;
-      if (seed === null) this.#seeds.delete(bucket);
+    this.#places.set(bucket, entry);
+    void this.#ask(bucket).then((place) => {
+      entry.place = place;
+      if (place === null) this.#places.delete(bucket);
     });
-    return entry.seed;
+    return entry.place;
   }
 }

@@ -48,6 +48,8 @@ export const Feature = {
   tenantShares: 20,
   /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
   commitAtLocks: 21,
+  /** A bucket may lie in a single shard. */
+  placement: 22,
   /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
   queries: 23,
 } as const;

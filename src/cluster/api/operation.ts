@@ -28,6 +28,8 @@ export interface Operation {
   /** Order of arrival at this node, over all shards. */
   readonly sequence: number;
   readonly shard: number;
+  /** Whether the whole bucket lay in this shard when the operation arrived. */
+  readonly isInOnlyShard: boolean;
   readonly work: Work;
   /** The bucket by name, to find its id again when the one used turns out to be gone; null in the system bucket. */
   readonly bucket: BucketRef | null;

@@ -1,6 +1,7 @@
 /** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
+import type { BucketPlace } from "../../core/token-table.ts";
 import type { Result } from "../../record/result.ts";
 
 /** What a bucket may hold; 0: without a limit. */
@@ -8,15 +9,15 @@ export interface BucketQuota {
   /** The bytes of keys and values. */
   readonly bytes: number;
   readonly keys: number;
+  /** True if one shard has the whole bucket, and therefore the whole quota. */
+  readonly isInOneShard: boolean;
 }
 
 /** A bucket by name; the id behind the name may change (FLUSHDB), so connections hold this and never the id. */
-export interface BucketRef {
+export interface BucketRef extends BucketPlace {
   readonly name: string;
   /** 0 while the name is not known to exist. */
   readonly id: number;
-  /** Decides in which shard a key is (core/token-table.ts); it stays when the bucket is emptied. */
-  readonly seed: number;
   readonly settings: BucketSettings;
   /** Counts the changes of the settings. */
   readonly revision: number;

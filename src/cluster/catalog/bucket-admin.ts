@@ -53,6 +53,8 @@ export class BucketAdmin {
   readonly #fencing = new Map<number, ((fenced: Fenced) => void)[]>();
   /** The buckets that are being emptied, by name. */
   readonly #renewals = new Map<string, SharedRun<Result>>();
+  /** The shards of the single buckets that this node is creating. */
+  readonly #placing = new Set<{ readonly shard: number }>();
   #nextFollowMs = 0;
   readonly #pendingIds: SharedRun<readonly number[] | Result>;
 
@@ -66,8 +68,11 @@ export class BucketAdmin {
   }
 
   create(name: string, settings: Partial<BucketSettings>, done: (result: Result) => void): void {
-    const profile = { consistency: "raft", ...settings };
+    const place = settings.placement === "single" ? { shard: this.#emptiestShard() } : null;
+    const profile = { consistency: "raft", ...settings, ...place };
+    if (place !== null) this.#placing.add(place);
     this.#access.command(CATALOG_SHARD, CommandType.createBucket, utf8(name), encode(profile), (result) => {
+      if (place !== null) this.#placing.delete(place);
       if (result.kind === "integer") {
         this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
         // The bucket may have got the quota of an earlier one.
@@ -81,6 +86,13 @@ export class BucketAdmin {
       if (isThere) this.lookUp(name, () => done(result));
       else done(result);
     });
+  }
+
+  /** The shard with the fewest single buckets. A tie goes to the last, because shard 0 has the catalog and database 0. */
+  #emptiestShard(): number {
+    const counts = new Array<number>(this.#access.shardCount).fill(0);
+    for (const { shard } of [...this.#catalog.list(), ...this.#placing]) if (shard !== null) counts[shard]! += 1;
+    return counts.lastIndexOf(Math.min(...counts));
   }
 
   alter(name: string, changes: Profile, done: (result: Result) => void): void {

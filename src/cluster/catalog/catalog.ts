@@ -16,6 +16,7 @@ import {
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
 } from "../../record/system/catalog-format.ts";
+import type { BucketPlace } from "../../core/token-table.ts";
 import type { BucketQuota, BucketRef } from "../api/request.ts";
 
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
@@ -36,11 +37,16 @@ export class Catalog {
   readonly #pendingOf = new Map<string, Set<number>>();
 
   readonly #defaults: BucketSettings;
+  readonly #databaseShards: number | null;
   /** Called with every new id of a name. */
   onNewId: (bucket: BucketRef) => void = () => undefined;
 
-  /** `defaultDurability` applies to buckets that were created without one. */
-  constructor(defaultDurability: number) {
+  /**
+   * `defaultDurability` applies to buckets that were created without one. With `databaseShards`, each numbered database
+   * lies in the shard of its number modulo that count. Otherwise they are spread.
+   */
+  constructor(defaultDurability: number, databaseShards: number | null = null) {
+    this.#databaseShards = databaseShards;
     this.#defaults = { ...UNSET, durability: defaultDurability };
     for (const name of NUMBERED_BUCKETS) this.#set(name, decodeBucketEntry(name, null)!);
   }
@@ -110,6 +116,12 @@ export class Catalog {
     if (isNewer) this.#set(name, entry);
   }
 
+  /** Where the keys of the bucket with this name and entry lie, now or in the past. */
+  placeOf(name: string, { seed, profile }: BucketEntry): BucketPlace {
+    const isPlacedDatabase = this.#databaseShards !== null && NUMBERED_BUCKETS.includes(name);
+    return { seed, shard: isPlacedDatabase ? Number(name) % this.#databaseShards : (profile.shard ?? null) };
+  }
+
   get hasQuotas(): boolean {
     return this.#quotas.size > 0;
   }
@@ -131,6 +143,7 @@ export class Catalog {
     this.#live.delete(name);
     this.#quotas.delete(ref.id);
     ref.id = 0;
+    ref.shard = null;
     ref.settings = { ...this.#defaults, durability: ref.settings.durability };
   }
 
@@ -141,16 +154,19 @@ export class Catalog {
     else ids.add(id);
   }
 
-  #set(name: string, { id, seed, profile, revision }: BucketEntry): void {
+  #set(name: string, entry: BucketEntry): void {
+    const { id, profile, revision } = entry;
+    const { seed, shard } = this.placeOf(name, entry);
     const ref = this.#ref(name);
     this.#live.set(name, ref);
     const isNew = ref.id !== id;
     this.#quotas.delete(ref.id);
-    const settings = { ...this.#defaults, ...settingsWhere(profile, () => true) };
+    const placement = shard === null ? "spread" : "single";
+    const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     const hasShardSettings = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in profile);
-    Object.assign(ref, { id, seed, settings, revision, hasShardSettings, selects: profile.selects });
+    Object.assign(ref, { id, seed, shard, settings, revision, hasShardSettings, selects: profile.selects });
     const { quotaBytes: bytes, quotaKeys: keys } = settings;
-    if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys });
+    if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, isInOneShard: shard !== null });
     if (isNew) this.onNewId(ref);
   }
 
@@ -161,6 +177,7 @@ export class Catalog {
       name,
       id: 0,
       seed: 0,
+      shard: null,
       settings: this.#defaults,
       revision: 0,
       hasShardSettings: false,

@@ -3,6 +3,8 @@
  *
  *   w1-origin-bucket id-epochs-sequence in shard 0-sequence in shard 1…
  *
+ * The token of a bucket that lies in a single shard has only the sequence in that shard.
+ *
  * `origin` is a checksum of the cluster's id and the bucket's name. `epochs` is one of the moments at which the feed began in each
  * shard, so it also tells apart two clusters with equal names.
  */

@@ -32,11 +32,13 @@ export class Watch implements RunningWatch {
   readonly #sink: WatchSink;
   readonly #time: Pick<ClusterTime, "aheadMs">;
   readonly #onStop: () => void;
+  /** One for each shard of the bucket, from `#firstShard` on. */
   #cursors: readonly Cursor[] = [];
+  #firstShard = 0;
   #tokenPrefix = "";
   /** Of the last page without changes; empty before the first one. */
   #lastToken = "";
-  #nextShard = 0;
+  #nextCursor = 0;
   /** Its changes in the batch of notices that is being read. */
   #offered: NumberedChange[] | null = null;
 
@@ -56,8 +58,9 @@ export class Watch implements RunningWatch {
     heads: readonly FeedPage[],
   ): void {
     this.#tokenPrefix = tokenPrefix;
-    this.#cursors = tails.map((tail, shard) => {
-      return { tail, position: positions[shard]!, wanted: Math.max(tail.position, heads[shard]!.head), read: null };
+    this.#firstShard = tails[0]!.shard;
+    this.#cursors = tails.map((tail, at) => {
+      return { tail, position: positions[at]!, wanted: Math.max(tail.position, heads[at]!.head), read: null };
     });
     this.resume();
   }
@@ -67,7 +70,7 @@ export class Watch implements RunningWatch {
     if (this.#lastToken === "") this.reportProgress();
     // With few credits the first answer wins, so each shard has to be the first one in turn.
     const { length } = this.#cursors;
-    const first = this.#nextShard;
+    const first = this.#nextCursor;
     for (let i = 0; i < length; i++) this.#catchUp(this.#cursors[(first + i) % length]!);
   }
 
@@ -86,7 +89,7 @@ export class Watch implements RunningWatch {
 
   /** True for the first change of a batch: `takeOffered` has to follow. */
   offer(shard: number, change: NumberedChange): boolean {
-    if (change.sequence <= this.#cursors[shard]!.position) return false;
+    if (change.sequence <= this.#cursors[shard - this.#firstShard]!.position) return false;
     if (this.#offered === null) this.#offered = [change];
     else this.#offered.push(change);
     return this.#offered.length === 1;
@@ -94,7 +97,7 @@ export class Watch implements RunningWatch {
 
   /** Delivers the offered changes, or falls behind. The tail has not passed them yet. */
   takeOffered(shard: number): void {
-    const cursor = this.#cursors[shard]!;
+    const cursor = this.#cursors[shard - this.#firstShard]!;
     const changes = this.#offered!;
     const last = changes[changes.length - 1]!.sequence;
     this.#offered = null;
@@ -104,7 +107,7 @@ export class Watch implements RunningWatch {
 
   /** Changes between the tail's position and this sequence may match. */
   missed(shard: number, sequence: number): void {
-    const cursor = this.#cursors[shard]!;
+    const cursor = this.#cursors[shard - this.#firstShard]!;
     cursor.position = positionOf(cursor);
     cursor.wanted = Math.max(cursor.wanted, sequence);
     this.#catchUp(cursor);
@@ -139,12 +142,12 @@ export class Watch implements RunningWatch {
   }
 
   #deliver(cursor: Cursor, changes: readonly NumberedChange[], through: number): void {
-    const { shard } = cursor.tail;
-    const before = this.#tokenPrefix + this.#fields(0, shard);
-    const after = this.#fields(shard + 1, this.#cursors.length);
+    const at = cursor.tail.shard - this.#firstShard;
+    const before = this.#tokenPrefix + this.#fields(0, at);
+    const after = this.#fields(at + 1, this.#cursors.length);
     const page = changes.map((one) => this.#shown(one, before + tokenField(one.sequence) + after));
     cursor.position = through;
-    this.#nextShard = shard + 1;
+    this.#nextCursor = at + 1;
     this.#sink.page(page, page[page.length - 1]!.token);
   }
 
@@ -157,9 +160,9 @@ export class Watch implements RunningWatch {
     return { type, key, value, previous, expiryMs, version: STAMP.getBigUint64(0), token };
   }
 
-  #fields(firstShard: number, endShard: number): string {
+  #fields(first: number, end: number): string {
     let fields = "";
-    for (let shard = firstShard; shard < endShard; shard++) fields += tokenField(positionOf(this.#cursors[shard]!));
+    for (let at = first; at < end; at++) fields += tokenField(positionOf(this.#cursors[at]!));
     return fields;
   }
 }

@@ -51,7 +51,7 @@ export class WatchedFeed {
 
   /** Takes the notice of a change. Call `deliver` before the batch ends. */
   offer(shard: number, notice: NoticeReader): void {
-    const tail = this.tails[shard]!;
+    const tail = this.#tailOf(shard)!;
     const { sequence } = notice;
     const last = Math.max(tail.position, this.#offeredThrough);
     if (sequence <= last || notice.epoch !== tail.epoch) return;
@@ -65,7 +65,8 @@ export class WatchedFeed {
   }
 
   deliver(shard: number): void {
-    const tail = this.tails[shard]!;
+    const tail = this.#tailOf(shard);
+    if (tail === undefined) return;
     if (this.#offeredTo.length > 0) {
       for (const watch of this.#offeredTo) watch.takeOffered(shard);
       this.#offeredTo = [];
@@ -93,6 +94,11 @@ export class WatchedFeed {
 
   fail(code: ErrorCode, message: string): void {
     for (const watch of this.watches) watch.fail(code, message);
+  }
+
+  /** Undefined for the other shards of a single bucket. They send no changes, but they report its fence. */
+  #tailOf(shard: number): FeedTail | undefined {
+    return this.tails[shard - this.tails[0]!.shard];
   }
 
   #offerToMatches(shard: number, notice: NoticeReader): void {

@@ -22,6 +22,9 @@ const CURSOR_BYTES = 64;
 const CHECK_MS = 1000;
 const CHECKS_PER_PROGRESS = 5;
 
+/** `heads` has a page of each shard of the bucket, which are consecutive. */
+type Begin = (heads: readonly FeedPage[], firstShard: number) => void;
+
 export class Watches implements NoticeListener {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
@@ -51,11 +54,11 @@ export class Watches implements NoticeListener {
       this.#byteCount -= byteCount;
       if (feed !== null) this.#leave(feed, watch);
     });
-    const begin = (heads: readonly FeedPage[]): void => {
+    const begin: Begin = (heads, firstShard) => {
       const prefix = tokenPrefix(this.#node.identity.sharedId, bucket.name, heads);
       const positions = query.since === null ? heads.map(({ head }) => head) : positionsIn(query.since, prefix, heads);
       if (positions instanceof EnvelopeError) return watch.fail(positions.code, positions.message);
-      feed = this.#feedOf(prefix, heads);
+      feed = this.#feedOf(prefix, heads, firstShard);
       feed.add(watch);
       this.#areFiltersOld = true;
       watch.begin(feed.tokenPrefix, feed.tails, positions, heads);
@@ -106,7 +109,7 @@ export class Watches implements NoticeListener {
   }
 
   /** Asks at once, so that the reads precede the client's next write. */
-  #readHeads(bucket: BucketRef, watch: Watch, begin: (heads: readonly FeedPage[]) => void): void {
+  #readHeads(bucket: BucketRef, watch: Watch, begin: Begin): void {
     const { time, lanes } = this.#node;
     const read = { type: "feed", bucket: bucket.id, ...HEAD_QUERY } as const;
     const readHead = (shard: number, done: (head: FeedPage) => void): void => {
@@ -116,19 +119,24 @@ export class Watches implements NoticeListener {
       };
       this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, waiter: { resolve }, tag: 0 });
     };
+    const { shard: only } = bucket;
+    if (only !== null) return readHead(only, (head) => (watch.isStopped ? undefined : begin([head], only)));
     gather(lanes.length, readHead, (heads) => {
       if (watch.isStopped) return;
-      if (heads.every((head) => head.bucket === heads[0]!.bucket)) begin(heads);
-      else watch.fail("UNAVAILABLE", "the bucket is being emptied");
+      const { bucket: id } = heads[0]!;
+      if (heads.some((head) => head.bucket !== id)) watch.fail("UNAVAILABLE", "the bucket is being emptied");
+      // This node has learned of a single bucket meanwhile. Its tokens must be those of the other nodes.
+      else if (bucket.id === id && bucket.shard !== null) begin([heads[bucket.shard]!], bucket.shard);
+      else begin(heads, 0);
     });
   }
 
-  #feedOf(prefix: string, heads: readonly FeedPage[]): WatchedFeed {
+  #feedOf(prefix: string, heads: readonly FeedPage[], firstShard: number): WatchedFeed {
     const { bucket } = heads[0]!;
     const known = this.#feeds.get(bucket);
     if (known?.tokenPrefix === prefix) return known;
     known?.fail("HISTORY_GONE", SWITCHED_OFF);
-    const tails = heads.map((head, shard) => new FeedTail(shard, head, this.#dispatcher, this.#node.time));
+    const tails = heads.map((head, at) => new FeedTail(firstShard + at, head, this.#dispatcher, this.#node.time));
     const feed = new WatchedFeed(bucket, prefix, tails);
     this.#feeds.set(bucket, feed);
     this.#uncovered.add(feed);

@@ -65,9 +65,15 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
 }
 
 /** The places of the operations, in the order of the shards. Equal keys share a portion. */
-function* portionsOf(attempt: Attempt, { seed }: BucketRef, bulk: Bulk): Steps<readonly (readonly number[])[]> {
+function* portionsOf(
+  attempt: Attempt,
+  { seed, shard: only }: BucketRef,
+  bulk: Bulk,
+): Steps<readonly (readonly number[])[]> {
   const { node, partBytesMax } = attempt;
-  const perShard = Math.ceil(bulk.count / node.lanes.length / PORTION_KEYS);
+  // The ref may change while this waits.
+  const bucket = { seed, shard: only };
+  const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / PORTION_KEYS);
   const portions = Array.from({ length: perShard * node.lanes.length }, (): number[] => []);
   const salt = node.random.u32();
   let byteCount = 0;
@@ -75,7 +81,7 @@ function* portionsOf(attempt: Attempt, { seed }: BucketRef, bulk: Bulk): Steps<r
     const operation = bulk.operationAt(place);
     const { key } = operation;
     byteCount += key.length + (operation.kind === "write" ? operation.value.length : 0);
-    const shard = node.tokens.shardOf(seed, key, 0, key.length);
+    const shard = node.tokens.shardOf(bucket, key, 0, key.length);
     portions[shard * perShard + ((murmur3(key, 0, key.length, salt) >>> 0) % perShard)]!.push(place);
     if ((place + 1) % SORTED_PER_TURN === 0) yield (resume) => node.later(resume);
   }

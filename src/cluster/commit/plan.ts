@@ -63,7 +63,7 @@ export class Plan {
     const name = byteString(key);
     let planned = keys.get(name);
     if (planned === undefined) {
-      const shard = this.#node.tokens.shardOf(ref.seed, key, 0, key.length);
+      const shard = this.#node.tokens.shardOf(ref, key, 0, key.length);
       planned = { bucket: ref.id, key, isExclusive, wanted, addedBytes: 0, mark, ref, shard, part: 0, position: 0 };
       keys.set(name, planned);
       this.#keys.push(planned);

@@ -98,15 +98,15 @@ export class LockSet {
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
     for (const { bucket, key, isExclusive } of locks) {
-      const { id, seed } = coordinator.buckets.ref(bucket);
-      const shard = node.tokens.shardOf(seed, key, 0, key.length);
+      const ref = coordinator.buckets.ref(bucket);
+      const shard = node.tokens.shardOf(ref, key, 0, key.length);
       let call = open.get(shard);
       if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {
         call = { shard, keys: [] };
         open.set(shard, call);
         calls.push(call);
       }
-      call.keys.push({ name: lockName(id, key), isExclusive });
+      call.keys.push({ name: lockName(ref.id, key), isExclusive });
     }
     return calls.sort((a, b) => a.shard - b.shard);
   }

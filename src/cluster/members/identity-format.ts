@@ -13,6 +13,7 @@
  * Version 1 can still be read. Its `members` is an array of maps of id, name and incarnation, the initial members, and it has no
  * `nodeId`, `founders` and `heard`. `features`, `isFounded`, `branch`, `pointsPerShard` and `formerAddresses` may be absent: older
  * builds ignore them and drop them when they write. A directory without `isFounded` has taken part in its cluster.
+ * `hasSingleDatabases` may be absent too. If it is true, the feature `placement` is agreed, so older builds refuse the file.
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { viewOf } from "../../core/bytes/bytes.ts";
@@ -43,6 +44,8 @@ export interface NodeIdentity {
   readonly shardCount: number;
   /** Points of each shard on the ring of tokens (core/token-table.ts); fixed when the cluster was created. */
   readonly pointsPerShard: number;
+  /** Whether each numbered database lies in one shard. It is fixed when the cluster is created. */
+  readonly hasSingleDatabases: boolean;
   /** Ids of the initial members if this node is one of them; otherwise empty. */
   readonly founders: readonly number[];
   /** The newest known list of the catalog. */
@@ -129,8 +132,9 @@ function identityOf(fields: Record<string, unknown> | null): NodeIdentity | null
   const formerAddresses = fields?.["formerAddresses"] ?? [];
   if (!Array.isArray(formerAddresses) || !formerAddresses.every(isFormerAddress)) return null;
   const pointsPerShard = fields?.["pointsPerShard"] ?? FIRST_POINTS_PER_SHARD;
-  if (!isCount(pointsPerShard)) return null;
-  const node = { nodeName, nodeId, incarnation, shardCount, pointsPerShard, features, isFounded };
+  const hasSingleDatabases = fields?.["hasSingleDatabases"] ?? false;
+  if (!isCount(pointsPerShard) || typeof hasSingleDatabases !== "boolean") return null;
+  const node = { nodeName, nodeId, incarnation, shardCount, pointsPerShard, hasSingleDatabases, features, isFounded };
   return { clusterId, branch, founders, members, heard, formerAddresses, ...node };
 }
 

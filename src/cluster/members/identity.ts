@@ -12,7 +12,7 @@ import type { Disk } from "../../env/disk.ts";
 import type { Membership } from "./join-format.ts";
 import type { MemberList, MemberRecord } from "../../record/system/member-format.ts";
 import { POINTS_PER_SHARD } from "../../core/token-table.ts";
-import { featureNames, unknownFeatures } from "../api/features.ts";
+import { Feature, featureNames, unknownFeatures } from "../api/features.ts";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -33,7 +33,10 @@ export interface ClaimOptions {
   /** Names of all first members, this node's own included. */
   readonly memberNames: readonly string[];
   readonly shardCount: number;
-  /** Whether the number was set: then a directory with another number is refused; otherwise the directory's number applies. */
+  /**
+   * Whether the number was set. Then a directory with another number is refused, and a new one spreads its numbered
+   * databases over the shards. Otherwise the directory's number applies.
+   */
   readonly areShardsSaid: boolean;
   /** The node takes the identity of the directory if that one is alone. The names are for a new directory. */
   readonly adopts: boolean;
@@ -129,6 +132,11 @@ export class Identity {
     return this.#current.pointsPerShard;
   }
 
+  /** Whether each numbered database lies in one shard. */
+  get hasSingleDatabases(): boolean {
+    return this.#current.hasSingleDatabases;
+  }
+
   /** Its number among the members; NO_NODE until it has joined. */
   get nodeId(): NodeId {
     return nodeId(this.#current.nodeId);
@@ -170,14 +178,15 @@ export class Identity {
     nodeId: id,
     shardCount,
     pointsPerShard,
+    hasSingleDatabases,
     members,
     valueBytesMax,
   }: Membership): void {
     assert(this.#current.nodeId === 0, "a node joins once");
     const clusterId = sharedId.slice(0, ID_DIGITS);
     const branch = sharedId.slice(ID_DIGITS);
-    const features = valueBytesMax === undefined ? NO_FEATURES : { ...NO_FEATURES, valueBytesMax };
-    const shape = { shardCount, pointsPerShard, features };
+    const features = { ...firstFeatures(hasSingleDatabases), ...(valueBytesMax !== undefined && { valueBytesMax }) };
+    const shape = { shardCount, pointsPerShard, hasSingleDatabases, features };
     this.#replace({ ...this.#current, clusterId, branch, nodeId: id, members, ...shape });
   }
 
@@ -239,6 +248,7 @@ function minted(options: ClaimOptions, names: readonly string[], clusterId: stri
       nodeId: 0,
       shardCount: 0,
       pointsPerShard: POINTS_PER_SHARD,
+      hasSingleDatabases: false,
       founders: [],
       members,
       heard: [],
@@ -251,6 +261,8 @@ function minted(options: ClaimOptions, names: readonly string[], clusterId: stri
     return { id: nodeId(position + 1), name, ...rest };
   });
   const own = names.indexOf(nodeName) + 1;
+  // Several founders decide this without each other, and one may run an older build. They get one shard by default.
+  const hasSingleDatabases = !options.areShardsSaid && members.length === 1;
   return {
     clusterId,
     branch: "",
@@ -259,13 +271,19 @@ function minted(options: ClaimOptions, names: readonly string[], clusterId: stri
     incarnation,
     shardCount,
     pointsPerShard: POINTS_PER_SHARD,
+    hasSingleDatabases,
     founders: members.map(({ id }) => id),
     members: { version: 0, nextId: members.length + 1, members },
     heard: [{ id: own, incarnation }],
     formerAddresses: [],
-    features: NO_FEATURES,
+    features: firstFeatures(hasSingleDatabases),
     isFounded: members.length === 1,
   };
+}
+
+/** An older build would look for keys in the wrong shards, so it must never open a directory with single databases. */
+function firstFeatures(hasSingleDatabases: boolean): SavedFeatures {
+  return hasSingleDatabases ? { ...NO_FEATURES, agreed: [Feature.placement] } : NO_FEATURES;
 }
 
 function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: string): void {

@@ -5,7 +5,8 @@
  *
  *   join     name, incarnation, peerAddress, rack, valueBytesMax, electionMs, replicationFactor, features: those of the
  *            sender's build; absent in requests of older builds
- *   joined   clusterId, nodeId, shardCount, members: the newest list, including the new member, pointsPerShard, and
+ *   joined   clusterId, nodeId, shardCount, members: the newest list, including the new member, pointsPerShard,
+ *            hasSingleDatabases (false if absent), and
  *            valueBytesMax, once the cluster has agreed that logs contain it: the value for their older parts
  *            or code, message: refused
  */
@@ -39,6 +40,7 @@ export interface Membership {
   readonly nodeId: number;
   readonly shardCount: number;
   readonly pointsPerShard: number;
+  readonly hasSingleDatabases: boolean;
   readonly members: MemberList;
   /** The longest value for parts of logs without limits; absent: that of the settings, which is equal on all nodes. */
   readonly valueBytesMax?: number;
@@ -79,6 +81,7 @@ export function encodeJoinAnswer(answer: JoinAnswer): Uint8Array {
 export function decodeJoinAnswer(body: Uint8Array): JoinAnswer {
   const { code, message, clusterId, nodeId, shardCount, members: list, ...later } = decodeMap(body);
   const { pointsPerShard = FIRST_POINTS_PER_SHARD, valueBytesMax } = later;
+  const hasSingleDatabases = later["hasSingleDatabases"] === true;
   if (typeof code === "string" && typeof message === "string") {
     return { kind: "refused", code: isErrorCode(code) ? code : "PROTOCOL", message };
   }
@@ -88,7 +91,7 @@ export function decodeJoinAnswer(body: Uint8Array): JoinAnswer {
     isNumber(pointsPerShard, U32_MAX) && (valueBytesMax === undefined || isNumber(valueBytesMax, U32_MAX));
   if (!isWhole || !isLaterWhole || members === null)
     throw new EnvelopeError("PROTOCOL", "an answer to a join without its fields");
-  const membership = { clusterId, nodeId, shardCount, pointsPerShard, members };
+  const membership = { clusterId, nodeId, shardCount, pointsPerShard, hasSingleDatabases, members };
   return { kind: "joined", membership: valueBytesMax === undefined ? membership : { ...membership, valueBytesMax } };
 }
 

@@ -103,9 +103,16 @@ export class JoinServer {
   }
 
   #welcome(id: number): JoinAnswer {
-    const { sharedId: clusterId, shardCount, pointsPerShard, features } = this.#identity;
+    const { sharedId: clusterId, shardCount, pointsPerShard, hasSingleDatabases, features } = this.#identity;
     const { valueBytesMax } = features;
-    const membership = { clusterId, nodeId: id, shardCount, pointsPerShard, members: this.#members.catalogList };
+    const membership = {
+      clusterId,
+      nodeId: id,
+      shardCount,
+      pointsPerShard,
+      hasSingleDatabases,
+      members: this.#members.catalogList,
+    };
     return { kind: "joined", membership: valueBytesMax === undefined ? membership : { ...membership, valueBytesMax } };
   }
 

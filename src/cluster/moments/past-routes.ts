@@ -35,8 +35,8 @@ const FUTURE = errorResult("INVALID_ARGUMENT", "that moment is in the future");
 
 /** A shard, or the key whose shard it is. */
 export type Target = number | Uint8Array;
-type BucketPlace = Pick<BucketRef, "id" | "seed">;
-type Resolved = (place: BucketPlace | Result) => void;
+type PastBucket = Pick<BucketRef, "id" | "seed" | "shard">;
+type Resolved = (place: PastBucket | Result) => void;
 
 export class PastRoutes {
   /** Null if the node has no users to check. */
@@ -44,7 +44,7 @@ export class PastRoutes {
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
   /** By moment and name: the bucket, or the callers that wait for it. */
-  readonly #names = new Map<string, BucketPlace | Resolved[]>();
+  readonly #names = new Map<string, PastBucket | Resolved[]>();
   /** By shard: a stamp that its committed log has reached. */
   readonly #reached = new Map<number, Stamp>();
   readonly #advances = new Map<number, SharedRun<Result>>();
@@ -89,8 +89,8 @@ export class PastRoutes {
     this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter, tag: 0 });
   }
 
-  #shardOf({ seed }: BucketPlace, target: Target): number {
-    return typeof target === "number" ? target : this.#node.tokens.shardOf(seed, target, 0, target.length);
+  #shardOf(bucket: PastBucket, target: Target): number {
+    return typeof target === "number" ? target : this.#node.tokens.shardOf(bucket, target, 0, target.length);
   }
 
   #resolve(name: string, stamp: Stamp, done: Resolved): void {
@@ -105,9 +105,9 @@ export class PastRoutes {
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
     this.#names.set(label, callers);
     this.catalogEntry(bucketKey(name), stamp, (result) => {
-      const found =
-        result.kind === "error" ? result : decodeBucketEntry(name, result.kind === "stamped" ? result.value : null);
-      const place = found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`);
+      const entry = decodeBucketEntry(name, result.kind === "stamped" ? result.value : null);
+      const found = entry && { id: entry.id, ...this.#node.catalog.placeOf(name, entry) };
+      const place = result.kind === "error" ? result : (found ?? errorResult("NO_BUCKET", `no such bucket: ${name}`));
       if ("kind" in place) this.#names.delete(label);
       else this.#names.set(label, place);
       for (const caller of callers) caller(place);

@@ -7,7 +7,7 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
 import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
 import type { CallType } from "../api/call-type.ts";
@@ -21,6 +21,7 @@ import { splitRefusal } from "./transaction-command.ts";
 import { Write } from "../api/write.ts";
 
 export const PAGE_BYTES_MAX = 256 * 1024;
+const REPLACED = errorResult("UNAVAILABLE", "the bucket was created anew in other shards; it is safe to retry");
 const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null };
 
 /** The client's side of an operation. */
@@ -68,6 +69,7 @@ export class Dispatcher implements SystemAccess {
     this.#dispatch({
       sequence: ++this.#sequence,
       shard,
+      isInOnlyShard: bucket?.shard === shard,
       work,
       bucket,
       ordering,
@@ -138,15 +140,17 @@ export class Dispatcher implements SystemAccess {
   }
 
   #resubmit(operation: Operation): void {
-    const { ordering, bucket } = operation;
-    const work = withBucket(operation.work, bucket?.id ?? 0);
-    if (work.kind === "write" && bucket !== null) {
-      const refusal = splitRefusal(this.#node.tokens, bucket.seed, work);
-      if (refusal !== null) return operation.waiter.resolve(operation.tag, refusal);
-    }
+    const { ordering, waiter, tag } = operation;
+    // Only operations on a named bucket wait for a look-up.
+    const bucket = operation.bucket!;
+    const work = withBucket(operation.work, bucket.id);
+    const refusal = work.kind === "write" ? splitRefusal(this.#node.tokens, bucket, work) : null;
+    if (refusal !== null) return waiter.resolve(tag, refusal);
     const key = keyOf(work);
-    const shard =
-      key === null ? operation.shard : this.#node.tokens.shardOf(bucket?.seed ?? 0, key.bytes, key.start, key.end);
+    // The caller of a walk has skipped the other shards, which may have keys now.
+    if (key === null && operation.isInOnlyShard && bucket.shard !== operation.shard)
+      return waiter.resolve(tag, REPLACED);
+    const shard = key === null ? operation.shard : this.#node.tokens.shardOf(bucket, key.bytes, key.start, key.end);
     // The connection's writes that waited for the same name are under way since a moment ago.
     const afterOwnWrite = ordering === null || ordering.hasUnderway(shard);
     this.#dispatch({ ...operation, work, shard, afterOwnWrite });

@@ -188,6 +188,7 @@ export class FollowerReads {
     return {
       sequence: this.#lastSequence,
       shard: this.#group.shard,
+      isInOnlyShard: false,
       work: { kind: "index" },
       bucket: null,
       ordering: null,

@@ -7,7 +7,7 @@ import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
-import type { TokenTable } from "../../core/token-table.ts";
+import type { BucketPlace, TokenTable } from "../../core/token-table.ts";
 
 const RANGES_MAX = 1024;
 
@@ -52,18 +52,19 @@ export function tooLong(byteCount: number, bytesMax: number): Result {
 }
 
 /**
- * The reason why a command must not be sent to a bucket with this seed: it is a transaction that was encoded for another seed, and
- * now its keys are in several shards. Null if it may be sent.
+ * The reason why a command must not be sent to a bucket in this place: it is a transaction that was encoded for
+ * another place, and now its keys are in several shards. Null if it may be sent.
  */
-export function splitRefusal(tokens: TokenTable, seed: number, { type, value }: Command): Result | null {
+export function splitRefusal(tokens: TokenTable, place: BucketPlace, { type, value }: Command): Result | null {
   if (type !== CommandType.transaction) return null;
-  return areTogether(tokens, seed, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : MOVED;
+  return areTogether(tokens, place, encodedKeys(value.bytes.subarray(value.start, value.end))) ? null : MOVED;
 }
 
-export function areTogether(tokens: TokenTable, seed: number, keys: readonly Uint8Array[]): boolean {
+export function areTogether(tokens: TokenTable, place: BucketPlace, keys: readonly Uint8Array[]): boolean {
+  if (place.shard !== null) return true;
   let common = -1;
   for (const key of keys) {
-    const shard = tokens.shardOf(seed, key, 0, key.length);
+    const shard = tokens.shardOf(place, key, 0, key.length);
     if (common >= 0 && shard !== common) return false;
     common = shard;
   }

@@ -10,7 +10,7 @@
  * until a count has found less, so overwriting a key again and again does not use up the quota. Writes wait briefly for
  * a leader's first count. If that takes longer, they are judged by the part that it has found so far.
  *
- * The quota applies to the whole bucket. With several shards each may hold an equal part and a quarter more, because
+ * The quota applies to the whole bucket. If it is spread, each shard may hold an equal part and a quarter more, because
  * keys are not spread evenly. A write that begins below the limit is still refused if it would end above that quarter,
  * unless a single value takes the shard there from below its equal part.
  *
@@ -95,8 +95,6 @@ export class BucketUsage {
   readonly #quotas: QuotaSource;
   readonly #clock: Clock;
   readonly #shardCount: number;
-  /** The limit of this shard, in equal parts. */
-  readonly #partsMax: number;
   readonly #limits: ShardLimits;
   readonly #growth = new WriteGrowth();
   readonly #usages = new Map<number, Usage>();
@@ -108,7 +106,6 @@ export class BucketUsage {
     this.#quotas = quotas;
     this.#clock = clock;
     this.#shardCount = shardCount;
-    this.#partsMax = shardCount === 1 ? 1 : SLACK;
     this.#limits = limits;
   }
 
@@ -164,7 +161,7 @@ export class BucketUsage {
   #admit(bucket: number, quota: BucketQuota, { gross, net }: SizedGrowth): Result | null {
     const usage = this.#usageOf(bucket);
     const isRefused = this.#isFull(usage, quota) || this.#overshoots(usage, quota, net);
-    const halfway = (this.#partsMax + this.#parts(quota, usage.counted, NOTHING)) / 2;
+    const halfway = (this.#partsMax(quota) + this.#parts(quota, usage.counted, NOTHING)) / 2;
     if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
       this.#count(bucket, usage);
     if (isRefused) return FULL;
@@ -173,8 +170,13 @@ export class BucketUsage {
     return null;
   }
 
+  /** The limit of this shard, in equal parts. */
+  #partsMax({ isInOneShard }: BucketQuota): number {
+    return isInOneShard || this.#shardCount === 1 ? 1 : SLACK;
+  }
+
   #isFull({ counted, since }: Usage, quota: BucketQuota): boolean {
-    return this.#parts(quota, counted, since) >= this.#partsMax;
+    return this.#parts(quota, counted, since) >= this.#partsMax(quota);
   }
 
   #overshoots({ counted, since }: Usage, quota: BucketQuota, growth: Growth): boolean {
@@ -185,8 +187,9 @@ export class BucketUsage {
   }
 
   /** The sum of two amounts, in equal parts of the quota: of bytes or of keys, whichever is more. */
-  #parts({ bytes, keys }: BucketQuota, one: Amount, other: Amount): number {
-    const parts = (used: number, limit: number): number => (limit === 0 ? 0 : (used * this.#shardCount) / limit);
+  #parts({ bytes, keys, isInOneShard }: BucketQuota, one: Amount, other: Amount): number {
+    const shardCount = isInOneShard ? 1 : this.#shardCount;
+    const parts = (used: number, limit: number): number => (limit === 0 ? 0 : (used * shardCount) / limit);
     return Math.max(parts(one.byteCount + other.byteCount, bytes), parts(one.keyCount + other.keyCount, keys));
   }
 

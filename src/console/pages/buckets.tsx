@@ -47,6 +47,7 @@ export function BucketsPage(): VNode {
     ],
     ["Content", 13, ({ name }) => <Content key={revision} name={name} />, "wrap"],
     ...SETTING_COLUMNS,
+    ["Shard", 4, ({ shard }) => String(shard ?? "all")],
     ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
   const aside = (

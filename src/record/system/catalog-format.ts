@@ -20,6 +20,8 @@ export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_
 
 /** The settings that were set for a bucket. */
 export interface Profile extends Partial<BucketSettings> {
+  /** The shard of a named bucket with the placement `single`, chosen by the node that created it. */
+  readonly shard?: number;
   /** In a numbered bucket: the name of the bucket that SELECT of the number chooses. */
   readonly selects?: string;
 }

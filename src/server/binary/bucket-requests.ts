@@ -124,11 +124,19 @@ function errorReply(error: EnvelopeError): ErrorReply {
 }
 
 function described(buckets: readonly BucketRef[], keyCount = NOT_COUNTED): BinaryReply {
-  const description = ({ name, id, seed, settings, hasShardSettings }: BucketRef): BucketDescription => {
+  const description = ({ name, id, seed, shard, settings, hasShardSettings }: BucketRef): BucketDescription => {
     const { durability, historyMs, changesMs, ...others } = settings;
     const more = settingTexts(settingsWhere(others, isSet));
     const later = { ...(hasShardSettings && { historyMs, changesMs }), ...(more.length > 0 && { more }) };
-    return { name, id, seed, durability: durabilityText(durability), keyCount, ...later };
+    return {
+      name,
+      id,
+      seed,
+      durability: durabilityText(durability),
+      keyCount,
+      ...later,
+      ...(shard !== null && { shard }),
+    };
   };
   return { type: "buckets", buckets: buckets.map(description) };
 }

@@ -122,7 +122,7 @@ function settingsOf({ settings, more = [] }: proto.CreateBucketRequest | proto.C
 }
 
 function bucketMessage(state: BucketState): MessageInitShape<typeof proto.BucketSchema> {
-  const { name, id, durability, keys, bytes = 0 } = state;
+  const { name, id, durability, shard, keys, bytes = 0 } = state;
   return {
     name,
     id,
@@ -130,6 +130,7 @@ function bucketMessage(state: BucketState): MessageInitShape<typeof proto.Bucket
     // The encoder takes a number for a field of 64 bits too.
     settings: Object.fromEntries(TYPED.map((row) => [row.field, state[row.name]])),
     more: UNTYPED.map((row) => ({ name: row.name, value: String(state[row.name]) })),
+    ...(shard !== undefined && { shard }),
     ...(keys === undefined ? {} : { keyCount: BigInt(keys), byteCount: BigInt(bytes) }),
   };
 }

@@ -55,7 +55,7 @@ export class KeyWalk implements Waiter, TurnTaker {
     this.#pace = pace;
   }
 
-  /** Visits the shards from `first` to before `end`. */
+  /** Visits the shards from `first` to before `end`, or the only shard of a single bucket. */
   start(first = 0, end = this.#coordinator.status.shardCount): void {
     this.#shard = first;
     this.#endShard = end;
@@ -101,6 +101,8 @@ export class KeyWalk implements Waiter, TurnTaker {
         return;
       }
       const examineMax = pagedKeys(this.#pace, EXAMINE_MAX);
+      const { shard: only } = this.#bucket;
+      if (only !== null) [this.#shard, this.#endShard] = [only, only + 1];
       this.#asking = true;
       this.#answered = false;
       this.#coordinator

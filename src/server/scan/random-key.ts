@@ -26,7 +26,7 @@ export function randomKey(client: ConnectedClient): void {
     };
     coordinator.keysOf(session.bucket).sample(session.bucket, shard, { resolve }, 0);
   };
-  if (shardCount === 1) return ask(0, 1);
+  if (shardCount === 1 || session.bucket.shard !== null) return ask(session.bucket.shard ?? 0, 1);
   weighShards(client, (weights) => {
     let rest = ((port.samplesAsked++ * GOLDEN_RATIO) % 1) * weights.reduce((sum, weight) => sum + weight);
     let shard = 0;

@@ -32,7 +32,7 @@ import { describeResult, type KeyInput, swapOutput } from "../checks/key-model.t
 import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
-import type { PlannedCall, Workload } from "./workload.ts";
+import { SINGLE_BUCKET, type PlannedCall, type Workload } from "./workload.ts";
 
 const WATCH_MS = 50;
 const RETRY_MS = 20;
@@ -357,7 +357,8 @@ export class SimClient implements SessionHost<Connection> {
     const answered = (result: Result): void => {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
-    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, {}, this, tag));
+    const settings = bucket === SINGLE_BUCKET ? ({ placement: "single" } as const) : {};
+    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, settings, this, tag));
   }
 
   send(connection: Connection, expectation: Expectation, submit: (tag: number) => void): void {

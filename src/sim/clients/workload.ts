@@ -52,8 +52,10 @@ const MANY_MAX = 6;
 const PAIR_COUNT = 2;
 const GUARDS = [null, null, "absent", "present"] as const;
 const EXPIRIES = ["long ago", "soon", "soon", "long hence"] as const;
-/** The id of bucket 0, which determines the shards. */
-const MAIN_BUCKET_ID = 1;
+/** Bucket 0 is spread over the shards. */
+const MAIN_PLACE = { seed: 1, shard: null };
+/** The bucket of this name is created with the placement `single`. */
+export const SINGLE_BUCKET = "single";
 
 /** The keys that all clients of a run use at present. */
 export class KeySpace {
@@ -136,7 +138,7 @@ export class Workload {
       };
     }
     const member = prefix + (MEMBERS[this.#random.below(MEMBERS.length)] ?? "a");
-    const shard = this.#tokens.shardOf(MAIN_BUCKET_ID, utf8(member), 0, member.length);
+    const shard = this.#tokens.shardOf(MAIN_PLACE, utf8(member), 0, member.length);
     const input: KeyInput = dice < 8 ? { kind: "add", member, value: this.#newValue() } : { kind: "remove", member };
     return { kind: "operation", bucket: MAIN_BUCKET, key: setName(prefix, shard), input };
   }

@@ -8,7 +8,7 @@ import type { Range } from "../world/scheduler.ts";
 import type { ClientOptions } from "../clients/sim-client.ts";
 import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
-import type { WorkloadOptions } from "../clients/workload.ts";
+import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
 export type Season = "ordinary" | Exclude<Weather, "mixed">;
 
@@ -177,11 +177,13 @@ export function syncDelayOf(random: Random, season: Season): Range {
 export function workloadOf(random: Random, season: Season, shardCount: number): WorkloadOptions {
   const isCrowded = season === "renewals";
   const isMixed = !isCrowded && !isHunted(season);
+  const keyCount = random.between(6, 16);
+  const named = keyCount % 2 === 0 ? SINGLE_BUCKET : "named";
   return {
-    keyCount: random.between(6, 16),
+    keyCount,
     paddingBytes: PADDING_BYTES,
     paddingChance: isHunted(season) ? 0.7 : season === "rot" ? 0.8 : 0.2,
-    otherBuckets: isCrowded ? ["1"] : random.chance(0.4) ? ["1", "named"] : [],
+    otherBuckets: isCrowded ? [keyCount % 5 === 0 ? SINGLE_BUCKET : "1"] : random.chance(0.4) ? ["1", named] : [],
     otherBucketChance: isCrowded ? 1 : 0.5,
     adminChance: isCrowded ? 0.06 : 0.1,
     expiringChance: season === "clocks" ? 0.3 : isMixed ? 0.08 : 0,

@@ -11,7 +11,7 @@ test("of two alterations of a bucket the later one counts, in whatever order the
   const third = encode({ id: 64, seed: 64, profile: { quotaBytes: 0, quotaKeys: 7 }, revision: 2 });
   for (const entry of [second, first]) catalog.learnEntry("a", entry);
   expect(bucket.settings).toMatchObject({ quotaBytes: 5, quotaKeys: 0, rate: 9 });
-  expect(catalog.quotaOf(64)).toEqual({ bytes: 5, keys: 0 });
+  expect(catalog.quotaOf(64)).toEqual({ bytes: 5, keys: 0, isInOneShard: false });
   for (const entry of [third, second]) catalog.learnEntry("a", entry);
   expect(bucket.settings).toMatchObject({ quotaBytes: 0, quotaKeys: 7, rate: 0 });
 });
@@ -21,7 +21,7 @@ test("a quota goes over to the new id of an emptied bucket, and goes with a drop
   catalog.learnEntry("a", encode({ id: 64, seed: 64, profile: { quotaBytes: 5 }, revision: 1 }));
   catalog.learnEntry("a", encode({ id: 70, seed: 64, profile: { quotaBytes: 5 }, revision: 1 }));
   expect(catalog.quotaOf(64)).toBeNull();
-  expect(catalog.quotaOf(70)).toEqual({ bytes: 5, keys: 0 });
+  expect(catalog.quotaOf(70)).toEqual({ bytes: 5, keys: 0, isInOneShard: false });
   catalog.forget("a", 70);
   expect(catalog.hasQuotas).toBe(false);
   expect(catalog.ref("a").settings.quotaBytes).toBe(0);

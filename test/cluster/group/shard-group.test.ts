@@ -312,7 +312,8 @@ test("in a bucket that was emptied, too, the newest stamp is that of the shard i
   const router = routerOver(shards, catalog);
   const bucket = router.bucket("0");
   const key = range("k");
-  const shardBy = (seed: number): number => new TokenTable(2).shardOf(seed, key.bytes, key.start, key.end);
+  const shardBy = (seed: number): number =>
+    new TokenTable(2).shardOf({ seed, shard: null }, key.bytes, key.start, key.end);
   const here = shardBy(bucket.seed);
   const nextId = [64, 65, 66, 67, 68, 69].find((id) => shardBy(id) !== here) ?? 0;
   catalog.learnEntry("0", encode({ id: nextId, seed: bucket.seed }));
@@ -390,13 +391,29 @@ test("a read behind a write that both waited for the bucket's id sees that write
   expect(own?.type === "read" && own.minIndex > before).toBe(true);
 });
 
+test("a walk over the only shard of a bucket fails if the bucket turns out to be spread by now", () => {
+  const catalog = new Catalog(0);
+  const shards = [0, 1].map((shard) => new LeadingGroup({ shard }));
+  const router = routerOver(shards, catalog);
+  catalog.learnEntry("news", encode({ id: 64, profile: { placement: "single", shard: 1 } }));
+  const submitted = [];
+  router.dispatcher.lookUps.begun = (operation) => submitted.push(operation);
+  const results: Result[] = [];
+  const waiter = { resolve: (_: number, result: Result) => results.push(result) };
+  router.page(catalog.ref("news"), 1, { after: null, examineMax: 9, pattern: null, mode: "count" }, waiter, 0);
+  catalog.learnEntry("news", encode({ id: 65 }));
+  router.dispatcher.answered(submitted[0], { kind: "error", code: "FENCED", message: "" });
+  expect(results).toMatchObject([{ kind: "error", code: "UNAVAILABLE" }]);
+});
+
 test("keys that are in one shard only by what a bucket's seed was taken for are locked in both", () => {
   const catalog = new Catalog(0);
   const shards = [0, 1].map((shard) => new LeadingGroup({ shard }));
   const router = routerOver(shards, catalog);
   const tokens = new TokenTable(2);
   const seed = 70;
-  const shardBy = (key: string, by: number): number => tokens.shardOf(by, utf8(key), 0, key.length);
+  const shardBy = (key: string, by: number): number =>
+    tokens.shardOf({ seed: by, shard: null }, utf8(key), 0, key.length);
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
   const [first = ""] = keys;
   const isTogether = (key: string, by: number): boolean => shardBy(key, by) === shardBy(first, by);

@@ -117,6 +117,7 @@ test("golden bytes of the format", () => {
     nodeId: 2,
     shardCount: 2,
     pointsPerShard: 64,
+    hasSingleDatabases: false,
     founders: [1, 2],
     members: {
       version: 0,
@@ -139,6 +140,7 @@ test("golden bytes of the format", () => {
     incarnation: "ab",
     shardCount: 2,
     pointsPerShard: 64,
+    hasSingleDatabases: false,
     founders: [],
     members: {
       version: 7,
@@ -242,4 +244,20 @@ test("directories that belonged together do so after they have branched off unde
 test("an identity of the first format without members is damaged", () => {
   writeFileSync(join(directory, "node.meta"), version1({ nodeName: "n2" }));
   expect(() => claim()).toThrow("a node identity without its fields");
+});
+
+test("only a new directory of a lone node without the setting `shards` has single databases, and it keeps them", () => {
+  const alone = { memberNames: ["n2"], areShardsSaid: false };
+  for (const [birth, isSingle] of [
+    [{ areShardsSaid: false }, false],
+    [{ memberNames: ["n2"] }, false],
+    [alone, true],
+  ]) {
+    rmSync(join(directory, "node.meta"), { force: true });
+    claim(birth).branchOff("fork");
+    for (const areShardsSaid of [true, false])
+      expect(claim({ ...birth, areShardsSaid }).hasSingleDatabases).toBe(isSingle);
+    // An older build refuses a directory that has agreed on a feature that it lacks.
+    expect(claim(birth).features.agreed).toEqual(isSingle ? [22] : []);
+  }
 });

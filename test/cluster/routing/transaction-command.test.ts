@@ -16,8 +16,7 @@ import {
 
 const TOKENS = new TokenTable(4);
 const BUCKET = new Catalog(0).ref("0");
-const SEED = BUCKET.seed;
-const shardOf = (key: string): number => TOKENS.shardOf(SEED, utf8(key), 0, key.length);
+const shardOf = (key: string): number => TOKENS.shardOf(BUCKET, utf8(key), 0, key.length);
 const OTHER = Array.from({ length: 100 }, (_, i) => `k${i}`).find((key) => shardOf(key) !== shardOf("{t}a")) ?? "";
 
 const read = (key: string): TransactionOperation => ({ kind: "read", key: utf8(key), metadataOnly: false });
@@ -32,7 +31,7 @@ function write(type: CommandType, key: string, value: string | Uint8Array): Tran
 function placed(transaction: Transaction): string {
   const keys = checkedKeys(transaction);
   if ("kind" in keys) return keys.kind === "error" ? keys.code : keys.kind;
-  return isEncodable("0", transaction) && areTogether(TOKENS, SEED, keys) ? text(keys[0]) : "two phases";
+  return isEncodable("0", transaction) && areTogether(TOKENS, BUCKET, keys) ? text(keys[0]) : "two phases";
 }
 
 test("keys of one shard are one command, on the first of them", () => {

@@ -14,7 +14,7 @@ test("keys, expiry, settings, users and roles arrive in another number of shards
   await using from = await serve({ shards: 3 });
   await using to = await serve({ shards: 2 });
   await fill(from, 200);
-  await from.ask(..."BUCKET CREATE orders DURABILITY interval:50 HISTORY 1h CHANGES 5m".split(" "));
+  await from.ask(..."BUCKET CREATE orders DURABILITY interval:50 HISTORY 1h CHANGES 5m PLACEMENT single".split(" "));
   await from.ask("BUCKET", "NUMBER", "orders", "7");
   await from.ask("USE", "orders");
   await from.ask("SET", Buffer.of(0, 255), Buffer.of(254), "PXAT", "4102444800123");
@@ -45,14 +45,10 @@ test("keys, expiry, settings, users and roles arrive in another number of shards
     expect(await contents(to.database, bucket)).toEqual(await contents(from.database, bucket));
   expect(await to.ask("GET", "a")).toStartWith("-NOAUTH");
   expect(await to.ask("AUTH", "root", "root-password")).toBe("OK");
-  for (const question of [
-    "BUCKET INFO orders",
-    "USER INFO root",
-    "USER RIGHTS root",
-    "USER LIST",
-    "SELECT 7",
-    "DBSIZE",
-  ]) {
+  const settingsOf = async (server) => String(await server.ask("BUCKET", "INFO", "orders")).replace(/shard\W+\d/, "");
+  expect(await settingsOf(to)).toContain("single");
+  expect(await settingsOf(to)).toEqual(await settingsOf(from));
+  for (const question of ["USER INFO root", "USER RIGHTS root", "USER LIST", "SELECT 7", "DBSIZE"]) {
     expect(await to.ask(...question.split(" "))).toEqual(await from.ask(...question.split(" ")));
   }
 });

@@ -113,7 +113,7 @@ test("by the topology a client finds the leader of a key, as the nodes do", asyn
   const found = new Set<number>();
   for (let i = 0; i < KEY_COUNT; i++) {
     const key = utf8(`key:${i}`);
-    found.add(tokens.shardOf(seed, key, 0, key.length));
+    found.add(tokens.shardOf({ seed, shard: null }, key, 0, key.length));
   }
   expect(found.size).toBe(SHARDS);
   client.close();

@@ -463,6 +463,17 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "renewals",
   },
+  "an operation that waited for a single bucket goes to the shard of its hash": {
+    changes: [
+      {
+        file: "src/cluster/routing/dispatcher.ts",
+        text: "this.#node.tokens.shardOf(bucket, key.bytes",
+        replacement: "this.#node.tokens.shardOf({ ...bucket, shard: null }, key.bytes",
+      },
+    ],
+    seedCount: 100,
+    weather: "renewals",
+  },
   "what is fenced goes from tables before its fence comes there": {
     changes: [
       {

@@ -210,10 +210,10 @@ function onNamed<Value>(
   };
 }
 
-function infoOf({ bucket: { name, id, settings }, keys, bytes }: CountedBucket): ReplyValue {
+function infoOf({ bucket: { name, id, shard, settings }, keys, bytes }: CountedBucket): ReplyValue {
   const shown = Object.entries(showSettings(settings, "field")).map(([field, value]) => [infoName(field), value]);
   const { durability, ...others } = Object.fromEntries(shown);
-  return { name, id, durability, keys, bytes, ...others };
+  return { name, id, durability, keys, bytes, ...others, ...(shard !== null && { shard }) };
 }
 
 function reportText(report: KeyUseReport): string {

@@ -104,12 +104,13 @@ export function scanPage(
   const { coordinator } = port;
   const found = port.cursors.position(bucket.name, cursor);
   const isShard = found.shard < coordinator.status.shardCount;
-  const shard = isShard ? found.shard : 0;
+  const shard = bucket.shard ?? (isShard ? found.shard : 0);
+  const endShard = bucket.shard === null ? coordinator.status.shardCount : shard + 1;
   // `further` null: the shard has no more keys.
   const finish = (error: string | null, page: readonly Uint8Array[], further: ScanPosition | null): void => {
     if (error !== null) return done(error, 0, []);
     const next: ScanPosition = further ?? { order: "keys", shard: shard + 1, after: null };
-    done(null, next.shard < coordinator.status.shardCount ? port.cursors.remember(bucket.name, next) : 0, page);
+    done(null, next.shard < endShard ? port.cursors.remember(bucket.name, next) : 0, page);
   };
   if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);

@@ -39,6 +39,7 @@ export const BUCKET = z
     name: z.string(),
     id: z.int().describe("Changes when the bucket is emptied."),
     ...Object.fromEntries(BUCKET_SETTINGS.map(shownField)),
+    shard: z.int().optional().describe("The shard of a bucket with the placement `single`."),
     keys: z.int().optional().describe("Only if counted."),
     bytes: z.int().optional().describe("Only if counted."),
   })
@@ -73,5 +74,10 @@ export async function changeBucket(caller: Caller, bucket: string, changes: Give
 function statesIn({ port }: Caller, reply: BinaryReply): BucketState[] {
   assert(reply.type === "buckets", "a question about buckets is answered with buckets");
   const { buckets } = port.coordinator;
-  return reply.buckets.map(({ name, id }) => ({ name, id, ...showSettings(buckets.ref(name).settings, "name") }));
+  return reply.buckets.map(({ name, id, shard }) => ({
+    name,
+    id,
+    ...showSettings(buckets.ref(name).settings, "name"),
+    shard,
+  }));
 }

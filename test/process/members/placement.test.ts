@@ -1,0 +1,86 @@
+/** The numbered databases keep their shards through everything that can happen to a directory. */
+import { afterEach, expect, test } from "bun:test";
+import { connect } from "../../../src/client.ts";
+import { RespPeer } from "../../cluster/changes/resp-peer.ts";
+import { runMain } from "../../cli/run-main.ts";
+import { isInHistory, unpackBuild } from "../old-build.ts";
+import { MAIN, TestCluster } from "../test-cluster.ts";
+
+/** A release that spreads every bucket. */
+const RELEASE = "102c98d";
+const KEYS = Array.from({ length: 20 }, (_, i) => `k${i}`);
+/** Four cores give a lone node three shards. */
+const UNTOLD = { shards: 3, choosesShards: true, flags: ["--cores", "4"] };
+const hasRelease = isInHistory(RELEASE);
+
+let cluster: TestCluster;
+afterEach(() => cluster?.stop());
+
+async function ask(node: number, ...commands: string[]): Promise<string> {
+  using peer = new RespPeer(cluster.clientPorts[node]);
+  for (let attempt = 0; ; attempt++) {
+    const reply = await peer.ask(...commands);
+    if (!reply.startsWith("TRYAGAIN") || attempt === 20) return reply;
+  }
+}
+
+async function fill(): Promise<void> {
+  for (const database of [0, 5])
+    expect(await ask(0, `SELECT ${database}`, `MSET ${KEYS.flatMap((key) => [key, key]).join(" ")}`)).toBe("OK");
+}
+
+async function expectKeys(node: number, places: readonly [string, string]): Promise<void> {
+  for (const [at, database] of [0, 5].entries()) {
+    expect(await ask(node, `SELECT ${database}`, `MGET ${KEYS.join(" ")}`)).toBe(KEYS.join(" "));
+    expect(await ask(node, `BUCKET INFO ${database}`)).toEndWith(`placement ${places[at]}`);
+  }
+}
+
+test("a new directory has single databases, also on a node that joins, after a recovery and in a fork", async () => {
+  const places = ["single shard 0", "single shard 2"] as const;
+  cluster = await TestCluster.start({ nodes: 2, founders: 1, ...UNTOLD });
+  expect(await ask(0, "SELECT 5", "FLUSHDB")).toBe("OK");
+  await fill();
+  await cluster.restart(1);
+  for (const node of cluster.nodes) await expectKeys(node, places);
+  for (const node of [1, 0]) await cluster.kill(node);
+  expect(await runMain(["cluster", "recover", "n1", cluster.dataOf(0)])).toMatchObject({ code: 0 });
+  expect(await runMain(["cluster", "fork", cluster.dataOf(0), "copy"])).toMatchObject({ code: 0 });
+  await cluster.restart(0);
+  await expectKeys(0, places);
+});
+
+test.skipIf(!hasRelease)("a directory of a release stays spread, and the release refuses a new one", async () => {
+  using old = unpackBuild(RELEASE);
+  cluster = await TestCluster.start({ nodes: 1, ...UNTOLD, program: old.main });
+  await fill();
+  await cluster.replace(0, MAIN);
+  await expectKeys(0, ["spread", "spread"]);
+  await cluster.stop();
+  cluster = await TestCluster.start({ nodes: 1, ...UNTOLD });
+  await expect(cluster.replace(0, old.main)).rejects.toThrow("feature 22");
+});
+
+test.skipIf(!hasRelease)("single buckets wait until every member has been upgraded", async () => {
+  using old = unpackBuild(RELEASE);
+  cluster = await TestCluster.start({ nodes: 2, shards: 3, workers: 0, program: old.main });
+  await fill();
+  await cluster.replace(0, MAIN);
+  await expectKeys(0, ["spread", "spread"]);
+  expect(await ask(0, "BUCKET CREATE one PLACEMENT single")).toContain("placement needs a newer build on every member");
+  await cluster.replace(1, MAIN);
+  await expectKeys(1, ["spread", "spread"]);
+  expect(await ask(1, "BUCKET CREATE one PLACEMENT single", "USE one", "MSET a 1 b 2 c 3")).toBe("OK");
+  expect(await ask(0, "USE one", "MGET a b c")).toBe("1 2 3");
+});
+
+test.skipIf(!hasRelease)("the client sets what a release knows, and gets a clear error for the rest", async () => {
+  using old = unpackBuild(RELEASE);
+  cluster = await TestCluster.start({ nodes: 1, shards: 2, workers: 0, program: old.main });
+  await using db = await connect({ nodes: [cluster.targets] });
+  await db.buckets.create("kept", { history: "1h", durability: "os", placement: "spread" });
+  expect(await db.buckets.list()).toContainEqual({ name: "kept", durability: "os", historyMs: 3_600_000 });
+  await expect(db.buckets.create("one", { placement: "single" })).rejects.toThrow("needs a newer build");
+  await expect(db.buckets.alter("kept", { quotaKeys: 5 })).rejects.toThrow("needs a newer build");
+  expect((await db.buckets.list()).map(({ name }) => name)).not.toContain("one");
+});
