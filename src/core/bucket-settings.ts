@@ -56,7 +56,7 @@ const COUNT_MAX = 10 ** 15 - 1;
 
 function limit(max: number, display: (count: number) => string): SettingType<number> {
   const parse = (text: string) => (/^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null);
-  const syntax = `a whole number up to ${max}; 0 is no limit`;
+  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
   return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
 }
 

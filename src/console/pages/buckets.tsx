@@ -14,16 +14,6 @@ import { useLoaded } from "../use-loaded.ts";
 /** The settings of a bucket as REST shows them, by name. */
 type Shown = Readonly<Record<string, unknown>>;
 
-/** All limits share one column. */
-const SETTING_COLUMNS = Array.from(
-  Map.groupBy(BUCKET_SETTINGS, (row) => (isLimit(row) ? "Limits" : row.label)),
-  ([label, rows]): Column<Bucket> => [
-    label,
-    rows.length > 1 ? 11 : 6.5,
-    (bucket) => summary(rows, { ...bucket }),
-    "wrap",
-  ],
-);
 const BYTE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 };
 const TIME_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const COUNT_TIMEOUT_MS = 600_000;
@@ -46,7 +36,8 @@ export function BucketsPage(): VNode {
       ),
     ],
     ["Content", 13, ({ name }) => <Content key={revision} name={name} />, "wrap"],
-    ...SETTING_COLUMNS,
+    ["Settings", 17, (bucket) => summary(false, { ...bucket }), "wrap"],
+    ["Limits", 12, (bucket) => summary(true, { ...bucket }), "wrap"],
     ["Shard", 4, ({ shard }) => String(shard ?? "all")],
     ["Actions", 15, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];
@@ -74,9 +65,13 @@ export function BucketsPage(): VNode {
   );
 }
 
-function summary(rows: readonly BucketSetting[], shown: Shown): string {
-  const texts = rows.flatMap(({ name, type }) => (shown[name] ? type.display(shown[name] as number | string) : []));
-  return texts.join(" · ") || rows[0]!.type.unsetText;
+/** The limits that are set, or the other settings. A limit needs no label, because its unit names it. */
+function summary(areLimits: boolean, shown: Shown): string {
+  const texts = BUCKET_SETTINGS.filter((row) => isLimit(row) === areLimits).flatMap(({ name, label, type }) => {
+    const value = shown[name] as number | string;
+    return value === type.show(type.unset) ? [] : `${areLimits ? "" : `${label}: `}${type.display(value)}`;
+  });
+  return texts.join(" · ") || "none";
 }
 
 /** Counting walks over all keys, so it waits for a click. */
