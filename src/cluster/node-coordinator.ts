@@ -71,10 +71,10 @@ const resolving = (waiter: Waiter, tag: number) => (result: Result) => waiter.re
 function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): Buckets {
   const refusalOf = (settings: Partial<BucketSettings>): Result | null => {
     const early = BUCKET_SETTINGS.find(
-      ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(Feature[feature]),
+      ({ field, feature }) => settings[field] !== undefined && feature !== null && !features.isAgreed(feature),
     );
     if (early === undefined) return null;
-    return early.feature === "moments"
+    return early.feature === Feature.moments
       ? NOT_UPGRADED
       : errorResult("UNAVAILABLE", `${early.name} needs a newer build on every member`);
   };

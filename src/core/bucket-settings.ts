@@ -42,13 +42,16 @@ export interface BucketSetting<Field extends string = keyof BucketSettings> {
    * number, 0 means no limit, and the next bucket of the name inherits it if the tenant drops the bucket.
    */
   readonly right: "admin" | "cluster";
-  /** The feature (cluster/api/features.ts) that all members must have announced before it is set. */
-  readonly feature: string | null;
+  /** The feature that all members must announce before it is set. A new one takes the next free number of features.ts. */
+  readonly feature: number | null;
   /** False if only the creation of a bucket can set it. */
   readonly isChangeable: boolean;
   /** True if it influences how commands are applied. Then every shard has it in its own log. */
   readonly isCopiedToShards: boolean;
 }
+
+export const HISTORY_FEATURE = 11;
+export const PLACEMENT_FEATURE = 22;
 
 const DAY_MS = 86_400_000;
 const RETENTION_MS_MAX = 36_500 * DAY_MS;
@@ -159,7 +162,7 @@ const TABLE = [
     description: "How long replaced and deleted values stay readable.",
     type: RETENTION,
     right: "admin",
-    feature: "moments",
+    feature: HISTORY_FEATURE,
     isChangeable: true,
     isCopiedToShards: true,
   },
@@ -171,7 +174,7 @@ const TABLE = [
     description: "How long changes are kept for watches.",
     type: RETENTION,
     right: "admin",
-    feature: "moments",
+    feature: HISTORY_FEATURE,
     isChangeable: true,
     isCopiedToShards: true,
   },
@@ -183,7 +186,7 @@ const TABLE = [
     description: "Whether the keys are spread over all shards, or lie in a single one.",
     type: PLACEMENT,
     right: "admin",
-    feature: "placement",
+    feature: PLACEMENT_FEATURE,
     isChangeable: false,
     isCopiedToShards: false,
   },
@@ -204,7 +207,7 @@ export type SettingOptions<IsChangeable extends boolean> = {
 /** Unchecked settings from a client, by name. An undefined value counts as absent. */
 export type GivenSettings = Readonly<Record<string, unknown>>;
 
-export const BUCKET_SETTINGS: readonly (BucketSetting & Pick<Row, "feature">)[] = TABLE;
+export const BUCKET_SETTINGS: readonly BucketSetting[] = TABLE;
 export const CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
 export const UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset])) as BucketSettings;
 

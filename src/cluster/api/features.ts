@@ -6,6 +6,7 @@
  * To add one, give it the next free number here. Ask `isAgreed` before proposing the new command, or `peerHas` before sending the
  * new frame to one peer. Do not ask when applying or receiving, because another node may have agreed earlier.
  */
+import { BUCKET_SETTINGS, HISTORY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
@@ -33,7 +34,7 @@ export const Feature = {
   /** Leaders keep the locks of interactive transactions. */
   interactiveTransactions: 10,
   /** Settings of buckets in every shard, snapshots over all shards, and reads of the past. */
-  moments: 11,
+  moments: HISTORY_FEATURE,
   /** Change feeds, notices of writes for other nodes, and published messages. */
   changes: 13,
   /** A node answers questions about itself (node-questions.ts). */
@@ -49,20 +50,25 @@ export const Feature = {
   /** A transaction over shards has the stamp of its last lock, and change feeds judge expiry by it. */
   commitAtLocks: 21,
   /** A bucket may lie in a single shard. */
-  placement: 22,
+  placement: PLACEMENT_FEATURE,
   /** A forwarded read may carry a query, which the leader runs on a long value (keys/query.ts). */
   queries: 23,
 } as const;
-/** One of the numbers above, or the feature in the row of a command on keys. */
+/** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;
 
 /** The largest number; also limits lists from peers. */
 const FEATURES_MAX = 1000;
 
+/** The name of every feature of this build. A feature that only a row declares has the name of that row. */
+const NAMES: ReadonlyMap<number, string | undefined> = new Map([
+  ...COMMAND_FEATURES,
+  ...BUCKET_SETTINGS.flatMap(({ feature, name }) => (feature === null ? [] : [[feature, name] as const])),
+  ...Object.entries(Feature).map(([name, feature]) => [feature, name] as const),
+]);
+
 /** What this build announces, in ascending order. */
-export const OWN_FEATURES: readonly number[] = [
-  ...new Set([...Object.values(Feature), ...COMMAND_FEATURES.keys()]),
-].sort((a, b) => a - b);
+export const OWN_FEATURES: readonly number[] = [...NAMES.keys()].sort((a, b) => a - b);
 
 export interface Features {
   /** Whether every member of the cluster has announced it. Once true it stays true, even after restarts. */
@@ -87,13 +93,5 @@ export function unknownFeatures(features: readonly number[]): readonly number[] 
 
 /** Names for operators. A feature of a newer build has only a number. */
 export function featureNames(features: readonly number[]): string {
-  return features.map(nameOf).join(", ");
-}
-
-function nameOf(feature: number): string {
-  return (
-    Object.entries(Feature).find(([, number]) => number === feature)?.[0] ??
-    COMMAND_FEATURES.get(feature) ??
-    `feature ${feature}`
-  );
+  return features.map((feature) => NAMES.get(feature) ?? `feature ${feature}`).join(", ");
 }

@@ -89,8 +89,8 @@ export class FeatureAgreement implements Features {
   }
 
   get status(): readonly FeatureStatus[] {
-    return Object.entries(FEATURES).map(([name, feature]) => ({
-      name,
+    return OWN_FEATURES.map((feature) => ({
+      name: featureNames([feature]),
       agreed: this.#agreed.has(feature),
       missingOn: this.missingOn(feature),
     }));
@@ -98,8 +98,7 @@ export class FeatureAgreement implements Features {
 
   /** The list that release 102c98d showed, and later features only while an upgrade waits for them. */
   get shortStatus(): readonly FeatureStatus[] {
-    const numbers: Readonly<Record<string, number>> = FEATURES;
-    return this.status.filter(({ name, agreed }) => !agreed || numbers[name]! <= FEATURES.backups);
+    return this.status.filter(({ agreed }, at) => !agreed || OWN_FEATURES[at]! <= FEATURES.backups);
   }
 
   /** Names of members whose build may lack it. */
