@@ -95,6 +95,20 @@ export declare type Result = Message<"envelopedb.v1.Result"> & {
    * @generated from field: envelopedb.v1.Error error = 8;
    */
   error?: Error | undefined;
+
+  /**
+   * Of a Call that answers with a list.
+   *
+   * @generated from field: repeated envelopedb.v1.Result items = 9;
+   */
+  items: Result[];
+
+  /**
+   * Of a Call: the kind of its answer. One of done, absent, integer (in number), value and list (in items).
+   *
+   * @generated from field: string kind = 10;
+   */
+  kind: string;
 };
 
 /**
@@ -443,6 +457,41 @@ export declare type ExpireRequest = Message<"envelopedb.v1.ExpireRequest"> & {
 export declare const ExpireRequestSchema: GenMessage<ExpireRequest>;
 
 /**
+ * @generated from message envelopedb.v1.CallRequest
+ */
+export declare type CallRequest = Message<"envelopedb.v1.CallRequest"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+
+  /**
+   * Such as setrange or bitcount.
+   *
+   * @generated from field: string name = 3;
+   */
+  name: string;
+
+  /**
+   * The arguments after the key, as in RESP: numbers are decimal text.
+   *
+   * @generated from field: repeated bytes arguments = 4;
+   */
+  arguments: Uint8Array[];
+};
+
+/**
+ * Describes the message envelopedb.v1.CallRequest.
+ * Use `create(CallRequestSchema)` to create a new message.
+ */
+export declare const CallRequestSchema: GenMessage<CallRequest>;
+
+/**
  * A condition of a transaction on a key that it does not write.
  *
  * @generated from message envelopedb.v1.Check
@@ -521,6 +570,12 @@ export declare type Operation = Message<"envelopedb.v1.Operation"> & {
      */
     value: Check;
     case: "check";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.CallRequest call = 8;
+     */
+    value: CallRequest;
+    case: "call";
   } | { case: undefined; value?: undefined };
 };
 
@@ -1216,6 +1271,16 @@ export declare const Database: GenService<{
   expire: {
     methodKind: "unary";
     input: typeof ExpireRequestSchema;
+    output: typeof ResultSchema;
+  },
+  /**
+   * Any command on one key by its name. Gives number, or found and value, or items, or only version.
+   *
+   * @generated from rpc envelopedb.v1.Database.Call
+   */
+  call: {
+    methodKind: "unary";
+    input: typeof CallRequestSchema;
     output: typeof ResultSchema;
   },
   /**

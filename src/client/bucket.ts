@@ -6,7 +6,9 @@ import { checkedText, decodeJson } from "./codec.ts";
 import type {
   Batch,
   Bucket,
+  CallArgument,
   CallOptions,
+  CallResult,
   DeleteOptions,
   Difference,
   DifferenceOptions,
@@ -33,7 +35,7 @@ import type {
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
-import type { KeyCalls } from "./key-calls.ts";
+import { callResult, type KeyCalls } from "./key-calls.ts";
 import {
   checkedEntries,
   checkedEntry,
@@ -250,6 +252,21 @@ export class TypedBucket<T> implements Bucket<T> {
   async persist(key: Key, options: CallOptions = {}): Promise<boolean> {
     checkOptions("call", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
+  }
+
+  async call(
+    name: string,
+    key: Key,
+    args: readonly CallArgument[] = [],
+    options: CallOptions = {},
+  ): Promise<CallResult> {
+    checkOptions("call", options);
+    const list = checkedList(args, "args").map((one) =>
+      keyBytes(typeof one === "number" || typeof one === "bigint" ? String(one) : one),
+    );
+    const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list } as const;
+    // Only the server knows whether the command writes, so it is sent with a write's session.
+    return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
   }
 
   watch(target: WatchTarget, options: WatchOptions = {}): Watcher<T> {

@@ -143,6 +143,12 @@ export type StepResult =
   | { readonly kind: "number"; readonly value: number | bigint; readonly version?: Version }
   | { readonly kind: "failed"; readonly error: Error };
 
+/** A number is sent as decimal text. */
+export type CallArgument = string | number | bigint | Uint8Array;
+
+/** `true` stands for OK, and null for a missing value. */
+export type CallResult = true | null | bigint | Uint8Array | readonly CallResult[];
+
 export interface CommitOptions extends CallOptions {
   /** All or none, and no read sees a part of it. */
   readonly atomic?: boolean;
@@ -211,6 +217,12 @@ export interface Bucket<T> {
    */
   increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
   increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
+  /**
+   * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
+   * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
+   * linearizable.
+   */
+  call(name: string, key: Key, args?: readonly CallArgument[], options?: CallOptions): Promise<CallResult>;
   batch(): Batch<T>;
   /**
    * Every committed change of a key or prefix, once and in the order of each key, over failovers and lost connections. The bucket
@@ -271,7 +283,7 @@ export interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
 export interface TransactionBucket<T>
   extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">,
-    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment"> {
+    Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
   put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
   /** A page shows the writes that the transaction had made when it was fetched. */
   scan(options: TransactionScanOptions & { readonly keysOnly: true }): AsyncIterableIterator<KeyEntry>;

@@ -1,9 +1,10 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
+import { errorFrom } from "./transport/retry-policy.ts";
 import type { Call, RetryingCaller, ReplyOf } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import { locatedConflict } from "./conflicts.ts";
-import type { CallOptions, ReadMode, ReadOptions } from "./database.ts";
+import type { CallOptions, CallResult, ReadMode, ReadOptions } from "./database.ts";
 import { wireMode } from "./keys.ts";
 
 export class KeyCalls {
@@ -101,11 +102,21 @@ export class KeyCalls {
   }
 }
 
+export function callResult(reply: OperationReply): CallResult {
+  if (reply.type === "error") throw errorFrom(reply);
+  if (reply.type === "list") return reply.items.map(callResult);
+  // The bytes of a reply may be a view of a whole frame.
+  if (reply.type === "value") return new Uint8Array(reply.value);
+  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
+}
+
 export function isConditional(operation: KeyOperation): boolean {
   return "condition" in operation && operation.condition.kind !== "always";
 }
 
 export function bytesOf(operation: KeyOperation): number {
+  if (operation.type === "call")
+    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
   const isLong = operation.type === "put" || operation.type === "append";
   return operation.key.length + (isLong ? operation.value.length : 0);
 }

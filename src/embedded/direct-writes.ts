@@ -11,16 +11,16 @@ import { impatienceError, judge, lostError } from "../client/transport/retry-pol
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import type { BucketRef } from "../node/local-reads.ts";
 import type { NodeCore } from "../node/node-core.ts";
-import { isReadOperation, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";
-import { formOf, operationReply } from "../server/binary/replies.ts";
+import { isWrite, problemWith, type WriteOperation } from "../server/binary/key-commands.ts";
+import { detachedResult, formOf, operationReply } from "../server/binary/replies.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
-import { detachedResult, type EmbeddedChannel } from "./embedded-channel.ts";
+import type { EmbeddedChannel } from "./embedded-channel.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
 
 /** Writes that begin within this time share one timer. */
 const GROUP_MS = 1;
-const WRITE_REPLIES = ["done", "flag", "integer", "value", "absent"] as const;
+const WRITE_REPLIES = ["done", "flag", "integer", "value", "absent", "list"] as const;
 
 /** The parts of an open database that direct calls use. */
 export interface DirectHost {
@@ -60,7 +60,7 @@ export class DirectCalls extends KeyCalls {
     types: readonly Type[],
   ): Promise<ReplyOf<Type>> {
     const isPlain = options.signal === undefined && options.timeoutMs === undefined && !isConditional(operation);
-    const reply = isPlain && !isReadOperation(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
+    const reply = isPlain && isWrite(operation) ? this.#writer.write(this, operation, tellsVersion) : null;
     return (reply as Promise<ReplyOf<Type>> | null) ?? super.send(operation, tellsVersion, options, types);
   }
 }

@@ -13,9 +13,9 @@ import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
-import type { BinaryServices } from "../server/binary/binary-session.ts";
+import { type BinaryServices, BinarySession } from "../server/binary/binary-session.ts";
+import { detachedResult } from "../server/binary/replies.ts";
 import type { ReplySink as SessionSink } from "../server/binary/reply-sink.ts";
-import { BinarySession } from "../server/binary/binary-session.ts";
 import { OWN_PROCESS } from "../server/binary/guard.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts";
 import {
@@ -23,7 +23,6 @@ import {
   type BinaryReply,
   type BinaryRequest,
   isLastReply,
-  type OperationReply,
   type WatchReplyChange,
 } from "../wire/binary-messages.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
@@ -224,14 +223,10 @@ export class EmbeddedChannel implements Channel, SessionSink {
 function detached(reply: BinaryReply): BinaryReply {
   if (reply.type === "changes") return { ...reply, changes: reply.changes.map(detachedChange) };
   if (reply.type === "results") return { type: "results", results: reply.results.map(detachedResult) };
-  return reply.type === "value" ? detachedResult(reply) : reply;
+  return reply.type === "value" || reply.type === "list" ? detachedResult(reply) : reply;
 }
 
 function detachedChange(change: WatchReplyChange): WatchReplyChange {
   const { key, value, previous } = change;
   return { ...change, key: key.slice(), value: value?.slice() ?? null, previous: previous?.slice() ?? null };
-}
-
-export function detachedResult(reply: OperationReply): OperationReply {
-  return reply.type === "value" ? { ...reply, value: reply.value.slice() } : reply;
 }

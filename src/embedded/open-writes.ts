@@ -3,7 +3,8 @@
  * of them. Writes of one key are counted by a hash of the key; a collision only makes a read slower. Main thread.
  */
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { isWrite, mayWrite } from "../server/binary/rights.ts";
+import { isWrite } from "../server/binary/key-commands.ts";
+import { mayWrite } from "../server/binary/rights.ts";
 import type { BinaryRequest } from "../wire/binary-messages.ts";
 
 const KEY_SLOTS = 4096;

@@ -10,18 +10,18 @@
 import { text } from "../core/bytes/bytes.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { readRow } from "./command-table.ts";
+import { isReadRow, type NamedRow, readRow } from "./command-table.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import type { ErrorResult, Result } from "../record/result.ts";
 import type { FoundValue } from "./key-context.ts";
 import { parseCounter } from "./strings/counters.ts";
-import type { Call, CommandWords, ReadFunction, ReadRow } from "./command.ts";
+import type { Call, CommandWords, ReadFunction } from "./command.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 
 /** A shorter value is cheap to send, and the asker may keep it in its row cache. */
 const QUERIED_BYTES_MIN = 64 * 1024;
 /** Commands address bits with 32 bits. The asker has checked the arguments against the real limit. */
-const ANY_VALUE_BYTES = 2 ** 29;
+export const ANY_VALUE_BYTES = 2 ** 29;
 const BLOB_BYTES_MIN = 4;
 const KEPT_BYTES = 16 * 1024;
 
@@ -35,7 +35,7 @@ export interface Query {
 }
 
 /** The words of a command that did not arrive as RESP. */
-class WordList implements CommandWords {
+export class WordList implements CommandWords {
   readonly count: number;
   readonly #arguments: readonly Uint8Array[];
 
@@ -63,12 +63,13 @@ class WordList implements CommandWords {
   }
 }
 
-function fitsArity({ arity }: Call<unknown>, { count }: CommandWords): boolean {
+export function fitsArity({ arity }: Call<unknown>, { count }: CommandWords): boolean {
   return arity > 0 ? count === arity : count >= -arity;
 }
 
-/** The caller has checked the arity. The query keeps no view of the words. */
-export function parseQuery(row: ReadRow, words: CommandWords, valueBytesMax: number): Query | ErrorResult {
+/** The value of a write, or the query of a read, which keeps no view of the words. The caller has checked the arity. */
+export function parseCall(row: NamedRow, words: CommandWords, valueBytesMax: number): Uint8Array | Query | ErrorResult {
+  if (!isReadRow(row)) return row.call.parse(words, valueBytesMax);
   const run = row.call.parse(words, valueBytesMax);
   if (typeof run !== "function") return run;
   if (row.place === "asker") return { run, encoded: undefined };

@@ -98,6 +98,7 @@ export const ReplyType = {
   snapshot: 148,
   versions: 149,
   changes: 153,
+  list: 160,
   error: 255,
 } as const;
 

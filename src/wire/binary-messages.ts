@@ -78,7 +78,14 @@ export type KeyOperation =
   /** Removes the expiry. `flag`: whether there was one. */
   | { readonly type: "persist"; readonly key: Uint8Array }
   /** `done`. Only in an atomic batch: a condition on a key that the batch does not write. */
-  | { readonly type: "check"; readonly key: Uint8Array; readonly condition: Condition };
+  | { readonly type: "check"; readonly key: Uint8Array; readonly condition: Condition }
+  /** Any command of the server's table by its name: `done`, `absent`, `integer`, `value` or a `list` of these. */
+  | {
+      readonly type: "call";
+      readonly key: Uint8Array;
+      readonly name: string;
+      readonly arguments: readonly Uint8Array[];
+    };
 
 /** Identifies a write that is executed once, however often it is sent: its session, and its sequence there, from 1. */
 export interface Once {
@@ -414,6 +421,7 @@ export type OperationReply =
   | { readonly type: "metadata"; readonly valueBytes: number; readonly expiryMs: number; readonly version: bigint }
   | { readonly type: "integer"; readonly value: bigint; readonly version?: bigint }
   | { readonly type: "flag"; readonly value: boolean }
+  | { readonly type: "list"; readonly items: readonly OperationReply[] }
   | ErrorReply;
 
 export type BinaryReply =

@@ -14,6 +14,7 @@
  *     expire      … expiry, only int (place in ONLY, from 1)
  *     persist     … nothing
  *     check       … condition
+ *     call        … name str, [argument bin…]
  *   expiry     nil (none) | [1] keep | [2, ms] ttl | [3, ms] at
  *   condition  nil (always) | [1] absent | [2] present | [3, version uint] | [4, value bin]
  *   once       nil | [session uint, sequence uint]
@@ -48,11 +49,15 @@ const OperationCode = {
   expire: 9,
   persist: 10,
   check: 11,
+  call: 12,
 } as const;
 
 /** Upper bound for the fields of any array. */
 export const FIELDS_MAX = 64;
 const PATH_BYTES_MAX = 64 * 1024;
+const NAME_BYTES_MAX = 1024;
+/** The server accepts fewer, and says so in its own error. */
+const ARGUMENTS_MAX = 65_536;
 const SEQUENCE_MAX = 0xffff_ffff;
 
 const ONLY: readonly ExpireOnly[] = ["all", "withoutExpiry", "withExpiry", "later", "earlier"];
@@ -125,6 +130,12 @@ export function encodeOperation(operation: KeyOperation, into: ByteWriter): void
       begin(1);
       encodeCondition(operation.condition, into);
       return;
+    case "call":
+      begin(2);
+      packText(into, operation.name);
+      packArray(into, operation.arguments.length);
+      for (const argument of operation.arguments) packBytes(into, argument);
+      return;
     default:
       unreachable(operation);
   }
@@ -149,6 +160,7 @@ function fieldsOf(code: number): number {
       return 4;
     case OperationCode.delete:
     case OperationCode.expire:
+    case OperationCode.call:
       return 2;
     case OperationCode.persist:
       return 0;
@@ -186,6 +198,15 @@ function decodeFields(code: number, key: Uint8Array, from: PackReader): KeyOpera
       return { type: "expire", key, expiry: decodeExpiry(from), only: placeIn(ONLY, from) };
     case OperationCode.check:
       return { type: "check", key, condition: decodeCondition(from) };
+    case OperationCode.call: {
+      const name = from.text(NAME_BYTES_MAX);
+      return {
+        type: "call",
+        key,
+        name,
+        arguments: Array.from({ length: from.array(ARGUMENTS_MAX) }, () => from.bytes()),
+      };
+    }
     default:
       return { type: "persist", key };
   }

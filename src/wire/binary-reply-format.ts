@@ -11,6 +11,7 @@
  *   integer    [int, version uint?]
  *   flag       [bool]
  *   results    [[result…]]        result: [type of the reply, its body]
+ *   list       as results: the answer of one `call`
  *   page       [isLast bool, [entry…]]        entry: [key bin, expiryMs, value bin], of the past also version uint, place in CHANGES
  *   entries    [isCut bool, [entry…]]
  *   versions   as page
@@ -63,6 +64,8 @@ const TEXT_BYTES_MAX = 1024 * 1024;
 /** The reader itself refuses more items than there are bytes. */
 const ITEMS_MAX = U32_MAX;
 
+const LIST_DEPTH_MAX = 8;
+
 const CHANGES = [null, "added", "changed", "deleted"] as const;
 const DURABILITIES = ["sync", "interval", "os"] as const;
 /** `decide` is sent as `safe`, because older clients know only these three. The error code distinguishes them. */
@@ -81,14 +84,7 @@ export function encodeReply(reply: BinaryReply, into: ByteWriter): void {
       packArray(into, 0);
       return;
     case "results":
-      packArray(into, 1);
-      packArray(into, reply.results.length);
-      for (const result of reply.results) {
-        packArray(into, 2);
-        packInteger(into, ReplyType[result.type]);
-        encodeOperationReply(result, into);
-      }
-      return;
+      return encodeResults(reply.results, into);
     case "snapshot":
       packArray(into, 3);
       packWide(into, reply.version);
@@ -126,6 +122,16 @@ export function encodeReply(reply: BinaryReply, into: ByteWriter): void {
   }
 }
 
+function encodeResults(results: readonly OperationReply[], into: ByteWriter): void {
+  packArray(into, 1);
+  packArray(into, results.length);
+  for (const result of results) {
+    packArray(into, 2);
+    packInteger(into, ReplyType[result.type]);
+    encodeOperationReply(result, into);
+  }
+}
+
 function encodeOperationReply(reply: OperationReply, into: ByteWriter): void {
   switch (reply.type) {
     case "done":
@@ -153,6 +159,8 @@ function encodeOperationReply(reply: OperationReply, into: ByteWriter): void {
       packWide(into, reply.value);
       if (reply.version !== undefined) packWide(into, reply.version);
       return;
+    case "list":
+      return encodeResults(reply.items, into);
     case "flag":
       packArray(into, 1);
       packBoolean(into, reply.value);
@@ -193,6 +201,7 @@ const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
   [ReplyType.integer, 1],
   [ReplyType.flag, 1],
   [ReplyType.results, 1],
+  [ReplyType.list, 1],
   [ReplyType.page, 2],
   [ReplyType.entries, 2],
   [ReplyType.versions, 2],
@@ -250,7 +259,7 @@ function decodeFields(type: number, from: PackReader): BinaryReply {
   }
 }
 
-function decodeOperationReply(type: number, from: PackReader): OperationReply {
+function decodeOperationReply(type: number, from: PackReader, depth = 0): OperationReply {
   switch (type) {
     case ReplyType.done:
       return { type: "done", durability: placeIn(DURABILITIES, from) };
@@ -264,6 +273,9 @@ function decodeOperationReply(type: number, from: PackReader): OperationReply {
       return { type: "integer", value: from.signed() };
     case ReplyType.flag:
       return { type: "flag", value: from.boolean() };
+    case ReplyType.list:
+      if (depth >= LIST_DEPTH_MAX) throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
+      return { type: "list", items: decodeList(from, () => decodeResult(from, depth + 1)) };
     case ReplyType.error:
       return decodeError(from);
     default:
@@ -283,11 +295,11 @@ function decodeError(from: PackReader): ErrorReply {
   return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
 }
 
-function decodeResult(from: PackReader): OperationReply {
+function decodeResult(from: PackReader, depth = 0): OperationReply {
   const extra = openFields(from, 2);
   const type = from.integer();
   const inner = openFields(from, FIELD_COUNTS.get(type) ?? 0);
-  const reply = closeReply(decodeOperationReply(type, from), inner, from);
+  const reply = closeReply(decodeOperationReply(type, from, depth), inner, from);
   closeFields(from, extra);
   return reply;
 }

@@ -177,6 +177,35 @@ function singleKeys(newBucket: NewBucket, db: Current): void {
     expect(await bucket.append("k", Uint8Array.of(33))).toBe(7);
     expect(await bucket.get("k")).toBe("grüß!");
   });
+
+  test("call runs a command by its name, also in a transaction and on a long value", async () => {
+    const bucket = db().bucket(await newBucket(), { codec: text });
+    expect(await bucket.call("set", "k", ["hello"])).toBe(true);
+    expect(await bucket.call("SETRANGE", "k", [1, Uint8Array.of(0x61)])).toBe(5n);
+    expect(await bucket.call("getrange", "k", [0, -3n])).toEqual(new TextEncoder().encode("hal"));
+    expect(await bucket.call("get", "absent")).toBeNull();
+    const fields = "set u8 0 255 overflow fail incrby u8 0 1".split(" ");
+    expect(await bucket.call("bitfield", "bits", fields)).toEqual([0n, null]);
+    const inside = await db().transaction(async (tx) => {
+      expect(await tx.bucket(bucket).call("setbit", "bits", [8, 1])).toBe(0n);
+      return tx.bucket(bucket).call("bitfield_ro", "bits", ["get", "u16", 0]);
+    });
+    expect([inside, await bucket.call("bitcount", "bits")]).toEqual([[0xff80n], 9n]);
+    await bucket.put("long", `${"x".repeat(100_000)}end`);
+    expect(await bucket.call("getrange", "long", [-3, -1])).toEqual(new TextEncoder().encode("end"));
+  });
+
+  test("a call that is wrong says why, and changes nothing", async () => {
+    const bucket = db().bucket(await newBucket(), { codec: text });
+    await bucket.put("k", "text");
+    await expect(bucket.call("reverse!", "k")).rejects.toThrow(/unknown command "reverse!"; this node knows append, /);
+    await expect(bucket.call("setbit", "k", [1])).rejects.toThrow("the syntax is setbit <key> <offset> 0|1");
+    await expect(bucket.call("setbit", "k", [1, 2])).rejects.toBeInstanceOf(InvalidArgumentError);
+    await expect(bucket.call("append", "k", [{} as string])).rejects.toBeInstanceOf(InvalidArgumentError);
+    await expect(bucket.call("incrby", "k", [1])).rejects.toBeInstanceOf(NotAnIntegerError);
+    await expect(bucket.call("setrange", "k", [2 ** 40, "x"])).rejects.toBeInstanceOf(TooLargeError);
+    expect(await bucket.get("k")).toBe("text");
+  });
 }
 
 function conditions(newBucket: NewBucket, db: Current): void {

@@ -1,6 +1,7 @@
 /** All that takes bytes from strangers, or from members that lie. */
 import type { FuzzTarget } from "./target.ts";
 import { BINARY_REPLIES, BINARY_REQUESTS, MESSAGE_PACK } from "./targets/binary.ts";
+import { CALLS, QUERIES } from "./targets/calls.ts";
 import { COMPRESSED } from "./targets/compressed.ts";
 import { IMPORT_SOURCES } from "./targets/import-sources.ts";
 import { PEER_FRAMES, STRANGERS } from "./targets/peers.ts";
@@ -15,6 +16,8 @@ export const TARGETS: readonly FuzzTarget[] = [
   BINARY_REQUESTS,
   BINARY_REPLIES,
   MESSAGE_PACK,
+  CALLS,
+  QUERIES,
   COMPRESSED,
   STRANGERS,
   PEER_FRAMES,

@@ -246,6 +246,13 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   { type: "flag", value: true },
   { type: "flag", value: false },
   {
+    type: "list",
+    items: [
+      { type: "integer", value: -3n },
+      { type: "list", items: [{ type: "absent" }] },
+    ],
+  },
+  {
     type: "results",
     results: [
       { type: "absent" },

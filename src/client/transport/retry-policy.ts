@@ -49,7 +49,7 @@ export function lostError(reason: string): EnvelopeError {
 }
 
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {
-  const isOutdated = code === "PROTOCOL" && message.startsWith("a request of unknown type");
+  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
   return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
 }
 

@@ -10,7 +10,7 @@ import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
 import { type ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
-import { failure, operationReply, type ReplyForm } from "./replies.ts";
+import { bytesIn, detachedResult, failure, operationReply, type ReplyForm } from "./replies.ts";
 
 /** Largest size of a reply in its frame besides its value, except errors. */
 const REPLY_BYTES = 64;
@@ -31,7 +31,12 @@ class ReplyBudget {
   }
 
   fitted(form: ReplyForm, reply: OperationReply): OperationReply {
-    const valueBytes = reply.type === "value" ? reply.value.length : 0;
+    const valueBytes =
+      reply.type === "value"
+        ? reply.value.length
+        : reply.type === "list"
+          ? bytesIn(reply) + reply.items.length * REPLY_BYTES
+          : 0;
     if (valueBytes > 0 && valueBytes + REPLY_BYTES > this.#left) {
       this.isExceeded = true;
       return form.isWrite ? OLD_TOO_LARGE : READ_TOO_LARGE;
@@ -123,8 +128,8 @@ export class BatchRun implements Waiter {
   }
 
   #replyOf(form: ReplyForm, result: Result): OperationReply {
-    if (form.shape !== "field" || this.#readBytes <= this.#readBytesMax)
-      return detached(this.#budget.fitted(form, operationReply(form, result)));
+    if ((form.shape !== "field" && form.query === null) || this.#readBytes <= this.#readBytesMax)
+      return detachedResult(this.#budget.fitted(form, operationReply(form, result)));
     this.#budget.isExceeded = true;
     return READ_TOO_LARGE;
   }
@@ -135,8 +140,4 @@ export class BatchRun implements Waiter {
     if (this.hasUnsubmitted) this.#clock.soon(() => this.submitPortion());
     else this.#work.done(this.#replies);
   }
-}
-
-function detached(reply: OperationReply): OperationReply {
-  return reply.type === "value" ? { ...reply, value: reply.value.slice() } : reply;
 }

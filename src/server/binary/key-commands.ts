@@ -2,8 +2,10 @@
  * Converts operations on keys to the coordinator's commands: type, modifiers, value and expiry, or the reason why an operation is
  * invalid. One command is created at a time and used before the next. Main thread only.
  */
-import { unreachable } from "../../core/assert.ts";
+import { assert, unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { encodeAmount } from "../../keys/strings/counters.ts";
+import { isReadRow } from "../../keys/command-table.ts";
 import {
   type ByteRange,
   CommandType,
@@ -17,11 +19,11 @@ import {
 import type { Condition as RecordCondition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Condition, ErrorReply, ExpireOnly, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { parsePath } from "../../core/text/json-path.ts";
+import { calledRow, parsedCall } from "./calls.ts";
 import { failure } from "./replies.ts";
-import { isWrite } from "./rights.ts";
 
-export type ReadOperation = Extract<KeyOperation, { readonly type: "get" | "metadata" | "getField" | "check" }>;
-export type WriteOperation = Exclude<KeyOperation, ReadOperation>;
+/** A `call` is a read or a write, depending on its name. */
+export type WriteOperation = Exclude<KeyOperation, { readonly type: "get" | "metadata" | "getField" | "check" }>;
 
 /** A time at or before 1970 has passed like any other; 0 would mean "none". */
 const LONG_AGO_MS = 1;
@@ -33,11 +35,14 @@ const ONLY_MODIFIERS: Readonly<Record<ExpireOnly, number>> = {
   later: MODIFIER_GT,
   earlier: MODIFIER_LT,
 };
-const AMOUNT = new Uint8Array(8);
-const AMOUNT_VIEW = new DataView(AMOUNT.buffer);
 
-export function isReadOperation(operation: KeyOperation): operation is ReadOperation {
-  return !isWrite(operation);
+export function isWrite(operation: KeyOperation): operation is WriteOperation {
+  const { type } = operation;
+  if (type === "call") {
+    const row = calledRow(operation);
+    return row !== undefined && !isReadRow(row);
+  }
+  return type !== "get" && type !== "metadata" && type !== "getField" && type !== "check";
 }
 
 /** A whole array as a range, one for each thread: the coordinator copies what it keeps before its call returns. */
@@ -76,9 +81,8 @@ export class WriteCommand {
         this.type = operation.returnOld ? CommandType.getDelete : CommandType.delete;
         return this;
       case "increment":
-        AMOUNT_VIEW.setBigInt64(0, operation.by, true);
         this.type = CommandType.increment;
-        this.value = AMOUNT;
+        this.value = encodeAmount(operation.by);
         return this;
       case "incrementFloat":
         this.type = CommandType.incrementFloat;
@@ -96,6 +100,13 @@ export class WriteCommand {
       case "persist":
         this.type = CommandType.persist;
         return this;
+      case "call": {
+        const value = parsedCall(operation);
+        assert(value instanceof Uint8Array, "a call is checked before it is executed");
+        this.type = calledRow(operation)!.number as CommandType;
+        this.value = value;
+        return this;
+      }
       default:
         return unreachable(operation);
     }
@@ -122,9 +133,18 @@ export function needsTransaction(operation: WriteOperation): boolean {
 /** The operation as part of a transaction, with its own bytes until it is encoded. */
 export function transactionPart(operation: KeyOperation, nowMs: number, command: WriteCommand): TransactionOperation {
   const { key } = operation;
-  if (isReadOperation(operation)) return { kind: "read", key, metadataOnly: operation.type !== "get" };
+  if (!isWrite(operation))
+    return { kind: "read", key, metadataOnly: operation.type === "metadata" || operation.type === "check" };
   const { type, modifiers, value, expiryMs } = command.become(operation, nowMs, true);
-  return { kind: "write", type, modifiers, key, value: value === AMOUNT ? AMOUNT.slice() : value, expiryMs };
+  // Increments share the array of their amount.
+  return {
+    kind: "write",
+    type,
+    modifiers,
+    key,
+    value: type === CommandType.increment ? value.slice() : value,
+    expiryMs,
+  };
 }
 
 /** The condition of an operation, for a transaction; null if there is none. */
@@ -155,6 +175,10 @@ export function problemWith(operation: KeyOperation, limits: KeyLimits, isAtomic
   const valueBytes = type === "put" || type === "append" ? operation.value.length : 0;
   if (valueBytes > valueBytesMax) {
     return failure("TOO_LARGE", `value of ${valueBytes} bytes is too large, the limit is ${valueBytesMax}`);
+  }
+  if (type === "call") {
+    const parsed = parsedCall(operation, valueBytesMax);
+    return "kind" in parsed ? failure(parsed.code, parsed.message) : null;
   }
   if (type === "getField" && parsePath(operation.path) === null) {
     return failure("INVALID_ARGUMENT", "invalid path, write it like name, address.city or tags[0]");

@@ -25,8 +25,8 @@ import { atomicReplies, BatchRun, type BatchWork } from "./batch.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
 import {
-  isReadOperation,
   isVersionedRead,
+  isWrite,
   needsTransaction,
   problemWith,
   transactionCondition,
@@ -126,9 +126,9 @@ export class KeyRequests implements Waiter {
     const form = formOf(operation);
     const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
     if (form.bringsValue) this.#reads.opened();
-    if (!isReadOperation(operation)) return this.#write(operation, request, this, tag);
+    if (isWrite(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
-    this.#read(this.#bucket, operation, this, tag);
+    this.#read(this.#bucket, operation, form, this, tag);
     if (this.#reads.bytes > GATHERED_BYTES_MAX) this.#coordinator.clients.executeReads();
   }
 
@@ -156,13 +156,13 @@ export class KeyRequests implements Waiter {
     this.#coordinator.clients.setReadMode(this.ordering, mode, staleMs);
   }
 
-  #read(bucket: BucketRef, operation: KeyOperation, waiter: Waiter, tag: number): void {
+  #read(bucket: BucketRef, operation: KeyOperation, { query }: ReplyForm, waiter: Waiter, tag: number): void {
     this.#sink.gathering();
     const key = KEY.over(operation.key);
     const metadataOnly = operation.type === "metadata";
     if (isVersionedRead(operation))
       this.#coordinator.keysOf(bucket).readStamped(this.ordering, bucket, key, metadataOnly, waiter, tag);
-    else this.#coordinator.keysOf(bucket).read(this.ordering, bucket, key, metadataOnly, waiter, tag);
+    else this.#coordinator.keysOf(bucket).read(this.ordering, bucket, key, metadataOnly, waiter, tag, query?.encoded);
   }
 
   #write(operation: WriteOperation, request: WriteRequest, waiter: Waiter, tag: number): void {
@@ -219,15 +219,15 @@ export class KeyRequests implements Waiter {
     this.#chooseMode(mode, staleMs);
     this.#runBatch(pending, operations, (place, waiter) => {
       const operation = operations[place]!;
-      if (isReadOperation(operation)) this.#read(bucket, operation, waiter, place);
-      else this.#write(operation, request, waiter, place);
+      if (isWrite(operation)) this.#write(operation, request, waiter, place);
+      else this.#read(bucket, operation, pending.forms[place]!, waiter, place);
     });
   }
 
   /** A batch of reads at a moment. */
   readAt(id: number, request: Extract<PastRequest, { type: "readAt" }>, deadlineMs: number): void {
     const { bucket: name, operations } = request;
-    const problem = bucketNameProblem(name) ?? (operations.every(isReadOperation) ? null : PAST_IS_FINAL);
+    const problem = bucketNameProblem(name) ?? (operations.some(isWrite) ? PAST_IS_FINAL : null);
     if (problem !== null || operations.length === 0)
       return this.#sink.reply(id, problem ?? { type: "results", results: [] });
     const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));

@@ -5,21 +5,26 @@
 import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { type ErrorCode, type Retry, retryOf } from "../../core/errors.ts";
+import { isReadRow } from "../../keys/command-table.ts";
+import { finishQuery, type Query } from "../../keys/query.ts";
 import { NIL, type Result, type StampedResult, type VersionResult, type WrittenResult } from "../../record/result.ts";
 import type { ErrorReply, KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
 import { fieldOf, type PathStep, parsePath } from "../../core/text/json-path.ts";
+import { calledRow, type CallOperation, parsedCall } from "./calls.ts";
 
 export interface ReplyForm {
   readonly isWrite: boolean;
   /** Whether the result may be a value of any length. */
   readonly bringsValue: boolean;
   /** The meaning of an integer, and the part of a version that is the answer. */
-  readonly shape: "value" | "metadata" | "field" | "flag" | "integer" | "check";
+  readonly shape: "value" | "metadata" | "field" | "flag" | "integer" | "check" | "call";
   /** Nil, or the presence of a value, means that its condition failed. */
   readonly nilIsConflict: boolean;
   readonly valueIsConflict: boolean;
   /** Of a field. */
   readonly path: readonly PathStep[];
+  /** Of a `call` that reads. */
+  readonly query: Query | null;
 }
 
 const READ: ReplyForm = {
@@ -29,12 +34,14 @@ const READ: ReplyForm = {
   nilIsConflict: false,
   valueIsConflict: false,
   path: [],
+  query: null,
 };
 const RETURNING: ReplyForm = { ...READ, isWrite: true };
 const WRITE: ReplyForm = { ...RETURNING, bringsValue: false };
 const METADATA: ReplyForm = { ...READ, shape: "metadata", bringsValue: false };
 /** The condition held, or else the whole transaction would have failed. */
 const CHECK: ReplyForm = { ...READ, shape: "check", bringsValue: false };
+const QUERY_RESULT: ReplyForm = { ...READ, shape: "call" };
 const FLAG: ReplyForm = { ...WRITE, shape: "flag" };
 const INTEGER: ReplyForm = { ...WRITE, shape: "integer" };
 /** `done`, unless its condition failed; the second one returns the old value. */
@@ -81,9 +88,18 @@ export function formOf(operation: KeyOperation): ReplyForm {
       return FLAG;
     case "check":
       return CHECK;
+    case "call":
+      return callForm(operation);
     default:
       return unreachable(operation);
   }
+}
+
+function callForm(operation: CallOperation): ReplyForm {
+  const row = calledRow(operation);
+  if (row !== undefined && !isReadRow(row)) return { ...WRITE, shape: "call", bringsValue: row.answersValue(0) };
+  const parsed = parsedCall(operation);
+  return { ...READ, shape: "call", query: "run" in parsed ? parsed : null };
 }
 
 function putForm(condition: string, returnOld: boolean): ReplyForm {
@@ -94,6 +110,7 @@ function putForm(condition: string, returnOld: boolean): ReplyForm {
 
 /** The reply to an operation. Its bytes are valid as long as those of the result. */
 export function operationReply(form: ReplyForm, result: Result): OperationReply {
+  if (form.query !== null) return operationReply(QUERY_RESULT, finishQuery(form.query, result));
   if (form.shape === "check" && result.kind !== "error") return DONE.sync;
   switch (result.kind) {
     case "error":
@@ -114,6 +131,7 @@ export function operationReply(form: ReplyForm, result: Result): OperationReply 
     case "written":
       return writtenReply(operationReply(form, result.result), result);
     case "results":
+      if (form.shape === "call") return { type: "list", items: result.results.map((one) => operationReply(form, one)) };
       // A transaction with only this operation.
       return operationReply(form, result.results[0] ?? NIL);
     case "page":
@@ -166,6 +184,12 @@ function fieldReply(document: Uint8Array, path: readonly PathStep[]): OperationR
 
 function valueReply(value: Uint8Array, expiryMs: number, version: bigint): OperationReply {
   return { type: "value", value, expiryMs, version };
+}
+
+/** The same reply with bytes of its own. */
+export function detachedResult(reply: OperationReply): OperationReply {
+  if (reply.type === "list") return { type: "list", items: reply.items.map(detachedResult) };
+  return reply.type === "value" ? { ...reply, value: reply.value.slice() } : reply;
 }
 
 /** The length of all keys and values in a message. */

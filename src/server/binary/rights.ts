@@ -5,6 +5,8 @@
 import { unreachable } from "../../core/assert.ts";
 import type { BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
+import { isWrite } from "./key-commands.ts";
+import { calledRow, operationName } from "./calls.ts";
 
 /**
  * Bits of `Right`, on a key or (null) on the whole bucket. 0: any right in the bucket; without one it seems not to
@@ -70,6 +72,8 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
 }
 
 function rightsOf(operation: KeyOperation): number {
+  // An unknown name is refused afterwards, with a clearer error.
+  if (operation.type === "call") return calledRow(operation)?.rights ?? ANY;
   if (operation.type === "check") return keyRights("metadata");
   const mayTell = operation.type === "put" || operation.type === "delete";
   return keyRights(operation.type, mayTell && (operation.returnOld || operation.condition.kind === "value"));
@@ -77,7 +81,7 @@ function rightsOf(operation: KeyOperation): number {
 
 /** The request's name in the audit log. */
 export function nameOf(request: BinaryRequest): string {
-  return request.type === "operation" ? request.operation.type : request.type;
+  return request.type === "operation" ? operationName(request.operation) : request.type;
 }
 
 /** Whether the request may change keys or buckets outside of a transaction. */
@@ -85,9 +89,4 @@ export function mayWrite(request: BinaryRequest): boolean {
   if (request.type === "operation") return isWrite(request.operation);
   if (request.type === "batch") return request.operations.some(isWrite);
   return request.type.endsWith("Bucket") && request.type !== "describeBucket";
-}
-
-export function isWrite(operation: KeyOperation): boolean {
-  const { type } = operation;
-  return type !== "get" && type !== "metadata" && type !== "getField" && type !== "check";
 }

@@ -9,13 +9,20 @@ import { ownedSession } from "../../core/sessions.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import type { BinaryLimits, BinaryReply, KeyOperation, Once, TransactionRequest } from "../../wire/binary-messages.ts";
+import type {
+  BinaryLimits,
+  BinaryReply,
+  KeyOperation,
+  Once,
+  OperationReply,
+  TransactionRequest,
+} from "../../wire/binary-messages.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
 import { isVersionedRead, problemWith, transactionCondition, transactionPart, WriteCommand } from "./key-commands.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-import { failure, formOf, operationReply } from "./replies.ts";
+import { failure, formOf, operationReply, type ReplyForm } from "./replies.ts";
 import type { ReplySink } from "./reply-sink.ts";
 
 /** With one value of the largest size behind them, the results of a step fit into a frame. */
@@ -59,7 +66,7 @@ export class TransactionRequests {
     const pending = this.#pending.beginOther(id, deadlineMs, request.type === "commit" || request.type === "step");
     const forms = request.type === "step" ? request.operations.map(formOf) : [];
     this.#carryOut(request, (result) => {
-      const results = result.kind === "results" ? result.results.map((one, i) => operationReply(forms[i]!, one)) : null;
+      const results = result.kind === "results" ? result.results.map((one, i) => stepReply(forms[i]!, one)) : null;
       this.#pending.finish(pending, this.#sink, results === null ? replyTo(result) : { type: "results", results });
     });
   }
@@ -141,8 +148,6 @@ export class TransactionRequests {
 
   #groupOf(bucket: string, operation: KeyOperation): Transaction {
     const { key } = operation;
-    if (operation.type === "getField")
-      return { conditions: [], operations: [{ kind: "read", key, metadataOnly: false }] };
     const condition = transactionCondition(operation);
     const ref = this.#coordinator.buckets.ref(bucket);
     const nowMs = this.#coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
@@ -155,6 +160,11 @@ export class TransactionRequests {
   #owned({ session, sequence }: Once): Once {
     return { session: ownedSession(this.#guard.sessionOwner, session), sequence };
   }
+}
+
+/** Each operation of a step runs as a transaction of its own, so its result is wrapped. */
+function stepReply(form: ReplyForm, result: Result): OperationReply {
+  return operationReply(form, result.kind === "results" ? result.results[0]! : result);
 }
 
 function replyTo(result: Result): BinaryReply {

@@ -4,14 +4,8 @@ import { errorReply } from "./error-reply.ts";
 import type { ErrorResult } from "../../record/result.ts";
 import type { CommandClient } from "./command-client.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { parseQuery } from "../../keys/query.ts";
-import {
-  isCommandAgreed,
-  isReadRow,
-  NAMED_ROWS,
-  type NamedRow,
-  NOT_UPGRADED_FOR_COMMAND,
-} from "../../keys/command-table.ts";
+import { parseCall } from "../../keys/query.ts";
+import { isCommandAgreed, NAMED_ROWS, type NamedRow, NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
 import { keyCommand, type KeyCommand, type KeyHandler } from "./command-table.ts";
 import type { CommandFacts } from "./command-info.ts";
 
@@ -30,8 +24,7 @@ export function rowCommand(
 export function rowHandler(name: string): KeyHandler {
   const row = rowNamed(name);
   return (client, request) => {
-    const { valueBytesMax } = client.limits;
-    const parsed = isReadRow(row) ? parseQuery(row, request, valueBytesMax) : row.call.parse(request, valueBytesMax);
+    const parsed = parseCall(row, request, client.limits.valueBytesMax);
     if ("kind" in parsed) replyFailure(client, parsed);
     else if ("run" in parsed) client.query(request, parsed);
     else if (!isCommandAgreed(row.number, client)) replyFailure(client, NOT_UPGRADED_FOR_COMMAND);

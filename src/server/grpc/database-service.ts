@@ -30,6 +30,7 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   increment: (value, context) => one({ case: "increment", value }, context),
   append: (value, context) => one({ case: "append", value }, context),
   expire: (value, context) => one({ case: "expire", value }, context),
+  call: (value, context) => one({ case: "call", value }, context),
   batch: (request, context) => several(request, context, { isAtomic: false, ...readWishOf(request.consistency) }),
   transact: (request, context) => several(request, context, { isAtomic: true }),
 

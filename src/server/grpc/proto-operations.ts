@@ -32,6 +32,8 @@ export function operationOf({ case: type, value: message }: proto.Operation["kin
     case "check":
       if (message.condition === undefined) throw badRequest("a check needs a condition");
       return { type, key, condition: conditionOf(message.condition) };
+    case "call":
+      return { type, key, name: message.name, arguments: message.arguments };
     default:
       return unreachable(type);
   }
@@ -54,6 +56,8 @@ export function resultMessage(outcome: Outcome): ResultMessage {
     version,
     valueLength: outcome.valueBytes ?? 0,
     expiresAtMs: BigInt(outcome.expiresAtMs ?? 0),
+    items: outcome.items?.map(resultMessage) ?? [],
+    kind: outcome.kind ?? "",
   };
 }
 

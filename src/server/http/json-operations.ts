@@ -41,6 +41,12 @@ const CONDITION = z
   .meta({ id: "Condition", minProperties: 1, maxProperties: 1 });
 const GUARDED = { if: CONDITION.optional(), returnOld: z.boolean().optional() };
 
+const ARGUMENT = z.union([z.string(), z.number(), z.strictObject({ base64: z.string() })]);
+export const CALL = {
+  name: z.string().describe("A command on one key, such as `setrange` or `bitcount`."),
+  arguments: z.array(ARGUMENT).optional().describe("The arguments after the key, as in RESP."),
+};
+
 function operation<Type extends string, Shape extends z.ZodRawShape>(type: Type, shape: Shape) {
   const bucket = z.string().optional().describe("Only in a transaction.");
   const id = `${type.charAt(0).toUpperCase()}${type.slice(1)}Operation`;
@@ -59,6 +65,7 @@ export const OPERATION = z
     operation("expire", TIME),
     operation("persist", {}),
     operation("check", { if: CONDITION }),
+    operation("call", CALL),
   ])
   .meta({ id: "Operation" });
 
@@ -71,6 +78,8 @@ export const RESULT = z
     version: VERSION,
     expiresAtMs: z.int(),
     error: ERROR,
+    kind: z.string().describe("Of a call: done, absent, integer (as text in `value`), value or list."),
+    items: z.array(z.looseObject({})).describe("Of a call that answers with a list: a Result for each item."),
   })
   .partial()
   .meta({ id: "Result" });
@@ -108,9 +117,23 @@ export function operationOf(json: z.infer<typeof OPERATION>): KeyOperation {
       return { type, key };
     case "check":
       return { type, key, condition: conditionOf(json.if) };
+    case "call":
+      return callOf(key, json);
     default:
       return unreachable(type);
   }
+}
+
+export function callOf(
+  key: Uint8Array,
+  { name, arguments: given = [] }: z.infer<z.ZodObject<typeof CALL>>,
+): KeyOperation {
+  const list = given.map((one) => {
+    if (typeof one === "number" && Number.isInteger(one) && !Number.isSafeInteger(one))
+      throw badRequest("arguments: give an integer beyond 53 bits as text");
+    return bytesFrom("argument", typeof one === "object" ? { argumentBase64: one.base64 } : { argument: String(one) })!;
+  });
+  return { type: "call", key, name, arguments: list };
 }
 
 export function expiryOf({ ttlMs, expiresAtMs, keepTtl }: z.infer<z.ZodObject<typeof PUT_EXPIRY>>): Expiry {
@@ -121,10 +144,10 @@ export function expiryOf({ ttlMs, expiresAtMs, keepTtl }: z.infer<z.ZodObject<ty
   return { kind: keepTtl === true ? "keep" : "none" };
 }
 
-export function resultJson({ error, value, number, version, ...rest }: Outcome): z.infer<typeof RESULT> {
+export function resultJson({ error, value, number, version, items, ...rest }: Outcome): z.infer<typeof RESULT> {
   if (error !== undefined) return errorJson(error);
   const content = value === undefined ? { value: number?.toString() } : bytesJson("value", value);
-  return { ...rest, ...content, version: version?.toString() };
+  return { ...rest, ...content, version: version?.toString(), items: items?.map(resultJson) };
 }
 
 function conditionOf(json: z.infer<typeof CONDITION> | undefined): Condition {

@@ -5,7 +5,9 @@
 import { ANSWERING } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
 import { parseTraceContext, type TraceContext } from "../../core/reports/trace-context.ts";
-import type { BinaryReply, BinaryRequest, KeyOperation, OperationRequest } from "../../wire/binary-messages.ts";
+import type { BinaryReply, BinaryRequest, OperationRequest } from "../../wire/binary-messages.ts";
+import { isWrite } from "../binary/key-commands.ts";
+import { operationName } from "../binary/calls.ts";
 import type { TimedConnection } from "./command-timer.ts";
 import { boundedName, type Operations, type RunTimer } from "./operations.ts";
 import { RunsById } from "./runs-by-id.ts";
@@ -82,8 +84,9 @@ export class RequestTimer implements RunTimer {
 
   #runOfOperation(id: number, request: OperationRequest): TimedRun {
     const { operation, bucket } = request;
-    if (this.#newest?.takes(operation.type, bucket)) return this.#newest;
-    return this.#earlier?.takes(operation.type, bucket) ? this.#earlier : this.#newRun(id, request);
+    const name = operationName(operation);
+    if (this.#newest?.takes(name, bucket)) return this.#newest;
+    return this.#earlier?.takes(name, bucket) ? this.#earlier : this.#newRun(id, request);
   }
 
   /** Null for requests without a reply. */
@@ -116,8 +119,8 @@ export function beginRequest(
   if (request.type === "operation") {
     const { operation, bucket } = request;
     const run = operations.begin(
-      operation.type,
-      isRead(operation) ? "read" : "write",
+      operationName(operation),
+      isWrite(operation) ? "write" : "read",
       boundedName(bucket),
       arrivedMs,
       takenMs,
@@ -140,12 +143,8 @@ function nameOf(request: BinaryRequest, kind: OperationKind): string {
 }
 
 function kindOf(request: BinaryRequest): OperationKind {
-  if (request.type === "batch") return request.operations.every(isRead) ? "read" : "write";
+  if (request.type === "batch") return request.operations.some(isWrite) ? "write" : "read";
   return KINDS[request.type] ?? "other";
-}
-
-function isRead({ type }: KeyOperation): boolean {
-  return type === "get" || type === "metadata" || type === "getField" || type === "check";
 }
 
 function keyOf(request: BinaryRequest): Uint8Array | undefined {

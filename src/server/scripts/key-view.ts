@@ -11,6 +11,7 @@ import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { transactionKeys } from "../../keys/command-keys.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
@@ -30,12 +31,6 @@ const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
 const KEYS_MAX = 50_000;
 const LISTINGS_MAX = 64;
-const ON_SEVERAL_KEYS = new Set<CommandType>([
-  CommandType.transaction,
-  CommandType.rename,
-  CommandType.copy,
-  CommandType.combineBits,
-]);
 const TOO_MUCH = errorResult(
   "TOO_LARGE",
   `a script reads at most ${KEYS_MAX} keys, ${LISTINGS_MAX} key patterns and four of the longest values; nothing was done`,
@@ -335,7 +330,9 @@ export class KeyView {
 }
 
 function readsOnlyItsKey(operation: TransactionOperation): boolean {
-  return operation.kind === "read" || !(operation.type === CommandType.put || ON_SEVERAL_KEYS.has(operation.type));
+  if (operation.kind === "read") return true;
+  const row = writeRow(operation.type);
+  return row?.keys === "own" && row.reads !== "nothing";
 }
 
 /** Each key once. */
@@ -347,7 +344,7 @@ export function distinctKeys(keys: readonly BucketKey[]): BucketKey[] {
 export function keysReadBy(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
   const { bucket = ownBucket, key } = operation;
   if (operation.kind === "read" || readsOnlyItsKey(operation)) return [{ bucket, key }];
-  if (operation.type === CommandType.put) return [];
+  if (writeRow(operation.type)?.reads === "nothing") return [];
   const { toBucket = bucket } = operation;
   return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
     bucket: i === 0 ? bucket : toBucket,

@@ -25,6 +25,16 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
+test("Call runs a command by its name, alone and in a transaction", async () => {
+  const call = (name: string, ...words: string[]) => ({ bucket, key: b("called"), name, arguments: words.map(b) });
+  expect(await client.call("Call", call("setrange", "1", "a"))).toMatchObject({ kind: "integer", number: "2" });
+  const operations = [{ call: call("append", "b") }, { call: call("bitfield_ro", "get", "u8", "16") }];
+  expect(await client.call("Transact", { operations })).toMatchObject({
+    results: [{ number: "3" }, { kind: "list", items: [{ kind: "integer", number: "98" }] }],
+  });
+  expect(await client.call("Call", call("nothing"))).toBe("INVALID_ARGUMENT INVALID_ARGUMENT never");
+});
+
 test("calls on keys see the same values and versions as REST", async () => {
   const key = b("doc");
   const { version } = await client.call("Put", { bucket, key, value: b('{"a":[7'), expiresAtMs: 2 ** 42 });

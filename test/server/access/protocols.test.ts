@@ -36,6 +36,12 @@ const KEY_OPERATIONS: Readonly<
   incrementFloat: [[{ type: "incrementFloat", key, by: 0 }, "INCRBYFLOAT k 0"]],
   append: [[{ type: "append", key, value: utf8("x") }, "APPEND k x"]],
   expire: [[{ type: "expire", key, expiry: { kind: "ttl", ms: 60_000 }, only: "all" }, "PEXPIRE k 60000"]],
+  call: ["get", "strlen", "append 1", "incrby 1", "setrange 0 x", "setbit 1 1", "getdel", "del", "bitcount"].map(
+    (line) => {
+      const [name, ...words] = line.split(" ");
+      return [{ type: "call", key, name, arguments: words.map((word) => utf8(word)) }, [name, "k", ...words].join(" ")];
+    },
+  ),
   persist: [[{ type: "persist", key }, "PERSIST k"]],
 };
 

@@ -10,6 +10,7 @@ import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
+import { parsedCall } from "../../../src/server/binary/calls.ts";
 import { HOT_AND_COLD, separated } from "../store/separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS, testOptions } from "../shard-harness.ts";
 
@@ -124,4 +125,15 @@ test("after a slow search the blocks of the next one are announced to the disk, 
     return announcedCount;
   });
   expect(announced).toEqual([0, 0, 4, 4, 0]);
+});
+
+test("a query on a long value is answered at the shard, and a short value is sent whole", () => {
+  using harness = new ShardHarness({ memtableBytes: 1024 * KIB });
+  harness.run(put("long", `${"x".repeat(100 * KIB)}end`), put("short", "the end"));
+  harness.maintain("flush");
+  const call = { type: "call", key: utf8(""), name: "getrange", arguments: [utf8("-3"), utf8("-1")] } as const;
+  const query = parsedCall(call).encoded;
+  const results = [{ kind: "bytes", bytes: utf8("end") }];
+  expect(harness.read({ ...get("long"), query })).toEqual({ kind: "results", results });
+  expect(said(harness.read({ ...get("short"), query }))).toEqual(["the end", 7, 0]);
 });

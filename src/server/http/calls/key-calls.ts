@@ -23,6 +23,9 @@ export interface Outcome {
   readonly version?: bigint | undefined;
   readonly expiresAtMs?: number | undefined;
   readonly error?: ErrorReply | undefined;
+  /** Of a call, whose caller cannot tell a number from text or from no answer otherwise. */
+  readonly kind?: OperationReply["type"] | undefined;
+  readonly items?: readonly Outcome[] | undefined;
 }
 
 export interface ReadWish {
@@ -122,8 +125,16 @@ function withVersion(operation: KeyOperation, { consistency = "linearizable" }: 
   return "versioned" in operation ? { ...operation, versioned: consistency === "linearizable" } : operation;
 }
 
-function outcomeOf({ type }: KeyOperation, reply: OperationReply): Outcome {
+function outcomeOf(operation: KeyOperation, reply: OperationReply): Outcome {
+  const outcome = fieldsOf(operation, reply);
+  return operation.type === "call" ? { kind: reply.type, ...outcome } : outcome;
+}
+
+function fieldsOf(operation: KeyOperation, reply: OperationReply): Outcome {
+  const { type } = operation;
   switch (reply.type) {
+    case "list":
+      return { items: reply.items.map((item) => outcomeOf(operation, item)) };
     case "error":
       return { error: reply };
     case "done":

@@ -7,6 +7,8 @@ import { badRequest } from "../http-error.ts";
 import { HttpReply, jsonReply, type ReplyHeaders } from "../http-reply.ts";
 import { KEY_ENCODING, urlKey } from "../json-bytes.ts";
 import {
+  CALL,
+  callOf,
   expiryOf,
   INTEGER_TEXT,
   PATH,
@@ -110,6 +112,18 @@ export const KEY_ROUTES: readonly Route[] = [
     reply: RESULT,
     replyHeaders: ETAG,
     handle: async (request) => written(await write(request, (key) => ({ type: "append", key, value: request.body }))),
+  }),
+  route({
+    ...WRITE,
+    id: "call",
+    method: "POST",
+    path: `${KEY}/call`,
+    summary: "Runs a command on the key by its name",
+    body: z.strictObject(CALL),
+    carriesValues: true,
+    reply: RESULT,
+    replyHeaders: ETAG,
+    handle: async (request) => written(await write(request, (key) => callOf(key, request.body))),
   }),
   route({
     id: "getTtl",
