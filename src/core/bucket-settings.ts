@@ -28,7 +28,9 @@ interface SettingType<Value, Shown = Value, Given = Shown> {
 }
 
 export interface BucketSetting<Field extends string = keyof BucketSettings> {
-  /** The key in the catalog, so it never changes. `buckets.list()` uses it too, and BUCKET INFO writes it with dashes. */
+  /**
+   * The key in the catalog, so it never changes. `buckets.list()` uses it too, and BUCKET INFO writes it with dashes.
+   */
   readonly field: Field;
   /** The name in REST, in gRPC, in the binary protocol and in the options of the client. */
   readonly name: string;
@@ -42,7 +44,9 @@ export interface BucketSetting<Field extends string = keyof BucketSettings> {
    * number, 0 means no limit, and the next bucket of the name inherits it if the tenant drops the bucket.
    */
   readonly right: "admin" | "cluster";
-  /** The feature that all members must announce before it is set. A new one takes the next free number of features.ts. */
+  /**
+   * The feature that all members must announce before it is set. A new one takes the next free number of features.ts.
+   */
   readonly feature: number | null;
   /** False if only the creation of a bucket can set it. */
   readonly isChangeable: boolean;

@@ -2,9 +2,9 @@
  * Which shard owns a key. A bucket with the placement `single` has all its keys in one shard. In any other bucket, the
  * token of a key decides: murmur3-32 over its bytes (or over its {tag}, as in Redis Cluster), with the bucket's seed.
  *
- * Tokens are laid out on a ring on which every shard owns the same number of points. A token belongs to the shard of the
- * first point at or after it (Karger et al., "Consistent Hashing and Random Trees", 1997). The layout depends only on the
- * number of shards and of points. Both are fixed when a cluster is created, and stored in `node.meta`.
+ * Tokens are laid out on a ring on which every shard owns the same number of points. A token belongs to the shard of
+ * the first point at or after it (Karger et al., "Consistent Hashing and Random Trees", 1997). The layout depends only
+ * on the number of shards and of points. Both are fixed when a cluster is created, and stored in `node.meta`.
  *
  * Any thread, and the portable client; the look-up is on the hot path.
  */
@@ -13,7 +13,8 @@ import { utf8 } from "./bytes/bytes.ts";
 import { murmur3 } from "./bytes/murmur3.ts";
 
 /**
- * For a new cluster. More points make the shares more even: with 64 the largest shard is about a quarter above the mean.
+ * For a new cluster. More points make the shares more even: with 64 the largest shard is about a quarter above the
+ * mean.
  */
 export const POINTS_PER_SHARD = 64;
 const OPEN_BRACE = 0x7b;

@@ -1,6 +1,6 @@
 /**
- * The messages of the binary protocol about whole buckets. binary-request-format.ts and binary-reply-format.ts list their
- * fields.
+ * The messages of the binary protocol about whole buckets. binary-request-format.ts and binary-reply-format.ts list
+ * their fields.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { RequestType } from "./binary-format.ts";

@@ -67,15 +67,15 @@ test("every kind of read finds the keys, and a walk asks only their shard", asyn
   const home = await single("reads", "HISTORY 1h");
   await resp.ask(MSET);
   expect(await resp.ask("SCAN 0 COUNT 100")).toBe(`0 ${KEYS.join(" ")}`);
+  await using client = await connect({ nodes: [served.client] });
   const submit = spyOn(Dispatcher.prototype, "submit");
   expect(await resp.ask("DBSIZE")).toBe("10");
   expect(await resp.ask("KEYS k7")).toBe("k7");
   expect(await resp.ask("RANDOMKEY")).toMatch(/^k\d$/);
-  expect(await Array.fromAsync(served.database.bucket("reads").scan())).toHaveLength(10);
+  expect(await Array.fromAsync(client.bucket("reads").scan())).toHaveLength(10);
   const asked = submit.mock.calls.flatMap(([, shard, { bucket }]) => (bucket?.name === "reads" ? [shard] : []));
   submit.mockRestore();
   expect(new Set(asked)).toEqual(new Set([home]));
-  await using client = await connect({ nodes: [served.client] });
   await using snapshot = await client.snapshot();
   for (const bucket of [client.bucket("reads"), served.database.bucket("reads"), snapshot.bucket("reads")]) {
     expect(await Promise.all(KEYS.map((key) => bucket.get(key)))).toEqual(KEYS.map(() => 1));

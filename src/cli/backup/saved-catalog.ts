@@ -50,7 +50,9 @@ export async function hasKeys(link: ClusterLink, name: string): Promise<boolean>
   return (await link.commandIn(name, "RANDOMKEY")).kind !== "null";
 }
 
-/** A named bucket is created again with its fixed settings. The others follow after the load, which they could hinder. */
+/**
+ * A named bucket is created again with its fixed settings. The others follow after the load, which they could hinder.
+ */
 export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);
   const exists = async (): Promise<boolean> => textsOf(await link.command("BUCKET", "LIST")).includes(name);

@@ -1,7 +1,7 @@
 /**
- * Creates, drops and empties buckets. The catalog command commits on shard 0, then the old id is fenced in every shard, then the
- * catalog records that the fence is everywhere, and only then the client gets its answer. If a node crashes in between, the
- * leader of shard 0 completes the work, because fences are idempotent. Main thread only.
+ * Creates, drops and empties buckets. The catalog command commits on shard 0, then the old id is fenced in every shard,
+ * then the catalog records that the fence is everywhere, and only then the client gets its answer. If a node crashes in
+ * between, the leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
 import { encode } from "@msgpack/msgpack";
 import { BUCKET_SETTINGS, type BucketSettings } from "../../core/bucket-settings.ts";
@@ -88,7 +88,9 @@ export class BucketAdmin {
     });
   }
 
-  /** The shard with the fewest single buckets. A tie goes to the last, because shard 0 has the catalog and database 0. */
+  /**
+   * The shard with the fewest single buckets. A tie goes to the last, because shard 0 has the catalog and database 0.
+   */
   #emptiestShard(): number {
     const counts = new Array<number>(this.#access.shardCount).fill(0);
     for (const { shard } of [...this.#catalog.list(), ...this.#placing]) if (shard !== null) counts[shard]! += 1;
@@ -202,9 +204,9 @@ export class BucketAdmin {
   }
 
   /**
-   * Fences also earlier retired ids, not only the last one: the node that retired them may have died before their fences were
-   * everywhere, and a node that is far behind would still read them. A node without a current replica of the catalog asks for all
-   * ids that are not fenced everywhere.
+   * Fences also earlier retired ids, not only the last one: the node that retired them may have died before their
+   * fences were everywhere, and a node that is far behind would still read them. A node without a current replica of
+   * the catalog asks for all ids that are not fenced everywhere.
    */
   #fenceWithOlder(id: number, done: (result: Result) => void): void {
     this.#fence(id, ({ result, older }) => {

@@ -85,8 +85,8 @@ export class Catalog {
   }
 
   /**
-   * The other ids of the same name whose fence may not be everywhere. Null if this node does not know that the id was retired,
-   * because then it may not know of the others either.
+   * The other ids of the same name whose fence may not be everywhere. Null if this node does not know that the id was
+   * retired, because then it may not know of the others either.
    */
   retiredBefore(id: number): readonly number[] | null {
     const name = this.#pending.get(id);
@@ -131,7 +131,10 @@ export class Catalog {
     return this.#quotas.get(bucket) ?? null;
   }
 
-  /** Whether an earlier id of a name and its present one are known to mean the same bucket. The seed is a bucket's first id. */
+  /**
+   * Whether an earlier id of a name and its present one are known to mean the same bucket. The seed is a bucket's first
+   * id.
+   */
   isSameBucket(earlier: number, present: number): boolean {
     return this.#live.values().some(({ id, seed }) => id === present && seed <= earlier);
   }

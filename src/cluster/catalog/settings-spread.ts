@@ -1,7 +1,7 @@
 /**
  * Copies the settings that influence how commands are applied from the catalog into the log of every shard. The node
- * that changes them does this before it answers. If it crashes, the leader of shard 0 completes the work. The command is
- * idempotent. Main thread only.
+ * that changes them does this before it answers. If it crashes, the leader of shard 0 completes the work. The command
+ * is idempotent. Main thread only.
  */
 import { gather } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";

@@ -1,19 +1,21 @@
 /**
- * `node.meta`: the owner of a data directory and the members of its cluster. The file is created with the directory, and replaced
- * as a whole (a new file, then a rename) when the node has joined, when it first hears a member, and when members change.
+ * `node.meta`: the owner of a data directory and the members of its cluster. The file is created with the directory,
+ * and replaced as a whole (a new file, then a rename) when the node has joined, when it first hears a member, and when
+ * members change.
  *
  *   offset  bytes
  *        0      4  magic "EVPN"
- *        4      4  format version, u32: 3 once the cluster has agreed on a feature, because its logs may then contain what
- *                  builds of version 2 cannot read; otherwise 2
+ *        4      4  format version, u32: 3 once the cluster has agreed on a feature, because its logs may then contain
+ *                  what builds of version 2 cannot read; otherwise 2
  *        8      4  CRC-32 of the body
  *       12      4  body bytes, u32
  *       16         MessagePack map: the fields of NodeIdentity
  *
- * Version 1 can still be read. Its `members` is an array of maps of id, name and incarnation, the initial members, and it has no
- * `nodeId`, `founders` and `heard`. `features`, `isFounded`, `branch`, `pointsPerShard` and `formerAddresses` may be absent: older
- * builds ignore them and drop them when they write. A directory without `isFounded` has taken part in its cluster.
- * `hasSingleDatabases` may be absent too. If it is true, the feature `placement` is agreed, so older builds refuse the file.
+ * Version 1 can still be read. Its `members` is an array of maps of id, name and incarnation, the initial members, and
+ * it has no `nodeId`, `founders` and `heard`. `features`, `isFounded`, `branch`, `pointsPerShard` and `formerAddresses`
+ * may be absent: older builds ignore them and drop them when they write. A directory without `isFounded` has taken part
+ * in its cluster. `hasSingleDatabases` may be absent too. If it is true, the feature `placement` is agreed, so older
+ * builds refuse the file.
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { viewOf } from "../../core/bytes/bytes.ts";

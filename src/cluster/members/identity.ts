@@ -1,8 +1,8 @@
 /**
- * Claims a data directory for a node of a cluster: creates the identity of a new one, and refuses one that belongs to another
- * node, another cluster, or a cluster with other settings. Called once, before any shard is opened. A node that joins has its
- * incarnation on disk before it asks, and stores the rest when it is answered. So after any crash it can ask again and is the
- * same node. Main thread only.
+ * Claims a data directory for a node of a cluster: creates the identity of a new one, and refuses one that belongs to
+ * another node, another cluster, or a cluster with other settings. Called once, before any shard is opened. A node that
+ * joins has its incarnation on disk before it asks, and stores the rest when it is answered. So after any crash it can
+ * ask again and is the same node. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -85,7 +85,10 @@ export class Identity {
     return new Identity(disk, directory, found);
   }
 
-  /** The directory of an initial member whose cluster was never founded holds no data, so its node may join another cluster. */
+  /**
+   * The directory of an initial member whose cluster was never founded holds no data, so its node may join another
+   * cluster.
+   */
   static #startAnew(disk: Disk, options: ClaimOptions): Identity {
     const { directory } = options;
     for (const name of disk.list(directory)) if (name.startsWith("shard-")) disk.removeTree(`${directory}/${name}`);
@@ -105,8 +108,8 @@ export class Identity {
   }
 
   /**
-   * Identifies the data, and is equal on all members. Clusters that were created again under an old name have another first data
-   * directory. It changes when that member is removed. Empty if this node has not heard that member yet.
+   * Identifies the data, and is equal on all members. Clusters that were created again under an old name have another
+   * first data directory. It changes when that member is removed. Empty if this node has not heard that member yet.
    */
   get databaseId(): string {
     const first = this.members.members[0];
@@ -191,7 +194,8 @@ export class Identity {
   }
 
   /**
-   * From now on this directory belongs to a separate cluster. Directories that belonged together and get the same label still do.
+   * From now on this directory belongs to a separate cluster. Directories that belonged together and get the same label
+   * still do.
    */
   branchOff(label: string): void {
     this.#replace({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
@@ -297,7 +301,8 @@ function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: st
   } else {
     if (found.nodeName !== options.nodeName) refuse(`belongs to node ${found.nodeName}, not to ${options.nodeName}`);
     if (found.nodeId === 0 && !options.joins) refuse("has not joined its cluster yet: start the node with --join");
-    // A node that has joined got cluster and number of shards from a member; only initial members have them from their settings.
+    // A node that has joined got cluster and number of shards from a member; only initial members have them from their
+    // settings.
     if (isBorn && found.clusterId !== clusterId) {
       refuse(`belongs to another cluster (its members: ${members.map((member) => member.name).join(", ")})`);
     }

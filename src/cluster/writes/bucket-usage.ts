@@ -1,6 +1,6 @@
 /**
- * The size of buckets with a quota in one shard, as estimated by its leader, and the refusal of writes beyond the quota. Writes
- * are refused before they are proposed, so that applying them gives the same result on all replicas.
+ * The size of buckets with a quota in one shard, as estimated by its leader, and the refusal of writes beyond the
+ * quota. Writes are refused before they are proposed, so that applying them gives the same result on all replicas.
  *
  *   counted   the result of an iteration over the bucket, a page at a time, with pauses
  *   since     everything written since that iteration began, counted as growth (write-growth.ts), without deletions
@@ -214,7 +214,9 @@ export class BucketUsage {
     return usage;
   }
 
-  /** The next sweep is due at twice the remaining number, so the cost of a new bucket does not depend on their number. */
+  /**
+   * The next sweep is due at twice the remaining number, so the cost of a new bucket does not depend on their number.
+   */
   #sweep(): void {
     for (const id of this.#usages.keys()) if (this.#quotas.quotaOf(id) === null) this.#usages.delete(id);
     this.#sweepCount = Math.max(SWEEP_COUNT_MIN, 2 * this.#usages.size);

@@ -6,8 +6,8 @@
  *   pending/<id>     name               dropped or emptied, and not yet fenced in every shard
  *   quota/<name>     MessagePack map    the limits of a dropped bucket, which the next one of the name gets
  *
- * An absent seed is the id, and an absent revision is 0. The numbered databases "0" to "15" are the buckets 1 to 16 from
- * the start. They have no entry until they are emptied or altered. Any thread.
+ * An absent seed is the id, and an absent revision is 0. The numbered databases "0" to "15" are the buckets 1 to 16
+ * from the start. They have no entry until they are emptied or altered. Any thread.
  */
 import { decode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";

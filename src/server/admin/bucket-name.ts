@@ -1,6 +1,6 @@
 /**
- * Valid names of buckets: 1 to 255 bytes of UTF-8 in normal form C, without control characters and slashes, and not "." or "..".
- * So names that look alike are equal, and a name can be part of a path or a log line.
+ * Valid names of buckets: 1 to 255 bytes of UTF-8 in normal form C, without control characters and slashes, and not "."
+ * or "..". So names that look alike are equal, and a name can be part of a path or a log line.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 

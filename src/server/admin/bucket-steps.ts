@@ -1,4 +1,6 @@
-/** Operations on buckets and members with several steps. Each ends in one call of `done`, with null or an error reply. */
+/**
+ * Operations on buckets and members with several steps. Each ends in one call of `done`, with null or an error reply.
+ */
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { ErrorCode } from "../../core/errors.ts";
@@ -41,7 +43,9 @@ export function countBucket(
   new KeyWalk(client.coordinator, bucket, null, "count", { onPage, onEnd }, client.share).start();
 }
 
-/** Empties these buckets one after another. Those without keys are skipped, because a fence in every shard is expensive. */
+/**
+ * Empties these buckets one after another. Those without keys are skipped, because a fence in every shard is expensive.
+ */
 export function emptyBuckets(coordinator: Coordinator, names: readonly string[], done: Done): void {
   const rest = [...names];
   const next = (error: string | null): void => {

@@ -1,4 +1,6 @@
-/** The administration of buckets. RESP, the binary protocol, REST and gRPC all call these functions. Main thread only. */
+/**
+ * The administration of buckets. RESP, the binary protocol, REST and gRPC all call these functions. Main thread only.
+ */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import {
   BUCKET_SETTINGS,

@@ -98,8 +98,9 @@ function select(client: ConnectedClient, request: RequestArguments): void {
 }
 
 /**
- * Shard 0 knows which bucket has the number. 0 is always itself, because clients do not select it. Without a leader of shard 0
- * this node's knowledge decides: clients select again after each reconnection, which must not fail because of an election.
+ * Shard 0 knows which bucket has the number. 0 is always itself, because clients do not select it. Without a leader of
+ * shard 0 this node's knowledge decides: clients select again after each reconnection, which must not fail because of
+ * an election.
  */
 function selectNumber(client: ConnectedClient, number: string): void {
   const { coordinator } = client;
