@@ -15,7 +15,7 @@ import { NO_BYTES, Write } from "../../cluster/api/write.ts";
 import type { Connection } from "../../env/network.ts";
 import { answersValue } from "../../keys/command-table.ts";
 import type { Query } from "../../keys/query.ts";
-import { type ByteRange, type CommandType, copyOf } from "../../record/command-format.ts";
+import { type ByteRange, CommandType, copyOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
@@ -316,7 +316,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     shape: ReplyShape,
   ): void {
     const value = valueIndex === 0 ? NO_BYTES : VALUE.point(request, valueIndex);
-    const tag = this.#open(shape, answersValue(type, modifiers));
+    const tag = this.#open(shape, type !== CommandType.put && answersValue(type, modifiers));
     this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value, modifiers, expiryMs), this, tag);
   }
 
