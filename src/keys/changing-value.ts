@@ -1,8 +1,8 @@
 /**
- * A value that several commands change before it is written once. The cost of a change depends on the bytes it writes, not on
- * the length of the value: a long value is kept in pages, and a page is copied when it is first written to. A copy of the
- * whole value shares all pages. So a transaction of many small changes, copies and renames of a long value costs little more
- * than writing that value. Any thread.
+ * A value that several commands change before it is written once. The cost of a change depends on the bytes it writes,
+ * not on the length of the value: a long value is kept in pages, and a page is copied when it is first written to. A
+ * copy of the whole value shares all pages. So a transaction of many small changes, copies and renames of a long value
+ * costs little more than writing that value. Any thread.
  */
 import { copyBytes } from "../core/bytes/bytes.ts";
 

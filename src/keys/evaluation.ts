@@ -3,8 +3,8 @@
  * Conditions are checked first; if one fails, nothing is done. Then each operation sees the effects of earlier ones.
  * A failing operation (INCR of text) has an error as its result and changes nothing; the others are executed.
  *
- * The result depends only on what is visible at its stamp. A removed key and one that never existed are the same, because a
- * compaction may have dropped the tombstone on one replica and not on another. Any thread.
+ * The result depends only on what is visible at its stamp. A removed key and one that never existed are the same,
+ * because a compaction may have dropped the tombstone on one replica and not on another. Any thread.
  */
 import { unreachable } from "../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";

@@ -5,7 +5,10 @@
 import type { CommandReader } from "../record/command-format.ts";
 import { errorResult } from "../record/result.ts";
 
-/** A version that was found: its value lies at [valueStart, valueEnd) of `valueBytes`, whose reading may throw CORRUPTION. */
+/**
+ * A version that was found: its value lies at [valueStart, valueEnd) of `valueBytes`, whose reading may throw
+ * CORRUPTION.
+ */
 export interface FoundValue {
   readonly valueBytes: Uint8Array;
   readonly valueStart: number;
@@ -29,7 +32,10 @@ export interface KeyContext {
   presentValue(): Uint8Array;
   /** Writes a value for the command's key. */
   put(bytes: Uint8Array, start: number, end: number, expiryMs: number): boolean;
-  /** Writes the found value, or an empty one, with `bytes[start, end)` at the offset. A short value is padded with zeros. */
+  /**
+   * Writes the found value, or an empty one, with `bytes[start, end)` at the offset. A short value is padded with
+   * zeros.
+   */
   overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean;
   /** Writes the found value with another expiry. */
   rewrite(expiryMs: number): boolean;

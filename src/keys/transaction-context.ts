@@ -1,8 +1,8 @@
 /**
  * The pending versions of a transaction, over the state of one bucket before it: one version of each changed key.
  *
- * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable has room
- * for it. Any thread.
+ * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable
+ * has room for it. Any thread.
  */
 import { byteString } from "../core/bytes/bytes.ts";
 import { CommandReader, copyOf } from "../record/command-format.ts";
@@ -156,7 +156,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return true;
   }
 
-  /** The value of the version that was found last. The shard's own bytes stay where they are until the transaction is written. */
+  /**
+   * The value of the version that was found last. The shard's own bytes stay where they are until the transaction is
+   * written.
+   */
   #foundValue(): ChangingValue {
     // The shard's value must not change if the transaction fails.
     return this.#found?.value ?? this.#outer.store.changingValue().share();

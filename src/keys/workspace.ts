@@ -1,6 +1,7 @@
 /**
- * Runs operations on keys of any buckets away from their shards: over versions that were loaded before, with the same code as a
- * shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed key. Any thread.
+ * Runs operations on keys of any buckets away from their shards: over versions that were loaded before, with the same
+ * code as a shard. Each operation sees the effects of earlier ones. The outcome is one plain write for each changed
+ * key. Any thread.
  */
 import { assert } from "../core/assert.ts";
 import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";

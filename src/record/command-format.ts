@@ -239,8 +239,8 @@ export function encodedBytes({ key, value, expiryMs, once }: Command): number {
 }
 
 /**
- * Writes a command without stamp and checksum at `offset` and returns the offset after it. The caller has checked the limits and
- * made room.
+ * Writes a command without stamp and checksum at `offset` and returns the offset after it. The caller has checked the
+ * limits and made room.
  */
 export function encodeCommand(target: Uint8Array, view: DataView, offset: number, command: Command): number {
   const { type, modifiers, bucket, key, value, expiryMs, once } = command;
@@ -308,8 +308,8 @@ const NOTHING = new Uint8Array(0);
 const VIEW_OF_NOTHING = new DataView(NOTHING.buffer);
 
 /**
- * Reads commands; reused over a whole batch. `key` and `value` are offsets into `bytes`, so that no object is allocated for a
- * command.
+ * Reads commands; reused over a whole batch. `key` and `value` are offsets into `bytes`, so that no object is allocated
+ * for a command.
  */
 export class CommandReader {
   bytes: Uint8Array = NOTHING;

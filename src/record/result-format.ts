@@ -7,9 +7,10 @@
  *     3 integer   i64
  *     4 bytes     u32 length, bytes
  *     5 version   value bytes u32, expiry u64, u32 length, value (empty when only the metadata was asked for)
- *     6 page      match count u32, bytes of the matches u64, has-next u8, [next: u32 length, bytes], key count u32, keys: u32 length, bytes each
+ *     6 page      match count u32, bytes of the matches u64, has-next u8, [next: u32 length, bytes],
+ *                 key count u32, keys: u32 length, bytes each
  *     7 error     u32 length, code text; u32 length, message text
- *     8 ok        nothing: the answer comes before the write is on disk, which follows within an interval (durability.ts)
+ *     8 ok        nothing: the write reaches the disk within an interval after the answer (durability.ts)
  *     9 ok        nothing: the answer comes when the operating system has the write
  *    10 entries   is-cut u8, entry count u32, entries: key (u32 length, bytes), expiry u64, value (u32 length, bytes)
  *    11 results   result count u32, results
@@ -50,7 +51,10 @@ const KIND_ENTRIES = 10;
 const KIND_RESULTS = 11;
 const KIND_STAMPED = 12;
 const KIND_WRITTEN = 13;
-/** Nesting of results: `written` may contain those of a transaction, and these may contain those of an inner transaction. */
+/**
+ * Nesting of results: `written` may contain those of a transaction, and these may contain those of an inner
+ * transaction.
+ */
 const DEPTH_MAX = 3;
 /** The least length of an entry, to refuse impossible counts. */
 const ENTRY_BYTES_MIN = 16;

@@ -1,6 +1,6 @@
 /**
- * The result of an operation on one key, or of one page of a shard. The same closed union travels from the shard to main, over
- * the peer link to the node that asked, and to the protocol that encodes it for the client.
+ * The result of an operation on one key, or of one page of a shard. The same closed union travels from the shard to
+ * main, over the peer link to the node that asked, and to the protocol that encodes it for the client.
  */
 import type { ErrorCode } from "../core/errors.ts";
 import type { Stamp } from "../core/stamp.ts";

@@ -1,18 +1,19 @@
 /**
- * A transaction: the value of a command of type `transaction` (command-format.ts). Its conditions are checked first. If all hold,
- * its operations are executed in order, each seeing the effects of earlier ones. Otherwise nothing is executed.
+ * A transaction: the value of a command of type `transaction` (command-format.ts). Its conditions are checked first. If
+ * all hold, its operations are executed in order, each seeing the effects of earlier ones. Otherwise nothing is
+ * executed.
  *
  *   u32 condition count, conditions
  *         u8 kind   1 absent, 2 present    blob key
  *                   3 stamp                blob key, u32 high, u32 low: the present version has this stamp
  *                   4 value                blob key, blob value: the key has this value
- *                   5 untouched            blob key, i64 mark: absent, and by the check of the shard's leader not created
- *                                          since it gave this mark (cluster/writes/watched-keys.ts)
+ *                   5 untouched            blob key, i64 mark: absent, and according to the shard's leader not
+ *                                          created since it gave this mark (cluster/writes/watched-keys.ts)
  *   u32 operation count, operations
  *         u8 kind   1 read                 blob key
  *                   2 read of the metadata blob key
- *                   3 write                blob: a command (command-format.ts) whose checksum, origin, stamp and bucket are 0:
- *                                          those of the transaction apply
+ *                   3 write                blob: a command (command-format.ts) whose checksum, origin, stamp and
+ *                                          bucket are 0: those of the transaction apply
  *
  * A blob is a u32 length and its bytes; little-endian. Numbers are persisted: never reuse one. A write may itself be a
  * transaction, whose conditions apply only to its own operations. An inner transaction cannot contain another.
@@ -121,7 +122,9 @@ export function encodeTransaction({ conditions, operations }: Transaction): Uint
   }
 }
 
-/** The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are no transaction, or have too many operations. */
+/**
+ * The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are no transaction, or have too many operations.
+ */
 export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
   const reader = READER.over(bytes);
   const conditions: Condition[] = [];

@@ -1,6 +1,6 @@
 /**
- * The common part of request bodies in the binary protocol: operations on a key and their conditions. All of them are MessagePack
- * arrays; `?` is a value that may be nil.
+ * The common part of request bodies in the binary protocol: operations on a key and their conditions. All of them are
+ * MessagePack arrays; `?` is a value that may be nil.
  *
  *   operation  [code, key bin, …]           the code is OperationCode
  *     get         … versioned bool
@@ -67,7 +67,9 @@ const ALWAYS: Condition = { kind: "always" };
 const ABSENT: Condition = { kind: "absent" };
 const PRESENT: Condition = { kind: "present" };
 
-/** Reads the head of an array with at least `known` fields. Returns how many unknown fields follow and must be skipped. */
+/**
+ * Reads the head of an array with at least `known` fields. Returns how many unknown fields follow and must be skipped.
+ */
 export function openFields(from: PackReader, known: number): number {
   const extra = from.array(FIELDS_MAX) - known;
   if (extra < 0) throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);

@@ -1,6 +1,6 @@
 /**
- * A write on its way from a client to the log. Callers fill one object again and again, with key and value still in their own
- * buffers. It is valid during one call; a layer that keeps it longer takes a `copy`. Main thread only.
+ * A write on its way from a client to the log. Callers fill one object again and again, with key and value still in
+ * their own buffers. It is valid during one call; a layer that keeps it longer takes a `copy`. Main thread only.
  */
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -12,8 +12,8 @@ export const NO_BYTES: ByteRange = rangeOf(EMPTY_BYTES);
 /** How a write is executed and answered. */
 export interface WriteOptions {
   /**
-   * A retry with the same session and sequence gets the result of the first attempt, or SESSION_GONE. Sequences count from 1, and
-   * at most SESSION_WINDOW of them may be unanswered (core/sessions.ts).
+   * A retry with the same session and sequence gets the result of the first attempt, or SESSION_GONE. Sequences count
+   * from 1, and at most SESSION_WINDOW of them may be unanswered (core/sessions.ts).
    */
   readonly once: Once | undefined;
   /** The result is `written`, with the new version, unless it is an error or a member runs an older build. */

@@ -1,10 +1,10 @@
 /**
- * The absent keys that clients watch in one shard. A replica cannot detect that such a key was created and removed again, because
- * compactions drop tombstones. The leader can: it forgets a watched key when it proposes a write that may create it, and refuses
- * a transaction that depends on a forgotten key. None of this is in the log.
+ * The absent keys that clients watch in one shard. A replica cannot detect that such a key was created and removed
+ * again, because compactions drop tombstones. The leader can: it forgets a watched key when it proposes a write that
+ * may create it, and refuses a transaction that depends on a forgotten key. None of this is in the log.
  *
- * A key is identified by the hash of its bucket and bytes. If two keys have the same hash, or if too many are watched, a
- * transaction may be refused without need, and its client repeats it. Main thread only.
+ * A key is identified by the hash of its bucket and bytes. If two keys have the same hash, or if too many are watched,
+ * a transaction may be refused without need, and its client repeats it. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -36,7 +36,10 @@ interface WatchedKey {
 export class WatchedKeys {
   /** By hash; the key that was watched last is at the end. */
   readonly #keys = new Map<number, WatchedKey>();
-  /** Former ids of emptied buckets. Their absent keys stay watched, but in any bucket, because the new id is not known here. */
+  /**
+   * Former ids of emptied buckets. Their absent keys stay watched, but in any bucket, because the new id is not known
+   * here.
+   */
   #emptied: readonly number[] = [];
   readonly #catalog: Pick<Catalog, "isSameBucket"> | undefined;
   #term = 0;

@@ -1,5 +1,6 @@
 /**
- * Counts and finds bits of a value. Bit 0 is the highest of byte 0. A range of bits includes both ends and lies within the value.
+ * Counts and finds bits of a value. Bit 0 is the highest of byte 0. A range of bits includes both ends and lies within
+ * the value.
  */
 
 /** Number of ones in each byte. */

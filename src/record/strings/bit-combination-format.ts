@@ -1,5 +1,6 @@
 /**
- * The value of a `combineBits` command, which occurs only within a transaction: it combines the values of these keys bit by bit.
+ * The value of a `combineBits` command, which occurs only within a transaction: it combines the values of these keys
+ * bit by bit.
  *
  *   u8 combination   1 and, 2 or, 3 xor, 4 not (of one key)
  *   u32 key count, keys as blobs (a u32 length and the bytes)

@@ -20,7 +20,10 @@ export function encodeRange(offset: number, { bytes, start, end }: ByteRange): U
   return value;
 }
 
-/** The offset of a setRange whose value is this range; −1 if it is invalid. Its bytes begin RANGE_HEADER_BYTES after `start`. */
+/**
+ * The offset of a setRange whose value is this range; −1 if it is invalid. Its bytes begin RANGE_HEADER_BYTES after
+ * `start`.
+ */
 export function rangeOffset(view: DataView, start: number, end: number): number {
   return end - start < RANGE_HEADER_BYTES ? -1 : view.getUint32(start, true);
 }

@@ -1,4 +1,6 @@
-/** The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only. */
+/**
+ * The right to subscribe. Each message is checked again when it is delivered (messages/channels.ts). Main thread only.
+ */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { byteString, text } from "../../core/bytes/bytes.ts";
 import { globPrefix } from "../../core/text/glob.ts";

@@ -43,7 +43,10 @@ export type Verdict = "allowed" | "command" | "key" | "channel";
 
 const KEY = new ArgumentRange();
 
-/** Whether the command may run; "key": a key is not permitted, not the command. Without `numbers` each database is itself. */
+/**
+ * Whether the command may run; "key": a key is not permitted, not the command. Without `numbers` each database is
+ * itself.
+ */
 export function judge(
   principal: Principal,
   bucket: string,

@@ -1,9 +1,9 @@
 /**
- * Batches: one reply for each operation, in order. All values together must fit into one frame. An operation whose value would
- * not fit gets an error in its place.
+ * Batches: one reply for each operation, in order. All values together must fit into one frame. An operation whose
+ * value would not fit gets an error in its place.
  *
- * The size of a value is known only when it has been read. So independent operations are submitted in portions, each in a turn of
- * its own, and reads end once the values are too large. Main thread only.
+ * The size of a value is known only when it has been read. So independent operations are submitted in portions, each in
+ * a turn of its own, and reads end once the values are too large. Main thread only.
  */
 import type { Waiter } from "../../cluster/api/request.ts";
 import type { Clock } from "../../env/clock.ts";

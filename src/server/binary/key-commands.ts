@@ -1,6 +1,6 @@
 /**
- * Converts operations on keys to the coordinator's commands: type, modifiers, value and expiry, or the reason why an operation is
- * invalid. One command is created at a time and used before the next. Main thread only.
+ * Converts operations on keys to the coordinator's commands: type, modifiers, value and expiry, or the reason why an
+ * operation is invalid. One command is created at a time and used before the next. Main thread only.
  */
 import { assert, unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
@@ -66,8 +66,8 @@ export class WriteCommand {
   expiryMs = 0;
 
   /**
-   * Sets the command of a write. `nowMs`: the time for its key. Conditions become part of the command if possible, unless the
-   * surrounding transaction checks them (`isGuarded`).
+   * Sets the command of a write. `nowMs`: the time for its key. Conditions become part of the command if possible,
+   * unless the surrounding transaction checks them (`isGuarded`).
    */
   become(operation: WriteOperation, nowMs: number, isGuarded: boolean): this {
     this.modifiers = 0;

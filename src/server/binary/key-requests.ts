@@ -1,6 +1,6 @@
 /**
- * Executes the operations on keys of one client of the binary protocol: single ones, batches and atomic batches. The session has
- * checked rights and deadlines. Main thread only.
+ * Executes the operations on keys of one client of the binary protocol: single ones, batches and atomic batches. The
+ * session has checked rights and deadlines. Main thread only.
  */
 import type { BucketRef, Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

@@ -1,6 +1,6 @@
 /**
- * Converts results of the coordinator to replies of the binary protocol. The *form* of an operation contains everything needed
- * for that. It is kept while the operation is under way; the request's bytes are not. Main thread only.
+ * Converts results of the coordinator to replies of the binary protocol. The *form* of an operation contains everything
+ * needed for that. It is kept while the operation is under way; the request's bytes are not. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";

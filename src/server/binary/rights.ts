@@ -1,6 +1,6 @@
 /**
- * The operations of each request of the binary protocol; access/operation-rights.ts has their rights. Every key of a request is
- * checked.
+ * The operations of each request of the binary protocol; access/operation-rights.ts has their rights. Every key of a
+ * request is checked.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts";

@@ -1,6 +1,6 @@
 /**
- * Handlers of commands about the node that may be queued after MULTI. They cannot be undone, so they run after the commit, one
- * after the other. A queued command owns its bytes. Main thread only.
+ * Handlers of commands about the node that may be queued after MULTI. They cannot be undone, so they run after the
+ * commit, one after the other. A queued command owns its bytes. Main thread only.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { actDetails, describeAct, fullName, judge } from "../access/command-rights.ts";

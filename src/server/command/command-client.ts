@@ -1,6 +1,6 @@
 /**
- * What a command needs of the client that sent it. Handlers know these interfaces and no connection, so that every protocol can
- * run the same commands, and a shard's worker can run those on keys.
+ * What a command needs of the client that sent it. Handlers know these interfaces and no connection, so that every
+ * protocol can run the same commands, and a shard's worker can run those on keys.
  *
  *   CommandClient      reads and writes keys, and replies
  *   ConnectedClient    also has a connection with a login and choices of its own, and the node behind it
@@ -50,8 +50,8 @@ export interface CommandClient {
   replyOk(): void;
   replyError(text: string): void;
   /**
-   * Reserves the place of this command's reply; `answer` writes it, in the same call or later. `isValue`: what is read for it may
-   * be as large as a value.
+   * Reserves the place of this command's reply; `answer` writes it, in the same call or later. `isValue`: what is read
+   * for it may be as large as a value.
    */
   defer(isValue?: boolean): number;
   answer(tag: number, write: (reply: RespWriter) => void, readBytes?: number): void;

@@ -1,13 +1,17 @@
 /** RESP commands that are rows of the command table in keys/. The row has their syntax, rights, parser and function. */
+import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
+import { valueBytesOf } from "../port/read-estimate.ts";
+import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "./error-reply.ts";
-import type { ErrorResult } from "../../record/result.ts";
-import type { CommandClient } from "./command-client.ts";
+import type { ErrorResult, Result } from "../../record/result.ts";
+import type { CommandClient, ConnectedClient } from "./command-client.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { parseCall } from "../../keys/query.ts";
+import { finishQuery, parseCall, type Query } from "../../keys/query.ts";
 import { isCommandAgreed, NAMED_ROWS, type NamedRow, NOT_UPGRADED_FOR_COMMAND } from "../../keys/command-table.ts";
 import { keyCommand, type KeyCommand, type KeyHandler } from "./command-table.ts";
 import type { CommandFacts } from "./command-info.ts";
+import { ReplyShape, writeResult } from "./reply-shape.ts";
 
 /** `name` is that of the row, and of the command unless the facts give it an `alias`. */
 export function rowCommand(
@@ -40,4 +44,33 @@ export function rowNamed(name: string): NamedRow {
   const row = NAMED_ROWS.get(name);
   assert(row !== undefined, "the command table has a row of this name");
   return row;
+}
+
+/** For a shorter value the time is not measured. */
+const MEASURED_BYTES_MIN = 16 * 1024;
+
+/**
+ * The waiter of a query. If the value arrives instead of the result, the query runs here. Its duration is not known in
+ * advance, so it is measured and charged to the tenant. Other clients get their turns before the next one.
+ */
+export class ValueReply implements Waiter {
+  readonly #client: ConnectedClient;
+  readonly #query: Query;
+
+  constructor(client: ConnectedClient, query: Query) {
+    this.#client = client;
+    this.#query = query;
+  }
+
+  resolve(tag: number, result: Result): void {
+    const write = (reply: RespWriter): void =>
+      writeResult(reply, ReplyShape.plain, finishQuery(this.#query, result), 0);
+    const byteCount = valueBytesOf(result);
+    const { share, port } = this.#client;
+    share.hasRead(byteCount);
+    if (byteCount < MEASURED_BYTES_MIN) return this.#client.answer(tag, write, byteCount);
+    const startedMs = port.clock.monotonicMs();
+    this.#client.answer(tag, write, byteCount);
+    share.worked((port.clock.monotonicMs() - startedMs) * 1_000);
+  }
 }

@@ -1,6 +1,7 @@
 /**
- * The keys that a client watches: the conditions of its next transaction. An existing key must have the same version. An absent
- * one must have been absent since, which the leader of its shard checks (cluster/writes/watched-keys.ts). Main thread only.
+ * The keys that a client watches: the conditions of its next transaction. An existing key must have the same version.
+ * An absent one must have been absent since, which the leader of its shard checks (cluster/writes/watched-keys.ts).
+ * Main thread only.
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { Result } from "../../record/result.ts";

@@ -1,4 +1,7 @@
-/** Operations on keys and their results in JSON. Numbers of 64 bits are decimal text, because JSON parsers would round them. */
+/**
+ * Operations on keys and their results in JSON. Numbers of 64 bits are decimal text, because JSON parsers would round
+ * them.
+ */
 import { z } from "zod";
 import { unreachable } from "../../core/assert.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";

@@ -21,6 +21,7 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
+import { ValueReply } from "../command/row-command.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
 import type { ConnectedClient, ShownClient } from "../command/command-client.ts";
@@ -37,7 +38,6 @@ import { addPush } from "./push-output.ts";
 import type { RespPort } from "./resp-port.ts";
 import { ReplyStream } from "./reply-stream.ts";
 import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
-import { ValueReply } from "../command/value-reply.ts";
 
 /** Reads are gathered while they are expected to bring no more than this: large values are counted one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;

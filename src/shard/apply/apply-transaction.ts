@@ -1,6 +1,6 @@
 /**
- * Applies a transaction within one shard and one bucket. It is one command of the log, so every replica has all of it or nothing.
- * All its versions get the command's stamp. Shard thread.
+ * Applies a transaction within one shard and one bucket. It is one command of the log, so every replica has all of it
+ * or nothing. All its versions get the command's stamp. Shard thread.
  */
 import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
 import { assert } from "../../core/assert.ts";
@@ -18,7 +18,10 @@ import type { CommandContext } from "../command-context.ts";
 const AHEAD = new KeysAhead();
 const PUT = new CommandReader();
 
-/** Puts of different keys, as MSET and scripts make them. They cannot fail or see each other, so they need no pending versions. */
+/**
+ * Puts of different keys, as MSET and scripts make them. They cannot fail or see each other, so they need no pending
+ * versions.
+ */
 interface PlainPuts {
   readonly commands: readonly ByteRange[];
   readonly hashes: readonly number[];
@@ -92,7 +95,9 @@ function applyPuts(context: CommandContext, { commands, hashes, byteCount }: Pla
   return isWritten ? { kind: "results", results: commands.map(() => OK) } : null;
 }
 
-/** False if there is no room for the versions and the session's outcome. `byteCount` includes the overhead of each key. */
+/**
+ * False if there is no room for the versions and the session's outcome. `byteCount` includes the overhead of each key.
+ */
 function writeTogether(context: CommandContext, byteCount: number, count: number, writeAll: () => void): boolean {
   const isOnce = (context.command.flags & FLAG_SESSION) !== 0;
   const neededBytes = byteCount - count * KEY_OVERHEAD_BYTES + (isOnce ? OUTCOME_BYTES_MAX : 0);

@@ -214,14 +214,14 @@ export class Applier {
     const result = this.#withoutDamage(bucket, this.onSessionLost, () =>
       hasRoomForOnce(context) ? applyCommand(context) : null,
     );
-    // A refusal for damage is kept too. The other replicas have executed the command, so its retry must not be executed here.
+    // A refusal for damage is kept too. The other replicas have executed the command, so a retry must not run here.
     if (result !== null) keepOutcome(context, result);
     return result;
   }
 
   /**
-   * The result of a command, or null if it found no room. A command that needs a quarantined table changes nothing and returns
-   * the damage; quarantine.ts explains why that is safe. Damage to the catalog or to sessions ends the shard.
+   * The result of a command, or null if it found no room. A command that needs a quarantined table changes nothing and
+   * returns the damage; quarantine.ts explains why that is safe. Damage to the catalog or to sessions ends the shard.
    */
   #decide(bucket: number): Result | null {
     const context = this.#context;

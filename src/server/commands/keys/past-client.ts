@@ -4,9 +4,9 @@ import { assert } from "../../../core/assert.ts";
 import type { Result } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command/command-client.ts";
 import { withGoneNamed } from "../../command/error-reply.ts";
+import { ValueReply } from "../../command/row-command.ts";
 import { valueBytesOf } from "../../port/read-estimate.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
-import { ValueReply } from "../../command/value-reply.ts";
 import { PacedReads } from "./paced-reads.ts";
 
 /** Times to live are counted from `timeMs`, the time of the view. */

@@ -1,7 +1,7 @@
 /**
- * The longest common subsequence of two values, from a table with the lengths for all pairs of prefixes (Wagner and Fischer,
- * 1974). Of several with the same length it returns the one that Redis does: the way back continues in `a` only where that is
- * strictly better.
+ * The longest common subsequence of two values, from a table with the lengths for all pairs of prefixes (Wagner and
+ * Fischer, 1974). Of several with the same length it returns the one that Redis does: the way back continues in `a`
+ * only where that is strictly better.
  *
  *   lengths[i, j] = length of the longest common subsequence of the first i bytes of a and the first j of b
  */

@@ -1,6 +1,6 @@
 /**
- * LCS: the longest common subsequence of two values, which are read one after another, not at one moment. It may take ten
- * milliseconds, so a connection runs only one at a time, and its cost is charged before the next one begins.
+ * LCS: the longest common subsequence of two values, which are read one after another, not at one moment. It may take
+ * ten milliseconds, so a connection runs only one at a time, and its cost is charged before the next one begins.
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";

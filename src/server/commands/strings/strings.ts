@@ -1,4 +1,6 @@
-/** Commands on whole values: SET and GET in all forms, and commands that change bytes in place. */
+/** Commands on strings: SET and GET in all their forms, parts of values, JGET and counters. */
+import { encodeAmount } from "../../../keys/strings/counters.ts";
+import { I64_MIN } from "../../../wire/resp-integer.ts";
 import { invalid } from "../../../keys/command.ts";
 import {
   CommandType,
@@ -7,6 +9,7 @@ import {
   MODIFIER_NX,
   MODIFIER_PERSIST,
   MODIFIER_XX,
+  rangeOf,
 } from "../../../record/command-format.ts";
 import { NIL } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -15,9 +18,9 @@ import type { CommandClient } from "../../command/command-client.ts";
 import type { Need } from "../../command/command-info.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { rowCommand } from "../../command/row-command.ts";
-import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry-time.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
-import { SYNTAX } from "../../command/texts.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry.ts";
 
 const EXPIRY = "EX <seconds>|PX <ms>|EXAT <unix-seconds>|PXAT <unix-ms>";
 
@@ -159,4 +162,28 @@ function expiryFor(
   command: string,
 ): number | string {
   return absoluteExpiry(request.integer(index), option, client.timeOf(request, 1), command, true);
+}
+
+// biome-ignore format: a table
+export const COUNTER_COMMANDS: readonly KeyCommand[] = [
+  keyCommand("incr <key>", 2, "Adds one", (client, request) => add(client, request, 1n),
+    { rights: onKeys("increment"), flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)" }),
+  keyCommand("decr <key>", 2, "Subtracts one", (client, request) => add(client, request, -1n),
+    { rights: onKeys("increment"), flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)" }),
+  rowCommand("incrby", "Adds an integer", { flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)" }),
+  keyCommand("decrby <key> <amount>", 3, "Subtracts an integer", subtract,
+    { rights: onKeys("increment"), flags: "write denyoom fast @string", docs: "string 1.0.0 O(1)" }),
+  rowCommand("incrbyfloat", "Adds a number with a fraction",
+    { flags: "write denyoom fast @string", docs: "string 2.6.0 O(1)" }),
+];
+
+function subtract(client: CommandClient, request: RequestArguments): void {
+  const amount = request.integer(2);
+  if (amount === null) client.replyError(NOT_AN_INTEGER);
+  else if (amount === I64_MIN) client.replyError("ERR decrement would overflow");
+  else add(client, request, -amount);
+}
+
+function add(client: CommandClient, request: RequestArguments, amount: bigint): void {
+  client.writeValue(CommandType.increment, request, 1, rangeOf(encodeAmount(amount)));
 }
