@@ -70,8 +70,8 @@ export async function runCluster(options: ClusterOptions): Promise<number> {
 
 /**
  * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest compiler, and with
- * an earlier start of the next one, the first seconds are one and a half times as fast and later ones are no slower
- * (docs/reference/benchmarks.md). Variables in this command's environment override these.
+ * an earlier start of the next one, the first seconds are one and a half times as fast and later ones are no slower.
+ * Variables in this command's environment override these.
  */
 const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
 
