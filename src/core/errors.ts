@@ -83,7 +83,8 @@ export class EnvelopeError extends Error {
   }
 
   get retry(): Retry {
-    return ERRORS[this.code].retry;
+    // A program without types may construct an error with any code.
+    return ERRORS[this.code]?.retry;
   }
 }
 

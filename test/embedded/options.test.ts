@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { parseByteSize } from "../../src/core/text/units.ts";
 import { nodeSettings, servedSettings } from "../../src/embedded/settings.ts";
 
-const SOURCE = readFileSync(join(import.meta.dir, "../../src/embedded/options.ts"), "utf8");
+const SOURCE = readFileSync(join(import.meta.dir, "../../src/embedded/options.ts"), "utf8").replace(
+  /\n +\* ?/g,
+  (gap) => (gap.endsWith(" ") ? " " : " *"),
+);
 const OPTION = /\/\*\* ((?:(?!\*\/).)*) \*\/\n {2}readonly (\w+)\?: ([^;]+);/g;
 
 function optionsOf(name) {

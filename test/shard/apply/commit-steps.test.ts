@@ -27,7 +27,7 @@ const STREAM = 7;
 const HOUR_MS = 3_600_000;
 const system = (type, format, fields) => ({ type, bucket: 0, key: EMPTY_BYTES, value: encodeWhole(format, fields) });
 const keep = (historyMs) =>
-  system(CommandType.setBucket, SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs, changesMs: HOUR_MS });
+  system(CommandType.setBucket, SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs, changesMs: HOUR_MS, more: {} });
 const step = (type, value) => ({ type, bucket: 0, key: commitKey(STREAM, 0), value });
 const writesOf = (value) => [{ position: 0, value: utf8(value), expiryMs: 0 }];
 const keys = [{ bucket: BUCKET, key: utf8("k"), isExclusive: true, wanted: Wanted.value, addedBytes: 0, mark: null }];

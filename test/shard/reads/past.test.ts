@@ -23,7 +23,10 @@ const ALL = { prefix: EMPTY_BYTES, lower: null, upper: null };
 
 const system = (type: CommandType, value: Uint8Array): TestCommand => command(type, "", { bucket: 0, value });
 const keep = (historyMs: number): TestCommand =>
-  system(CommandType.setBucket, encodeWhole(SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs, changesMs: 0 }));
+  system(
+    CommandType.setBucket,
+    encodeWhole(SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs, changesMs: 0, more: {} }),
+  );
 const pin = (stamp: Stamp, holder: number, leaseMs = HOUR_MS): TestCommand =>
   system(CommandType.pinMoment, encodeWhole(PIN_MOMENT, { stamp, holders: [{ holder, leaseMs, keepsLater: false }] }));
 const renew = (stamp: Stamp, holder: number, leaseMs: number): TestCommand =>
