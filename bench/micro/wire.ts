@@ -2,10 +2,8 @@
 import { json, text } from "../../src/client/codec.ts";
 import { encodeRequest as encodeResp } from "../../src/cli/resp/request.ts";
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
-import type { BinaryRequest } from "../../src/wire/binary-messages.ts";
-import { RequestType } from "../../src/wire/binary-format.ts";
 import { encodeReply } from "../../src/wire/binary-reply-format.ts";
-import { decodeRequest, encodeRequest } from "../../src/wire/binary-request-format.ts";
+import { type BinaryRequest, decodeRequest, encodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { ParseStatus, RespParser } from "../../src/wire/resp-parser.ts";
 import { type Cases, keyOf, MIB, repeated, VALUE, type Work } from "./case.ts";

@@ -5,9 +5,9 @@
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
-import { BINARY_MAGIC, beginBinaryFrame, endBinaryFrame, RequestType } from "../../src/wire/binary-format.ts";
-import type { BinaryRequest, KeyOperation } from "../../src/wire/binary-messages.ts";
-import { encodeRequest } from "../../src/wire/binary-request-format.ts";
+import { beginBinaryFrame, BINARY_MAGIC, endBinaryFrame } from "../../src/wire/binary-format.ts";
+import type { KeyOperation } from "../../src/wire/binary-messages.ts";
+import { type BinaryRequest, encodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 
 const CONNECTIONS = 50;
 const KEYS = 10_000;

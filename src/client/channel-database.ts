@@ -13,7 +13,8 @@ import {
   showSettings,
 } from "../core/bucket-settings.ts";
 import { durabilityText } from "../core/durability.ts";
-import type { BinaryReply, BinaryRequest } from "../wire/binary-messages.ts";
+import type { BinaryReply } from "../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../wire/binary-request-format.ts";
 import { TypedBucket } from "./bucket.ts";
 import type { RetryingCaller, CallKind, ReplyOf } from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";

@@ -5,7 +5,9 @@
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../wire/binary-format.ts";
-import type { BinaryReply, ScanAtRequest, ScanBound, ScanReplyEntry, ScanRequest } from "../wire/binary-messages.ts";
+import type { ScanReplyEntry } from "../wire/binary-messages.ts";
+import type { BinaryReply } from "../wire/binary-reply-format.ts";
+import type { ScanAtRequest, ScanBound, ScanRequest } from "../wire/binary-request-format.ts";
 import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { ScanOptions } from "./database.ts";

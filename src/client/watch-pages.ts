@@ -3,7 +3,8 @@
  * consumed. When a connection is lost, the watch resumes on another one with the token of the last page.
  */
 import type { EnvelopeError } from "../core/errors.ts";
-import type { ChangesReply, WatchRequest } from "../wire/binary-messages.ts";
+import type { ChangesReply } from "../wire/binary-reply-format.ts";
+import type { WatchRequest } from "../wire/binary-request-format.ts";
 import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { CallOptions } from "./database.ts";

@@ -1,5 +1,5 @@
 /** Implements `Watcher` (database.ts): the changes of a watch one by one, with decoded values. */
-import type { WatchReplyChange } from "../wire/binary-messages.ts";
+import type { WatchReplyChange } from "../wire/binary-reply-format.ts";
 import { onAbort } from "./transport/patience.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";

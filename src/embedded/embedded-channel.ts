@@ -21,10 +21,10 @@ import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts
 import {
   type BinaryLimits,
   type BinaryReply,
-  type BinaryRequest,
   isLastReply,
   type WatchReplyChange,
-} from "../wire/binary-messages.ts";
+} from "../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../wire/binary-request-format.ts";
 import { GATE_CLOSED, reportDefect } from "./failures.ts";
 import type { OpenWrites } from "./open-writes.ts";
 

@@ -5,7 +5,7 @@
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { isWrite } from "../server/binary/key-commands.ts";
 import { mayWrite } from "../server/binary/rights.ts";
-import type { BinaryRequest } from "../wire/binary-messages.ts";
+import type { BinaryRequest } from "../wire/binary-request-format.ts";
 
 const KEY_SLOTS = 4096;
 /** The slot of batches and of changes to buckets. */

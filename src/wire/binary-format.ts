@@ -16,7 +16,7 @@
  *        4         the compressed bytes
  *
  * Little-endian, except inside MessagePack. The client chooses request ids from 1, and never uses an id for two open requests. Id
- * 0 marks frames that answer no request. Numbers here are never reused.
+ * 0 marks frames that answer no request.
  *
  * This file uses no part of Bun: each side passes its own checksum function.
  */
@@ -38,69 +38,15 @@ export const EXPANSION_MAX = 100;
 export const NO_REQUEST = 0;
 /** Open scans of one connection. */
 export const SCANS_OF_CONNECTION_MAX = 16;
+/** Open transactions of one connection. */
+export const TRANSACTIONS_OF_CONNECTION_MAX = 256;
+export const STEP_OPERATIONS_MAX = 1024;
+/** Keys that one transaction locks or writes. */
+export const TRANSACTION_LOCKS_MAX = 10_000;
+export const TRANSACTION_MS_MAX = 600_000;
 
 const LENGTH_AND_CRC_BYTES = 8;
 const FLAG_COMPRESSED = 1;
-
-export const RequestType = {
-  hello: 1,
-  ping: 2,
-  operation: 3,
-  batch: 4,
-  scan: 5,
-  credit: 6,
-  cancel: 7,
-  createBucket: 8,
-  dropBucket: 9,
-  emptyBucket: 10,
-  listBuckets: 11,
-  describeBucket: 12,
-  openSession: 13,
-  closeSession: 14,
-  topology: 15,
-  status: 16,
-  begin: 17,
-  step: 18,
-  range: 19,
-  lock: 20,
-  commit: 21,
-  rollback: 22,
-  settle: 23,
-  watch: 33,
-  configureBucket: 25,
-  takeSnapshot: 26,
-  renewSnapshot: 27,
-  releaseSnapshot: 28,
-  readAt: 29,
-  scanAt: 30,
-  countAt: 31,
-  versions: 32,
-  trace: 39,
-  setBucket: 42,
-} as const;
-
-export const ReplyType = {
-  welcome: 129,
-  pong: 130,
-  done: 131,
-  absent: 132,
-  value: 133,
-  metadata: 134,
-  integer: 135,
-  flag: 136,
-  results: 137,
-  page: 138,
-  buckets: 139,
-  session: 140,
-  topology: 141,
-  status: 142,
-  entries: 143,
-  snapshot: 148,
-  versions: 149,
-  changes: 153,
-  list: 160,
-  error: 255,
-} as const;
 
 /** CRC-32 of a range, as zlib has it, as a u32. */
 export type Checksum = (bytes: Uint8Array, start: number, end: number) => number;

@@ -18,13 +18,12 @@
  *   expiry     nil (none) | [1] keep | [2, ms] ttl | [3, ms] at
  *   condition  nil (always) | [1] absent | [2] present | [3, version uint] | [4, value bin]
  *   once       nil | [session uint, sequence uint]
- *   bound      nil | [key bin, isInclusive bool]
  *
  * Unknown items at the end are ignored, so that later versions may add some.
  */
 import { unreachable } from "../core/assert.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import type { Condition, ExpireOnly, Expiry, KeyOperation, Once, ScanBound } from "./binary-messages.ts";
+import type { Condition, ExpireOnly, Expiry, KeyOperation, Once } from "./binary-messages.ts";
 import {
   type PackReader,
   packArray,
@@ -36,6 +35,7 @@ import {
   packText,
   packWide,
 } from "./message-pack.ts";
+import { bytes, closeFields, FIELDS_MAX, listOf, oneOf, openFields } from "./pack-fields.ts";
 
 const OperationCode = {
   get: 1,
@@ -52,35 +52,21 @@ const OperationCode = {
   call: 12,
 } as const;
 
-/** Upper bound for the fields of any array. */
-export const FIELDS_MAX = 64;
 const PATH_BYTES_MAX = 64 * 1024;
 const NAME_BYTES_MAX = 1024;
 /** The server accepts fewer, and says so in its own error. */
 const ARGUMENTS_MAX = 65_536;
 const SEQUENCE_MAX = 0xffff_ffff;
 
-const ONLY: readonly ExpireOnly[] = ["all", "withoutExpiry", "withExpiry", "later", "earlier"];
+const ARGUMENTS = listOf(bytes, ARGUMENTS_MAX);
+const ONLY = oneOf<ExpireOnly>(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
 const NO_EXPIRY: Expiry = { kind: "none" };
 const KEEP_EXPIRY: Expiry = { kind: "keep" };
 const ALWAYS: Condition = { kind: "always" };
 const ABSENT: Condition = { kind: "absent" };
 const PRESENT: Condition = { kind: "present" };
 
-/**
- * Reads the head of an array with at least `known` fields. Returns how many unknown fields follow and must be skipped.
- */
-export function openFields(from: PackReader, known: number): number {
-  const extra = from.array(FIELDS_MAX) - known;
-  if (extra < 0) throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
-  return extra;
-}
-
-export function closeFields(from: PackReader, extra: number): void {
-  for (let i = 0; i < extra; i++) from.skip();
-}
-
-export function encodeOperation(operation: KeyOperation, into: ByteWriter): void {
+export function encodeOperation(into: ByteWriter, operation: KeyOperation): void {
   const begin = (fields: number): void => {
     packArray(into, fields + 2);
     packInteger(into, OperationCode[operation.type]);
@@ -123,7 +109,7 @@ export function encodeOperation(operation: KeyOperation, into: ByteWriter): void
     case "expire":
       begin(2);
       encodeExpiry(operation.expiry, into);
-      packInteger(into, ONLY.indexOf(operation.only) + 1);
+      ONLY.write(into, operation.only);
       return;
     case "persist":
       begin(0);
@@ -135,8 +121,7 @@ export function encodeOperation(operation: KeyOperation, into: ByteWriter): void
     case "call":
       begin(2);
       packText(into, operation.name);
-      packArray(into, operation.arguments.length);
-      for (const argument of operation.arguments) packBytes(into, argument);
+      ARGUMENTS.write(into, operation.arguments);
       return;
     default:
       unreachable(operation);
@@ -197,32 +182,17 @@ function decodeFields(code: number, key: Uint8Array, from: PackReader): KeyOpera
     case OperationCode.append:
       return { type: "append", key, value: from.bytes() };
     case OperationCode.expire:
-      return { type: "expire", key, expiry: decodeExpiry(from), only: placeIn(ONLY, from) };
+      return { type: "expire", key, expiry: decodeExpiry(from), only: ONLY.read(from) };
     case OperationCode.check:
       return { type: "check", key, condition: decodeCondition(from) };
-    case OperationCode.call: {
-      const name = from.text(NAME_BYTES_MAX);
-      return {
-        type: "call",
-        key,
-        name,
-        arguments: Array.from({ length: from.array(ARGUMENTS_MAX) }, () => from.bytes()),
-      };
-    }
+    case OperationCode.call:
+      return { type: "call", key, name: from.text(NAME_BYTES_MAX), arguments: ARGUMENTS.read(from) };
     default:
       return { type: "persist", key };
   }
 }
 
-/** An element of `list`, given by its position from 1. */
-export function placeIn<T>(list: readonly T[], from: PackReader): T {
-  const place = from.integer();
-  const value = list[place - 1];
-  if (value === undefined) throw from.invalid(`${place}, which is not between 1 and ${list.length}`);
-  return value;
-}
-
-export function encodeOnce(once: Once | null, into: ByteWriter): void {
+export function encodeOnce(into: ByteWriter, once: Once | null): void {
   if (once === null) {
     packNil(into);
     return;
@@ -240,24 +210,6 @@ export function decodeOnce(from: PackReader): Once | null {
   if (sequence === 0) throw from.invalid("a sequence of 0");
   closeFields(from, extra);
   return { session, sequence };
-}
-
-export function encodeBound(bound: ScanBound | null, into: ByteWriter): void {
-  if (bound === null) {
-    packNil(into);
-    return;
-  }
-  packArray(into, 2);
-  packBytes(into, bound.key);
-  packBoolean(into, bound.isInclusive);
-}
-
-export function decodeBound(from: PackReader): ScanBound | null {
-  if (from.nil()) return null;
-  const extra = openFields(from, 2);
-  const bound = { key: from.bytes(), isInclusive: from.boolean() };
-  closeFields(from, extra);
-  return bound;
 }
 
 function encodeExpiry(expiry: Expiry, into: ByteWriter): void {

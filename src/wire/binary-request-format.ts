@@ -1,354 +1,315 @@
 /**
- * Bodies of requests of the binary protocol. Each is a MessagePack array of the fields of its type, in this order;
- * binary-operation-format.ts has `operation`, `once` and `bound`. `mode` is the position in MODES, from 1. A `deadlineMs` of 0
- * means none.
+ * The requests of the binary protocol, one row each: the number of its frame, and the fields of its body in their
+ * order. Numbers are never reused. The comment of a row begins with its reply, unless that is `done`.
+ * docs/reference/protocol.md describes the same for authors of clients.
  *
- *   hello           [versionMin, versionMax, clientName str, clientVersion str, credentials, compression [str…], watchesTopology
- *                   bool] credentials: nil | [1, user str, password str] | [2, token str]
- *   ping            [deadlineMs]
- *   operation       [deadlineMs, bucket str, mode, staleMs, once, operation, tellsVersion bool?]
- *   batch           [deadlineMs, bucket str, mode, staleMs, once, isAtomic bool, [operation…], tellsVersion bool?]
- *   scan            [deadlineMs, bucket str, prefix bin, lower bound, upper bound, isReverse bool, keysOnly bool, limit,
- *                   pageEntries, credits]
- *   credit          [target request id, credits]
- *   cancel          [target request id]
- *   trace           [target request id, traceparent str, tracestate str]
- *   createBucket    [deadlineMs, bucket str, durability str]
- *   configureBucket [deadlineMs, bucket str, durability str or nil, historyMs or nil, changesMs or nil]
- *   setBucket       [deadlineMs, bucket str, creates bool, [[name str, value str]…]]
- *   dropBucket      [deadlineMs, bucket str]
- *   emptyBucket     [deadlineMs, bucket str]
- *   listBuckets     [deadlineMs]
- *   describeBucket  [deadlineMs, bucket str, countKeys bool]
- *   openSession     [deadlineMs, ttlMs]
- *   closeSession    [deadlineMs, session]
- *   topology        [deadlineMs]
- *   status          [deadlineMs]
+ *   operation    [deadlineMs, bucket str, mode, staleMs, once, operation, tellsVersion bool?]
+ *   batch        [deadlineMs, bucket str, mode, staleMs, once, isAtomic bool, [operation…], tellsVersion bool?]
+ *   credentials  [1, user str, password str] | [2, token str]
+ *
+ * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to the
+ * last one or an error; a watch gets changes until an error. Replies arrive in any order. The requests of a connection
+ * take effect in the order of sending, per shard. Clients on other runtimes share this file, so it does not use Bun.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { decodeBucketRequest, encodeBucketRequest } from "./binary-bucket-format.ts";
-import { RequestType } from "./binary-format.ts";
+import { STEP_OPERATIONS_MAX } from "./binary-format.ts";
 import type {
   BatchRequest,
   BinaryReadMode,
-  BinaryRequest,
   CompressionName,
   Credentials,
-  HelloRequest,
-  KeyOperation,
-  ScanRequest,
+  Once,
+  OperationRequest,
+  SettingTexts,
 } from "./binary-messages.ts";
-import { decodeTransactionRequest, encodeTransactionRequest } from "./transaction-request-format.ts";
+import { decodeOnce, decodeOperation, encodeOnce, encodeOperation } from "./binary-operation-format.ts";
+import { type PackReader, packArray, packBoolean, packInteger, packText } from "./message-pack.ts";
 import {
+  bool,
+  bytes,
   closeFields,
-  decodeBound,
-  decodeOnce,
-  decodeOperation,
-  encodeBound,
-  encodeOnce,
-  encodeOperation,
+  count,
+  count32,
   FIELDS_MAX,
+  listOf,
+  type MessageOf,
+  messages,
+  oneOf,
   openFields,
-  placeIn,
-} from "./binary-operation-format.ts";
-import { decodeWatch, encodeWatch } from "./binary-watch-format.ts";
-import { decodePastRequest, encodePastRequest } from "./binary-past-format.ts";
-import { type PackReader, packArray, packBoolean, packBytes, packInteger, packNil, packText } from "./message-pack.ts";
+  orNil,
+  type Packed,
+  struct,
+  text,
+  type Unpacked,
+  unsigned64,
+} from "./pack-fields.ts";
 
-const U32_MAX = 0xffff_ffff;
 /** For names, passwords and similar texts. Their users check them further. */
 const NAME_BYTES_MAX = 1024;
 const TOKEN_BYTES_MAX = 16 * 1024;
 const TRACE_BYTES_MAX = 16 * 1024;
+const WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
+/** The catalog limits all settings of a bucket together to this size. */
+const SETTING_BYTES_MAX = 4096;
 
-const MODES: readonly BinaryReadMode[] = ["linearizable", "lease", "follower", "stale"];
+/** The timeout after the arrival of the request; 0 means the node's default. */
+const deadlineMs = count;
+/** The number that the client has chosen for a transaction on this connection. */
+const transaction = count;
+/** The id of another request. */
+const target = count32;
+/** The number of pages that the node may send before `credit` grants more. */
+const credits = count32;
+const name = text(NAME_BYTES_MAX);
+const bucket = name;
+const mode = oneOf<BinaryReadMode>(["linearizable", "lease", "follower", "stale"]);
+const once: Packed<Once | null> = { write: encodeOnce, read: decodeOnce };
+const operation = { write: encodeOperation, read: decodeOperation };
+const operations = listOf(operation);
+export const settingText = text(SETTING_BYTES_MAX);
 
-/** Writes the body of a request. The type of its frame is `RequestType[request.type]`. */
-export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
-  switch (request.type) {
-    case "hello":
-      encodeHello(request, into);
-      return;
-    case "operation":
-      packArray(into, request.tellsVersion === true ? 7 : 6);
-      packInteger(into, request.deadlineMs);
-      packText(into, request.bucket);
-      packInteger(into, MODES.indexOf(request.mode) + 1);
-      packInteger(into, request.staleMs);
-      encodeOnce(request.once, into);
-      encodeOperation(request.operation, into);
-      if (request.tellsVersion === true) packBoolean(into, true);
-      return;
-    case "batch":
-      encodeBatch(request, into);
-      return;
-    case "scan":
-      encodeScan(request, into);
-      return;
-    case "begin":
-    case "step":
-    case "range":
-    case "lock":
-    case "commit":
-    case "rollback":
-    case "settle":
-      return encodeTransactionRequest(request, into);
-    case "watch":
-      return encodeWatch(request, into);
-    case "credit":
-      packIntegers(into, request.target, request.credits);
-      return;
-    case "cancel":
-      packIntegers(into, request.target);
-      return;
-    case "trace":
-      packArray(into, 3);
-      packInteger(into, request.target);
-      packText(into, request.traceparent);
-      packText(into, request.tracestate);
-      return;
-    case "openSession":
-      packIntegers(into, request.deadlineMs, request.ttlMs);
-      return;
-    case "closeSession":
-      packIntegers(into, request.deadlineMs, request.session);
-      return;
-    case "configureBucket":
-    case "setBucket":
-    case "createBucket":
-    case "dropBucket":
-    case "emptyBucket":
-    case "describeBucket":
-      encodeBucketRequest(request, into);
-      return;
-    case "ping":
-    case "listBuckets":
-    case "topology":
-    case "status":
-      packIntegers(into, request.deadlineMs);
-      return;
-    default:
-      encodePastRequest(request, into);
-  }
+/** An end of a range of keys. */
+const bound = struct({ key: bytes, isInclusive: bool });
+/** A moment: the version of a held snapshot or, in a bucket's history, milliseconds since 1970 or a version. */
+const point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
+/** The keys that begin with `prefix` and lie within both bounds. */
+const RANGE = { prefix: bytes, lower: orNil(bound), upper: orNil(bound) };
+/** `limit` counts the entries of the whole scan; 0 means no limit. */
+const SCAN = { ...RANGE, isReverse: bool, keysOnly: bool, limit: count };
+/** A page has at most `pageEntries`; with 0 the node decides. */
+const PAGES = { pageEntries: count32, credits };
+
+const requiredOnce: Packed<Once> = {
+  write: encodeOnce,
+  read(from) {
+    const value = decodeOnce(from);
+    if (value === null) throw from.invalid("no session");
+    return value;
+  },
+};
+
+const credentials: Packed<Credentials> = {
+  write(into, value) {
+    const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
+    packArray(into, 1 + texts.length);
+    packInteger(into, value.kind === "password" ? 1 : 2);
+    for (const one of texts) packText(into, one);
+  },
+  read(from) {
+    const fields = from.array(FIELDS_MAX);
+    const code = fields === 0 ? 0 : from.integer();
+    const known = code === 1 ? 3 : 2;
+    if ((code !== 1 && code !== 2) || fields < known) throw from.invalid("no credentials");
+    const value: Credentials =
+      code === 1
+        ? { kind: "password", user: name.read(from), password: name.read(from) }
+        : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
+    closeFields(from, fields - known);
+    return value;
+  },
+};
+
+const names = listOf(name, FIELDS_MAX);
+/** The decoder drops algorithms that it does not know. */
+const compressions: Packed<readonly CompressionName[]> = {
+  write: names.write,
+  read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate"),
+};
+
+const setting: Packed<SettingTexts[number]> = {
+  write: listOf(settingText).write,
+  read(from) {
+    if (from.array(2) !== 2) throw from.invalid("a setting without a name and a value");
+    return [settingText.read(from), settingText.read(from)];
+  },
+};
+export const settingTexts = listOf(setting, FIELDS_MAX);
+
+const OPERATION: Packed<OperationRequest> = {
+  write(into, request) {
+    packHead(into, 6, request);
+    encodeOperation(into, request.operation);
+    if (request.tellsVersion === true) packBoolean(into, true);
+  },
+  read(from) {
+    const extra = openFields(from, 6);
+    return closeRequest<OperationRequest>(from, extra, {
+      type: "operation",
+      deadlineMs: from.count(),
+      bucket: from.name(NAME_BYTES_MAX),
+      mode: mode.read(from),
+      staleMs: from.count(),
+      once: decodeOnce(from),
+      operation: decodeOperation(from),
+    });
+  },
+};
+
+const BATCH: Packed<BatchRequest> = {
+  write(into, request) {
+    packHead(into, 7, request);
+    packBoolean(into, request.isAtomic);
+    operations.write(into, request.operations);
+    if (request.tellsVersion === true) packBoolean(into, true);
+  },
+  read(from, operationsMax) {
+    const extra = openFields(from, 7);
+    return closeRequest<BatchRequest>(from, extra, {
+      type: "batch",
+      deadlineMs: from.count(),
+      bucket: from.text(NAME_BYTES_MAX),
+      mode: mode.read(from),
+      staleMs: from.count(),
+      once: decodeOnce(from),
+      isAtomic: from.boolean(),
+      operations: operations.read(from, operationsMax),
+    });
+  },
+};
+
+function packHead(into: ByteWriter, fieldCount: number, request: OperationRequest | BatchRequest): void {
+  packArray(into, request.tellsVersion === true ? fieldCount + 1 : fieldCount);
+  packInteger(into, request.deadlineMs);
+  packText(into, request.bucket);
+  mode.write(into, request.mode);
+  packInteger(into, request.staleMs);
+  encodeOnce(into, request.once);
 }
 
-/** Decodes the request in a frame of this type; null for an unknown type. Byte fields are views of the body. Throws PROTOCOL. */
-export function decodeRequest(type: number, from: PackReader, operationsMax: number): BinaryRequest | null {
-  const known = FIELD_COUNTS.get(type);
-  if (known === undefined)
-    return decodeTransactionRequest(type, from, operationsMax) ?? decodePastRequest(type, from, operationsMax);
-  const extra = openFields(from, known);
-  const request = decodeFields(type, from, operationsMax);
-  const mayAsk = extra > 0 && (request.type === "operation" || request.type === "batch");
-  const tellsVersion = mayAsk && from.yes();
+/** Reads the optional `tellsVersion`, and skips unknown fields. */
+function closeRequest<Request>(from: PackReader, extra: number, request: Request): Request {
+  const tellsVersion = extra > 0 && from.yes();
   closeFields(from, tellsVersion ? extra - 1 : extra);
-  from.finish();
   return tellsVersion ? { ...request, tellsVersion } : request;
 }
 
-const FIELD_COUNTS: ReadonlyMap<number, number> = new Map<number, number>([
-  [RequestType.hello, 7],
-  [RequestType.ping, 1],
-  [RequestType.operation, 6],
-  [RequestType.batch, 7],
-  [RequestType.scan, 10],
-  [RequestType.credit, 2],
-  [RequestType.watch, 7],
-  [RequestType.cancel, 1],
-  [RequestType.trace, 3],
-  [RequestType.createBucket, 3],
-  [RequestType.configureBucket, 5],
-  [RequestType.setBucket, 4],
-  [RequestType.dropBucket, 2],
-  [RequestType.emptyBucket, 2],
-  [RequestType.listBuckets, 1],
-  [RequestType.describeBucket, 3],
-  [RequestType.openSession, 2],
-  [RequestType.closeSession, 2],
-  [RequestType.topology, 1],
-  [RequestType.status, 1],
-]);
+const TRANSACTION_REQUESTS = {
+  /** With the number of a transaction that has failed, it repeats that one. */
+  begin: [17, { deadlineMs, transaction, timeoutMs: count }],
+  /** `results` of the first operations, as many as fit into a reply. The others were not executed. */
+  step: [18, { deadlineMs, transaction, bucket, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+  /** `entries`. */
+  range: [19, { deadlineMs, transaction, bucket, ...SCAN }],
+  lock: [20, { deadlineMs, transaction, bucket, isShared: bool, keys: listOf(bytes) }],
+  commit: [21, { deadlineMs, transaction, once }],
+  rollback: [22, { deadlineMs, transaction }],
+  /** `flag`: whether the commit with this session and sequence has happened. If not, it never will. */
+  settle: [23, { deadlineMs, once: requiredOnce }],
+} as const;
 
-function decodeFields(type: number, from: PackReader, operationsMax: number): BinaryRequest {
-  switch (type) {
-    case RequestType.hello:
-      return decodeHello(from);
-    case RequestType.credit:
-      return { type: "credit", target: from.count(U32_MAX), credits: from.count(U32_MAX) };
-    case RequestType.trace:
-      return {
-        type: "trace",
-        target: from.count(U32_MAX),
-        traceparent: from.text(TRACE_BYTES_MAX),
-        tracestate: from.text(TRACE_BYTES_MAX),
-      };
-    case RequestType.cancel:
-      return { type: "cancel", target: from.count(U32_MAX) };
-    default:
-      return decodeTimed(type, from.count(), from, operationsMax);
-  }
+export const PAST_REQUESTS = {
+  /** `snapshot`. */
+  takeSnapshot: [26, { deadlineMs, leaseMs: count }],
+  renewSnapshot: [27, { deadlineMs, version: unsigned64, id: count, leaseMs: count }],
+  releaseSnapshot: [28, { deadlineMs, version: unsigned64, id: count }],
+  /** `integer`. */
+  countAt: [31, { deadlineMs, bucket, at: point, ...RANGE }],
+  /** `versions`: at most `limit` (0: the node decides) that are older than `before` (0: from the newest). */
+  versions: [32, { deadlineMs, bucket, key: bytes, before: unsigned64, limit: count }],
+} as const;
+
+export const BUCKET_REQUESTS = {
+  /** `durability` is `sync`, `interval:<ms>` or `os`; empty means the node's default. */
+  createBucket: [8, { deadlineMs, bucket, durability: settingText }],
+  dropBucket: [9, { deadlineMs, bucket }],
+  emptyBucket: [10, { deadlineMs, bucket }],
+  /** `buckets`. */
+  listBuckets: [11, { deadlineMs }],
+  /** `buckets` with this one, or NO_BUCKET. `countKeys` counts its keys by a scan. */
+  describeBucket: [12, { deadlineMs, bucket, countKeys: bool }],
+  /** Sets how long a bucket keeps history and changes; null leaves a setting. With a `durability` it creates it. */
+  configureBucket: [
+    25,
+    { deadlineMs, bucket, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) },
+  ],
+  /** Creates or changes a bucket with any settings. Clients use the older requests where those suffice. */
+  setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts }],
+} as const;
+
+const REQUESTS = {
+  /** `welcome`. The first request of a connection. */
+  hello: [
+    1,
+    {
+      /** The first and last version of the protocol that the client supports. */
+      versionMin: count,
+      versionMax: count,
+      clientName: name,
+      clientVersion: name,
+      credentials: orNil(credentials),
+      /** The client's algorithms, in the order of its preference. */
+      compression: compressions,
+      /** Whether the node sends `topology`, with request id 0, after each change. */
+      watchesTopology: bool,
+    },
+  ],
+  /** `pong`. */
+  ping: [2, { deadlineMs }],
+  /** The reply of the operation. */
+  operation: [3, OPERATION],
+  /** `results`. */
+  batch: [4, BATCH],
+  /** `page`, as long as there are credits: the keys of all shards, in key order or reversed. */
+  scan: [5, { deadlineMs, bucket, ...SCAN, ...PAGES }],
+  /** No reply. Allows this many more pages of a scan or watch. */
+  credit: [6, { target, credits }],
+  /** No reply. The target is answered CANCELLED unless its reply has been sent. */
+  cancel: [7, { target }],
+  /** `session`: a session that ends when it has not been used for `ttlMs`. */
+  openSession: [13, { deadlineMs, ttlMs: count32 }],
+  closeSession: [14, { deadlineMs, session: count }],
+  /** `topology`. */
+  topology: [15, { deadlineMs }],
+  /** `status`. */
+  status: [16, { deadlineMs }],
+  /** `results`. The operations are reads. */
+  readAt: [29, { deadlineMs, bucket, at: point, operations }],
+  /** `page` with versions. With `since` it has only the keys that differ between the two moments. */
+  scanAt: [30, { deadlineMs, bucket, at: point, ...SCAN, ...PAGES, since: orNil(point) }],
+  /** `changes` of a key or prefix, as long as there are credits. It begins after the token `since`, or now. */
+  watch: [
+    33,
+    {
+      deadlineMs,
+      bucket,
+      key: bytes,
+      isPrefix: bool,
+      since: orNil(text(WATCH_TOKEN_BYTES_MAX)),
+      withPrevious: bool,
+      credits,
+    },
+  ],
+  /** No reply. The W3C trace context of the next request, which has the id `target`. */
+  trace: [39, { target, traceparent: text(TRACE_BYTES_MAX), tracestate: text(TRACE_BYTES_MAX) }],
+  ...TRANSACTION_REQUESTS,
+  ...PAST_REQUESTS,
+  ...BUCKET_REQUESTS,
+} as const;
+
+export type BinaryRequest = MessageOf<typeof REQUESTS>;
+export type RequestOf<Type> = Extract<BinaryRequest, { readonly type: Type }>;
+export type TransactionRequest = MessageOf<typeof TRANSACTION_REQUESTS>;
+export type HelloRequest = RequestOf<"hello">;
+export type ScanRequest = RequestOf<"scan">;
+export type ScanAtRequest = RequestOf<"scanAt">;
+export type WatchRequest = RequestOf<"watch">;
+export type PastRequest = MessageOf<typeof PAST_REQUESTS>;
+export type ScanBound = Unpacked<typeof bound>;
+export type PastPoint = Unpacked<typeof point>;
+
+const CODEC = messages(REQUESTS);
+export const RequestType = CODEC.numbers;
+
+/** Writes the body of a request. The type of its frame is `RequestType[request.type]`. */
+export function encodeRequest(request: BinaryRequest, into: ByteWriter): void {
+  // Plain reads and writes skip the look-up.
+  if (request.type === "operation") OPERATION.write(into, request);
+  else CODEC.write(into, request);
 }
 
-/** Requests whose first field is a deadline. */
-function decodeTimed(type: number, deadlineMs: number, from: PackReader, operationsMax: number): BinaryRequest {
-  switch (type) {
-    case RequestType.operation:
-      return {
-        type: "operation",
-        deadlineMs,
-        bucket: from.name(NAME_BYTES_MAX),
-        mode: placeIn(MODES, from),
-        staleMs: from.count(),
-        once: decodeOnce(from),
-        operation: decodeOperation(from),
-      };
-    case RequestType.watch:
-      return decodeWatch(deadlineMs, from);
-    case RequestType.batch:
-      return decodeBatch(deadlineMs, from, operationsMax);
-    case RequestType.scan:
-      return decodeScan(deadlineMs, from);
-    case RequestType.createBucket:
-    case RequestType.configureBucket:
-    case RequestType.setBucket:
-    case RequestType.dropBucket:
-    case RequestType.emptyBucket:
-    case RequestType.describeBucket:
-      return decodeBucketRequest(type, { deadlineMs, bucket: from.text(NAME_BYTES_MAX) }, from);
-    case RequestType.openSession:
-      return { type: "openSession", deadlineMs, ttlMs: from.count(U32_MAX) };
-    case RequestType.closeSession:
-      return { type: "closeSession", deadlineMs, session: from.count() };
-    case RequestType.listBuckets:
-      return { type: "listBuckets", deadlineMs };
-    case RequestType.topology:
-      return { type: "topology", deadlineMs };
-    case RequestType.status:
-      return { type: "status", deadlineMs };
-    default:
-      return { type: "ping", deadlineMs };
-  }
-}
-
-function encodeHello(hello: HelloRequest, into: ByteWriter): void {
-  packArray(into, 7);
-  packInteger(into, hello.versionMin);
-  packInteger(into, hello.versionMax);
-  packText(into, hello.clientName);
-  packText(into, hello.clientVersion);
-  encodeCredentials(hello.credentials, into);
-  packArray(into, hello.compression.length);
-  for (const name of hello.compression) packText(into, name);
-  packBoolean(into, hello.watchesTopology);
-}
-
-function decodeHello(from: PackReader): HelloRequest {
-  const versionMin = from.count();
-  const versionMax = from.count();
-  const clientName = from.text(NAME_BYTES_MAX);
-  const clientVersion = from.text(NAME_BYTES_MAX);
-  const credentials = decodeCredentials(from);
-  const compression: CompressionName[] = [];
-  for (let left = from.array(FIELDS_MAX); left > 0; left--) {
-    const name = from.text(NAME_BYTES_MAX);
-    if (name === "zstd" || name === "deflate") compression.push(name);
-  }
-  const watchesTopology = from.boolean();
-  return {
-    type: "hello",
-    versionMin,
-    versionMax,
-    clientName,
-    clientVersion,
-    credentials,
-    compression,
-    watchesTopology,
-  };
-}
-
-function encodeCredentials(credentials: Credentials | null, into: ByteWriter): void {
-  if (credentials === null) packNil(into);
-  else if (credentials.kind === "password") {
-    packArray(into, 3);
-    packInteger(into, 1);
-    packText(into, credentials.user);
-    packText(into, credentials.password);
-  } else {
-    packArray(into, 2);
-    packInteger(into, 2);
-    packText(into, credentials.token);
-  }
-}
-
-function decodeCredentials(from: PackReader): Credentials | null {
-  if (from.nil()) return null;
-  const fields = from.array(FIELDS_MAX);
-  const code = fields === 0 ? 0 : from.integer();
-  const known = code === 1 ? 3 : 2;
-  if ((code !== 1 && code !== 2) || fields < known) throw from.invalid("no credentials");
-  const credentials: Credentials =
-    code === 1
-      ? { kind: "password", user: from.text(NAME_BYTES_MAX), password: from.text(NAME_BYTES_MAX) }
-      : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
-  closeFields(from, fields - known);
-  return credentials;
-}
-
-function encodeBatch(batch: BatchRequest, into: ByteWriter): void {
-  packArray(into, batch.tellsVersion === true ? 8 : 7);
-  packInteger(into, batch.deadlineMs);
-  packText(into, batch.bucket);
-  packInteger(into, MODES.indexOf(batch.mode) + 1);
-  packInteger(into, batch.staleMs);
-  encodeOnce(batch.once, into);
-  packBoolean(into, batch.isAtomic);
-  packArray(into, batch.operations.length);
-  for (const operation of batch.operations) encodeOperation(operation, into);
-  if (batch.tellsVersion === true) packBoolean(into, true);
-}
-
-function decodeBatch(deadlineMs: number, from: PackReader, operationsMax: number): BatchRequest {
-  const bucket = from.text(NAME_BYTES_MAX);
-  const mode = placeIn(MODES, from);
-  const staleMs = from.count();
-  const once = decodeOnce(from);
-  const isAtomic = from.boolean();
-  const operations: KeyOperation[] = [];
-  for (let left = from.array(operationsMax); left > 0; left--) operations.push(decodeOperation(from));
-  return { type: "batch", deadlineMs, bucket, mode, staleMs, once, isAtomic, operations };
-}
-
-function encodeScan(scan: ScanRequest, into: ByteWriter): void {
-  packArray(into, 10);
-  packInteger(into, scan.deadlineMs);
-  packText(into, scan.bucket);
-  packBytes(into, scan.prefix);
-  encodeBound(scan.lower, into);
-  encodeBound(scan.upper, into);
-  packBoolean(into, scan.isReverse);
-  packBoolean(into, scan.keysOnly);
-  packInteger(into, scan.limit);
-  packInteger(into, scan.pageEntries);
-  packInteger(into, scan.credits);
-}
-
-function decodeScan(deadlineMs: number, from: PackReader): ScanRequest {
-  return {
-    type: "scan",
-    deadlineMs,
-    bucket: from.text(NAME_BYTES_MAX),
-    prefix: from.bytes(),
-    lower: decodeBound(from),
-    upper: decodeBound(from),
-    isReverse: from.boolean(),
-    keysOnly: from.boolean(),
-    limit: from.count(),
-    pageEntries: from.count(U32_MAX),
-    credits: from.count(U32_MAX),
-  };
-}
-
-function packIntegers(into: ByteWriter, ...values: number[]): void {
-  packArray(into, values.length);
-  for (const value of values) packInteger(into, value);
+/** Decodes the body of a frame; null for an unknown type. Byte fields are views of the body. Throws PROTOCOL. */
+export function decodeRequest(type: number, from: PackReader, operationsMax: number): BinaryRequest | null {
+  const request = CODEC.read(type, from, operationsMax);
+  if (request !== null) from.finish();
+  return request;
 }

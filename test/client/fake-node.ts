@@ -8,23 +8,15 @@ import { compareBytes } from "../../src/core/bytes/bytes.ts";
 import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { retryOf } from "../../src/core/errors.ts";
 import {
+  beginBinaryFrame,
   BINARY_MAGIC,
   BinaryFrameReader,
-  beginBinaryFrame,
   endBinaryFrame,
   NO_REQUEST,
-  ReplyType,
 } from "../../src/wire/binary-format.ts";
-import type {
-  BinaryReply,
-  BinaryRequest,
-  KeyOperation,
-  OperationReply,
-  OperationRequest,
-  Topology,
-} from "../../src/wire/binary-messages.ts";
-import { encodeReply } from "../../src/wire/binary-reply-format.ts";
-import { decodeRequest } from "../../src/wire/binary-request-format.ts";
+import type { KeyOperation, OperationReply, OperationRequest } from "../../src/wire/binary-messages.ts";
+import { type BinaryReply, encodeReply, ReplyType, type Topology } from "../../src/wire/binary-reply-format.ts";
+import { type BinaryRequest, decodeRequest } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 
 const OPERATIONS_MAX = 1024;

@@ -8,7 +8,9 @@ import { NodeGate } from "../../src/env/disk/node-gate.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import type { ByteRange } from "../../src/record/command-format.ts";
 import { binaryServices } from "../../src/server/binary/binary-services.ts";
-import type { BinaryReply, BinaryRequest, KeyOperation } from "../../src/wire/binary-messages.ts";
+import type { KeyOperation } from "../../src/wire/binary-messages.ts";
+import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
 import { FakeCoordinator } from "../server/fake-coordinator.ts";
 import { SETTINGS } from "../server/started-port.ts";
 

@@ -1,7 +1,7 @@
 /** What a command about one bucket asks of the catalog. */
 import { OWN_PROCESS } from "../../src/server/binary/guard.ts";
 import { expect, test } from "bun:test";
-import type { BinaryReply } from "../../src/wire/binary-messages.ts";
+import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
 import { bucketRequest } from "../../src/server/binary/bucket-requests.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 import { exchange, startPort } from "./started-port.ts";

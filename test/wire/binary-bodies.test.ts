@@ -4,9 +4,8 @@ import { decode as foreignDecode, encode as foreignEncode } from "@msgpack/msgpa
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
-import { ReplyType, RequestType } from "../../src/wire/binary-format.ts";
-import { decodeReply, encodeReply } from "../../src/wire/binary-reply-format.ts";
-import { decodeRequest, encodeRequest } from "../../src/wire/binary-request-format.ts";
+import { decodeReply, encodeReply, ReplyType } from "../../src/wire/binary-reply-format.ts";
+import { decodeRequest, encodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { SAMPLE_REPLIES, SAMPLE_REQUESTS } from "./binary-samples.ts";
 

@@ -1,6 +1,8 @@
 /** Messages of every type with every form of their fields, for tests of the binary protocol. */
 import { utf8 } from "../../src/core/bytes/bytes.ts";
-import type { BinaryReply, BinaryRequest, KeyOperation, Topology } from "../../src/wire/binary-messages.ts";
+import type { KeyOperation } from "../../src/wire/binary-messages.ts";
+import type { BinaryReply, Topology } from "../../src/wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
 
 const KEY = utf8("user:1");

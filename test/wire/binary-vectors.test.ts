@@ -4,10 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32Range } from "../../src/core/bytes/crc32.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
-import { BinaryFrameReader, ReplyType, RequestType } from "../../src/wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest } from "../../src/wire/binary-messages.ts";
-import { decodeReply } from "../../src/wire/binary-reply-format.ts";
-import { decodeRequest } from "../../src/wire/binary-request-format.ts";
+import { BinaryFrameReader } from "../../src/wire/binary-format.ts";
+import { type BinaryReply, decodeReply, ReplyType } from "../../src/wire/binary-reply-format.ts";
+import { type BinaryRequest, decodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../src/wire/message-pack.ts";
 import { type BrokenVector, frameOf, fromJson, readVectors, type Vector } from "./binary-vectors.ts";
 

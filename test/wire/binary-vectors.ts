@@ -6,10 +6,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { crc32Range } from "../../src/core/bytes/crc32.ts";
-import { beginBinaryFrame, endBinaryFrame, ReplyType, RequestType } from "../../src/wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest } from "../../src/wire/binary-messages.ts";
-import { encodeReply } from "../../src/wire/binary-reply-format.ts";
-import { encodeRequest } from "../../src/wire/binary-request-format.ts";
+import { beginBinaryFrame, endBinaryFrame } from "../../src/wire/binary-format.ts";
+import { type BinaryReply, encodeReply, ReplyType } from "../../src/wire/binary-reply-format.ts";
+import { type BinaryRequest, encodeRequest, RequestType } from "../../src/wire/binary-request-format.ts";
 
 export interface Vector {
   readonly requestId: number;

@@ -1,5 +1,6 @@
 /** Messages of the binary protocol about snapshots and history. */
-import type { BinaryReply, BinaryRequest } from "../../src/wire/binary-messages.ts";
+import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
 
 const IN_BUCKET = { deadlineMs: 1000, bucket: "b" };
 const VERSION = 117_811_200_000_000_007n;

@@ -1,5 +1,5 @@
 /** Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end soon. */
-import type { PastPoint } from "../../wire/binary-messages.ts";
+import type { PastPoint } from "../../wire/binary-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
 import type { Call, RetryingCaller, ReplyOf } from "../transport/retrying-caller.ts";
 import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";

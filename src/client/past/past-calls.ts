@@ -1,5 +1,6 @@
 /** The requests that read one bucket at one moment. */
-import type { KeyOperation, OperationReply, PastPoint, ScanReplyEntry } from "../../wire/binary-messages.ts";
+import type { KeyOperation, OperationReply, ScanReplyEntry } from "../../wire/binary-messages.ts";
+import type { PastPoint } from "../../wire/binary-request-format.ts";
 import { type Call, type RetryingCaller, expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";

@@ -1,6 +1,7 @@
 /** The `tx` that a transaction's function gets: buckets whose calls go through one attempt. */
-import type { KeyOperation, OperationReply, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
-import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
+import type { KeyOperation, OperationReply, ScanReplyEntry } from "../../wire/binary-messages.ts";
+import type { ScanRequest } from "../../wire/binary-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
 import { type RetryingCaller, expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import { checkedText } from "../codec.ts";

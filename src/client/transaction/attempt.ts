@@ -4,8 +4,10 @@
  * ends the attempt, even if the function catches the error.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import type { BinaryReply, KeyOperation, OperationReply, TransactionRequest } from "../../wire/binary-messages.ts";
-import { STEP_OPERATIONS_MAX } from "../../wire/transaction-request-format.ts";
+import { STEP_OPERATIONS_MAX } from "../../wire/binary-format.ts";
+import type { KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { TransactionRequest } from "../../wire/binary-request-format.ts";
 import { expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { Channel, ReplySink } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";

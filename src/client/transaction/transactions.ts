@@ -1,6 +1,6 @@
 /** Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is time. */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
-import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
+import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import { CallLimiter } from "../transport/call-limiter.ts";
 import type { RetryingCaller } from "../transport/retrying-caller.ts";
 import type { Channel } from "../transport/channel.ts";

@@ -2,7 +2,8 @@
  * A connection to one node with many open requests: a socket (socket-channel.ts), or a call inside the process. It does not
  * reconnect or repeat anything; its users do (nodes.ts, caller.ts).
  */
-import type { BinaryLimits, BinaryReply, BinaryRequest, Topology } from "../../wire/binary-messages.ts";
+import type { BinaryLimits, BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 
 /** Receives the result of one request. Nothing is called before `send` has returned. */
 export interface ReplySink {

@@ -4,7 +4,7 @@
  */
 import type { EnvelopeError } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
-import type { Topology } from "../../wire/binary-messages.ts";
+import type { Topology } from "../../wire/binary-reply-format.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
 import { UnavailableError } from "../errors.ts";
 

@@ -7,7 +7,7 @@
  */
 import type { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
-import type { Topology } from "../../wire/binary-messages.ts";
+import type { Topology } from "../../wire/binary-reply-format.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
 import { ShuttingDownError, UnavailableError } from "../errors.ts";
 import { NodePool, type PoolEvents } from "./node-pool.ts";

@@ -3,7 +3,8 @@
  * write with a session and a sequence. Pure.
  */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
-import type { BinaryReply, ErrorReply } from "../../wire/binary-messages.ts";
+import type { ErrorReply } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { CancelledError, DeadlineExceededError, errorOf, UnavailableError, UnknownOutcomeError } from "../errors.ts";
 import type { Patience } from "./patience.ts";
 

@@ -6,7 +6,9 @@
  */
 import type { BucketPlace } from "../../core/token-table.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { BinaryReply, BinaryRequest, Once, Topology } from "../../wire/binary-messages.ts";
+import type { Once } from "../../wire/binary-messages.ts";
+import type { BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import { CallLimiter } from "./call-limiter.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
 import type { CallOptions } from "../database.ts";

@@ -3,7 +3,7 @@
  * wrong, because nodes forward requests for shards that they do not lead.
  */
 import { type BucketPlace, TokenTable } from "../../core/token-table.ts";
-import type { Topology } from "../../wire/binary-messages.ts";
+import type { Topology } from "../../wire/binary-reply-format.ts";
 
 /** A bucket that was dropped and created again has another place. */
 const PLACE_AGE_MS_MAX = 60_000;

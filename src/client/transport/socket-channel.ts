@@ -21,17 +21,10 @@ import {
   endBinaryFrame,
   NO_REQUEST,
   replaceBody,
-  RequestType,
 } from "../../wire/binary-format.ts";
-import {
-  type BinaryLimits,
-  type BinaryReply,
-  type BinaryRequest,
-  type Credentials,
-  isLastReply,
-} from "../../wire/binary-messages.ts";
-import { decodeReply } from "../../wire/binary-reply-format.ts";
-import { encodeRequest } from "../../wire/binary-request-format.ts";
+import type { Credentials } from "../../wire/binary-messages.ts";
+import { type BinaryLimits, type BinaryReply, decodeReply, isLastReply } from "../../wire/binary-reply-format.ts";
+import { type BinaryRequest, encodeRequest, RequestType } from "../../wire/binary-request-format.ts";
 import { COMPRESSIONS, compressedBody, expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { Channel, ChannelEvents, ReplySink } from "./channel.ts";

@@ -1,6 +1,6 @@
 /** The interface of watches, for every protocol (docs/guide/changes.md). Main thread only. */
 import type { ErrorCode } from "../../core/errors.ts";
-import type { WatchReplyChange } from "../../wire/binary-messages.ts";
+import type { WatchReplyChange } from "../../wire/binary-reply-format.ts";
 
 export interface WatchQuery {
   /** The watch keeps these bytes. */

@@ -5,7 +5,7 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
-import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/call-type.ts";
 import type { Steps } from "../commit/steps.ts";
 import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";

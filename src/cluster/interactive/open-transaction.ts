@@ -9,7 +9,7 @@ import type { Timer } from "../../env/clock.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
-import { TRANSACTION_LOCKS_MAX } from "../../wire/transaction-request-format.ts";
+import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
 import type { Ordering } from "../api/request.ts";
 import { Feature } from "../api/features.ts";

@@ -16,8 +16,9 @@ import {
   compressedParts,
   NO_REQUEST,
 } from "../../wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest, CompressionName } from "../../wire/binary-messages.ts";
-import { decodeRequest } from "../../wire/binary-request-format.ts";
+import type { CompressionName } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-format.ts";
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command/command-client.ts";

@@ -10,14 +10,21 @@
  * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { chosenCompression } from "../../wire/body-compression.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN, NO_REQUEST } from "../../wire/binary-format.ts";
-import type { BinaryLimits, BinaryReply, BinaryRequest, HelloRequest, Topology } from "../../wire/binary-messages.ts";
+import type { BinaryLimits, BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
+import {
+  type BinaryRequest,
+  BUCKET_REQUESTS,
+  type HelloRequest,
+  PAST_REQUESTS,
+  type RequestOf,
+} from "../../wire/binary-request-format.ts";
+import { isIn } from "../../wire/pack-fields.ts";
 import { type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
@@ -195,22 +202,8 @@ export class BinarySession {
         return this.keys.operation(id, request, deadlineMs);
       case "batch":
         return this.keys.batch(id, request, deadlineMs);
-      case "begin":
-      case "step":
-      case "range":
-      case "lock":
-      case "commit":
-      case "rollback":
-      case "settle":
-        return this.transactions.handle(id, request, deadlineMs);
       case "readAt":
         return this.keys.readAt(id, request, deadlineMs);
-      case "takeSnapshot":
-      case "renewSnapshot":
-      case "releaseSnapshot":
-      case "countAt":
-      case "versions":
-        return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
       case "scanAt":
       case "scan":
         return this.scans.start(id, request, deadlineMs);
@@ -234,16 +227,10 @@ export class BinarySession {
         else this.#coordinator.clients.closeSession(ownedSession(sessionOwner, request.session), waiter, 0);
         return;
       }
-      case "createBucket":
-      case "configureBucket":
-      case "setBucket":
-      case "dropBucket":
-      case "emptyBucket":
-      case "listBuckets":
-      case "describeBucket":
-        return this.#bucketRequest(id, request, deadlineMs);
       default:
-        unreachable(request);
+        if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
+        if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
+        return this.transactions.handle(id, request, deadlineMs);
     }
   }
 
@@ -261,7 +248,7 @@ export class BinarySession {
 }
 
 /** Requests without a deadline, which are handled before the others. */
-type Untimed = Extract<BinaryRequest, { readonly type: "hello" | "credit" | "cancel" | "trace" }>;
+type Untimed = RequestOf<"hello" | "credit" | "cancel" | "trace">;
 
 /** Names are shown in lists of `field=value`. */
 function shown(name: string): string {

@@ -5,7 +5,9 @@ import { unreachable } from "../../core/assert.ts";
 import { type GivenSettings, isSet, settingsWhere, settingTexts } from "../../core/bucket-settings.ts";
 import { durabilityText } from "../../core/durability.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { BinaryReply, BinaryRequest, BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
+import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
 import type { Actor, Done, Task } from "../admin/actor.ts";
 import { isBucketName } from "../admin/bucket-name.ts";
 import {
@@ -21,7 +23,8 @@ import {
 import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
 
-export type BucketRequest = Extract<BinaryRequest, { readonly type: `${string}Bucket` | "listBuckets" }>;
+/** Only REST sets `ifId`: dropping or emptying is a CONFLICT unless the bucket has this id. */
+export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS> & { readonly ifId?: number };
 
 /** One request under way. */
 export interface BucketCall {

@@ -4,7 +4,7 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
-import type { ScanAtRequest, ScanRequest } from "../../wire/binary-messages.ts";
+import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { viewAt, whenOf } from "../scan/past-points.ts";
 import type { Guard } from "./guard.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";

@@ -4,7 +4,8 @@
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { ErrorReply, WatchRequest } from "../../wire/binary-messages.ts";
+import type { ErrorReply } from "../../wire/binary-messages.ts";
+import type { WatchRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
 import type { PendingRequests } from "./pending-requests.ts";

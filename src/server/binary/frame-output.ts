@@ -5,15 +5,9 @@
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { crc32Range } from "../../core/bytes/crc32.ts";
 import type { Connection } from "../../env/network.ts";
-import {
-  BINARY_HEADER_BYTES,
-  beginBinaryFrame,
-  endBinaryFrame,
-  ReplyType,
-  replaceBody,
-} from "../../wire/binary-format.ts";
-import type { BinaryReply, CompressionName } from "../../wire/binary-messages.ts";
-import { encodeReply } from "../../wire/binary-reply-format.ts";
+import { beginBinaryFrame, BINARY_HEADER_BYTES, endBinaryFrame, replaceBody } from "../../wire/binary-format.ts";
+import type { CompressionName } from "../../wire/binary-messages.ts";
+import { type BinaryReply, encodeReply, ReplyType } from "../../wire/binary-reply-format.ts";
 import { compressedBody } from "../../wire/body-compression.ts";
 
 const WRITER_BYTES = 16 * 1024;

@@ -2,7 +2,8 @@
  * Identifies a client of the binary protocol and checks its rights, for each request before its execution. Main thread only.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
-import type { BinaryRequest, Credentials, ErrorReply } from "../../wire/binary-messages.ts";
+import type { Credentials, ErrorReply } from "../../wire/binary-messages.ts";
+import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";

@@ -9,15 +9,9 @@ import { ownedSession } from "../../core/sessions.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Condition, Transaction } from "../../record/transaction-format.ts";
 import type { Clock } from "../../env/clock.ts";
-import type {
-  BatchRequest,
-  BinaryLimits,
-  BinaryReadMode,
-  BinaryReply,
-  KeyOperation,
-  OperationRequest,
-  PastRequest,
-} from "../../wire/binary-messages.ts";
+import type { BatchRequest, BinaryReadMode, KeyOperation, OperationRequest } from "../../wire/binary-messages.ts";
+import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { RequestOf } from "../../wire/binary-request-format.ts";
 import { viewAt } from "../scan/past-points.ts";
 import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { FIRST_BUCKET } from "../port/session.ts";
@@ -225,7 +219,7 @@ export class KeyRequests implements Waiter {
   }
 
   /** A batch of reads at a moment. */
-  readAt(id: number, request: Extract<PastRequest, { type: "readAt" }>, deadlineMs: number): void {
+  readAt(id: number, request: RequestOf<"readAt">, deadlineMs: number): void {
     const { bucket: name, operations } = request;
     const problem = bucketNameProblem(name) ?? (operations.some(isWrite) ? PAST_IS_FINAL : null);
     if (problem !== null || operations.length === 0)

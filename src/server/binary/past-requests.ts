@@ -4,7 +4,8 @@ import type { Done } from "../../cluster/moments/moments.ts";
 import { unreachable } from "../../core/assert.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Result } from "../../record/result.ts";
-import type { BinaryLimits, BinaryReply, PastRequest } from "../../wire/binary-messages.ts";
+import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { PastRequest } from "../../wire/binary-request-format.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../scan/past-points.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { detachedRange } from "./client-scans.ts";
@@ -21,8 +22,6 @@ const TOO_MANY = failure(
   `a connection has at most ${WALKS_MAX} requests for counts and versions at a time`,
 );
 
-type Request = Exclude<PastRequest, { readonly type: "readAt" | "scanAt" }>;
-
 export class PastRequests {
   readonly #coordinator: Coordinator;
   readonly #limits: BinaryLimits;
@@ -38,7 +37,7 @@ export class PastRequests {
   }
 
   /** `owner`: the user to whom the client's snapshots belong. */
-  handle(id: number, request: Request, deadlineMs: number, owner: string): void {
+  handle(id: number, request: PastRequest, deadlineMs: number, owner: string): void {
     const problem = this.#problem(request);
     if (problem !== null) return this.#sink.reply(id, problem);
     const { moments } = this.#coordinator;
@@ -59,7 +58,7 @@ export class PastRequests {
     }
   }
 
-  #problem(request: Request): BinaryReply | null {
+  #problem(request: PastRequest): BinaryReply | null {
     if ("leaseMs" in request) return isLease(request.leaseMs) ? null : failure("INVALID_ARGUMENT", INVALID_LEASE);
     if (request.type === "releaseSnapshot") return null;
     if (this.#walkCount >= WALKS_MAX) return TOO_MANY;
@@ -82,7 +81,7 @@ export class PastRequests {
     });
   }
 
-  #walk(request: Extract<Request, { readonly bucket: string }>, owner: string, done: Done): void {
+  #walk(request: Extract<PastRequest, { readonly bucket: string }>, owner: string, done: Done): void {
     const { moments } = this.#coordinator;
     const bucket = { name: request.bucket };
     const resolve = (_: number, result: Result): void => {

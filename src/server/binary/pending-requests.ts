@@ -7,7 +7,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { BinaryReply } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { ReplyForm } from "./replies.ts";
 import type { ReplySink } from "./reply-sink.ts";
 

@@ -1,5 +1,6 @@
 /** The receiver of a session's replies: a connection, or the program in which the database runs. */
-import type { BinaryReply, CompressionName } from "../../wire/binary-messages.ts";
+import type { CompressionName } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 
 export interface ReplySink {
   reply(id: number, reply: BinaryReply): void;

@@ -3,7 +3,9 @@
  * request is checked.
  */
 import { unreachable } from "../../core/assert.ts";
-import type { BinaryRequest, KeyOperation } from "../../wire/binary-messages.ts";
+import type { KeyOperation } from "../../wire/binary-messages.ts";
+import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-format.ts";
+import { isIn } from "../../wire/pack-fields.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
 import { isWrite } from "./key-commands.ts";
 import { calledRow, operationName } from "./calls.ts";
@@ -57,17 +59,9 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "topology":
     case "status":
       return true;
-    // The functions of server/admin/buckets.ts check these.
-    case "createBucket":
-    case "configureBucket":
-    case "setBucket":
-    case "dropBucket":
-    case "emptyBucket":
-    case "listBuckets":
-    case "describeBucket":
-      return true;
     default:
-      return unreachable(request);
+      // The functions of server/admin/buckets.ts check the rights of these.
+      return isIn(BUCKET_REQUESTS, request) || unreachable(request);
   }
 }
 

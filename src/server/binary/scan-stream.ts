@@ -11,7 +11,8 @@ import type { Keys } from "../../cluster/coordinator.ts";
 import { PageMerge } from "../../core/key-merge.ts";
 import { stampNumber } from "../../core/stamp.ts";
 import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
-import type { ScanAtRequest, ScanReplyEntry, ScanRequest } from "../../wire/binary-messages.ts";
+import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
+import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 
 const PAGE_ENTRIES = 512;
 const PAGE_ENTRIES_MAX = 10_000;

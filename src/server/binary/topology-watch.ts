@@ -5,7 +5,7 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { Topology } from "../../wire/binary-messages.ts";
+import type { Topology } from "../../wire/binary-reply-format.ts";
 
 const LOOK_MS = 50;
 

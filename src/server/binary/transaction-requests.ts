@@ -9,15 +9,10 @@ import { ownedSession } from "../../core/sessions.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import type {
-  BinaryLimits,
-  BinaryReply,
-  KeyOperation,
-  Once,
-  OperationReply,
-  TransactionRequest,
-} from "../../wire/binary-messages.ts";
-import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/transaction-request-format.ts";
+import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
+import type { KeyOperation, Once, OperationReply } from "../../wire/binary-messages.ts";
+import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { TransactionRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { Guard } from "./guard.ts";
 import { isVersionedRead, problemWith, transactionCondition, transactionPart, WriteCommand } from "./key-commands.ts";

@@ -5,7 +5,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import { parseTraceContext } from "../../core/reports/trace-context.ts";
-import type { BinaryReply, BinaryRequest } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import type { Operations, TimedClient } from "./operations.ts";
 import { beginRequest } from "./request-timer.ts";
 

@@ -5,7 +5,9 @@
 import { ANSWERING } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
 import { parseTraceContext, type TraceContext } from "../../core/reports/trace-context.ts";
-import type { BinaryReply, BinaryRequest, OperationRequest } from "../../wire/binary-messages.ts";
+import type { OperationRequest } from "../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import { isWrite } from "../binary/key-commands.ts";
 import { operationName } from "../binary/calls.ts";
 import type { TimedConnection } from "./command-timer.ts";

@@ -1,7 +1,7 @@
 /** What the protocols share for reads of the past: the view of a moment that a client names, and the limits. Main thread only. */
 import type { Moments, PastView, When } from "../../cluster/moments/moments.ts";
 import { stampOfNumber } from "../../core/stamp.ts";
-import type { PastPoint } from "../../wire/binary-messages.ts";
+import type { PastPoint } from "../../wire/binary-request-format.ts";
 
 export const VERSIONS_OF_PAGE_MAX = 1_000;
 const CLIENT_LEASE_MS_MAX = 3_600_000;

@@ -15,7 +15,8 @@ import {
 } from "../../../src/client.ts";
 import type { EnvelopeError } from "../../../src/core/errors.ts";
 import { SESSION_WINDOW } from "../../../src/core/sessions.ts";
-import type { OperationRequest, Topology } from "../../../src/wire/binary-messages.ts";
+import type { OperationRequest } from "../../../src/wire/binary-messages.ts";
+import type { Topology } from "../../../src/wire/binary-reply-format.ts";
 import { FakeNode, failure } from "../fake-node.ts";
 
 const started: FakeNode[] = [];

@@ -8,12 +8,14 @@ import {
   BinaryFrameReader,
   compressedParts,
   endBinaryFrame,
-  ReplyType,
-  RequestType,
 } from "../../../src/wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest } from "../../../src/wire/binary-messages.ts";
-import { decodeReply, encodeReply } from "../../../src/wire/binary-reply-format.ts";
-import { decodeRequest, encodeRequest } from "../../../src/wire/binary-request-format.ts";
+import { type BinaryReply, decodeReply, encodeReply, ReplyType } from "../../../src/wire/binary-reply-format.ts";
+import {
+  type BinaryRequest,
+  decodeRequest,
+  encodeRequest,
+  RequestType,
+} from "../../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../../src/wire/message-pack.ts";
 import { SAMPLE_REPLIES, SAMPLE_REQUESTS } from "../../wire/binary-samples.ts";
 import { chanceBytes } from "../mutation.ts";

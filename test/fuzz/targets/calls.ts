@@ -39,7 +39,7 @@ export function randomCall(random: Random): CallOperation {
 
 function encodedCall(random: Random): Uint8Array {
   const writer = new ByteWriter();
-  encodeOperation(randomCall(random), writer);
+  encodeOperation(writer, randomCall(random));
   return writer.copy();
 }
 

@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { TokenTable } from "../../../src/core/token-table.ts";
-import type { BinaryReply, KeyOperation, Topology } from "../../../src/wire/binary-messages.ts";
+import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { BinaryReply, Topology } from "../../../src/wire/binary-reply-format.ts";
 import { BinaryClient, HELLO, operation } from "../../server/binary/binary-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 

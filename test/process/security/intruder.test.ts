@@ -17,16 +17,10 @@ import { parseTargets } from "../../../src/client/target.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import {
-  BINARY_MAGIC,
-  BinaryFrameReader,
-  beginBinaryFrame,
-  endBinaryFrame,
-  RequestType,
-} from "../../../src/wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest, KeyOperation } from "../../../src/wire/binary-messages.ts";
-import { decodeReply } from "../../../src/wire/binary-reply-format.ts";
-import { encodeRequest } from "../../../src/wire/binary-request-format.ts";
+import { beginBinaryFrame, BINARY_MAGIC, BinaryFrameReader, endBinaryFrame } from "../../../src/wire/binary-format.ts";
+import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
+import { type BinaryReply, decodeReply } from "../../../src/wire/binary-reply-format.ts";
+import { type BinaryRequest, encodeRequest, RequestType } from "../../../src/wire/binary-request-format.ts";
 import { PackReader } from "../../../src/wire/message-pack.ts";
 import { HELLO, operation } from "../../server/binary/binary-client.ts";
 import { TestCluster } from "../test-cluster.ts";

@@ -1,7 +1,8 @@
 /** The binary protocol on a node that is not open: who is let in, what they may do, and what is left of it in the audit log. */
 import { afterEach, expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import type { BinaryReply, Credentials, KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { Credentials, KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { BinaryReply } from "../../../src/wire/binary-reply-format.ts";
 import { fakeAccess } from "../fake-access.ts";
 import { BinaryClient, HELLO, operation, rawFrame } from "../binary/binary-client.ts";
 import { RawClient, type StartedPort, startPort } from "../started-port.ts";

@@ -2,7 +2,8 @@
 import { afterEach, expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { ALL_RIGHTS, Right } from "../../../src/record/system/access-format.ts";
-import type { BinaryRequest, Condition, KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { Condition, KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { BinaryRequest } from "../../../src/wire/binary-request-format.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import { BinaryClient, HELLO, operation } from "../binary/binary-client.ts";
 import { command, RawClient, type StartedPort } from "../started-port.ts";

@@ -2,23 +2,20 @@
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import {
+  beginBinaryFrame,
   BINARY_MAGIC,
   BinaryFrameReader,
-  beginBinaryFrame,
   compressedParts,
   endBinaryFrame,
-  RequestType,
 } from "../../../src/wire/binary-format.ts";
-import type {
-  BinaryReply,
-  BinaryRequest,
-  CompressionName,
-  HelloRequest,
-  KeyOperation,
-  OperationRequest,
-} from "../../../src/wire/binary-messages.ts";
-import { decodeReply } from "../../../src/wire/binary-reply-format.ts";
-import { encodeRequest } from "../../../src/wire/binary-request-format.ts";
+import type { CompressionName, KeyOperation, OperationRequest } from "../../../src/wire/binary-messages.ts";
+import { type BinaryReply, decodeReply } from "../../../src/wire/binary-reply-format.ts";
+import {
+  type BinaryRequest,
+  encodeRequest,
+  type HelloRequest,
+  RequestType,
+} from "../../../src/wire/binary-request-format.ts";
 import { expand } from "../../../src/wire/body-compression.ts";
 import { PackReader } from "../../../src/wire/message-pack.ts";
 import { RawClient } from "../started-port.ts";

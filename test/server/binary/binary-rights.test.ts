@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { rightsText } from "../../../src/server/access/roles.ts";
 import { needs } from "../../../src/server/binary/rights.ts";
-import type { BinaryRequest, KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { KeyOperation } from "../../../src/wire/binary-messages.ts";
+import type { BinaryRequest } from "../../../src/wire/binary-request-format.ts";
 import { SAMPLE_REQUESTS } from "../../wire/binary-samples.ts";
 
 function asked(request: BinaryRequest, refused = ""): string[] {

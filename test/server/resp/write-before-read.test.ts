@@ -1,9 +1,10 @@
 /** Clients that write a whole pipeline, and perhaps say that nothing more comes, before they read the first reply. */
 import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { BINARY_MAGIC, type BinaryFrame, BinaryFrameReader, ReplyType } from "../../../src/wire/binary-format.ts";
+import { BINARY_MAGIC, type BinaryFrame, BinaryFrameReader } from "../../../src/wire/binary-format.ts";
+import { ReplyType } from "../../../src/wire/binary-reply-format.ts";
+import type { ScanRequest } from "../../../src/wire/binary-request-format.ts";
 import { crc32Range } from "../../../src/core/bytes/crc32.ts";
-import type { ScanRequest } from "../../../src/wire/binary-messages.ts";
 import { HELLO, operation, requestFrame } from "../binary/binary-client.ts";
 import { command, type StartedPort, startPort } from "../started-port.ts";
 import { WritingClient, wires } from "../writing-client.ts";

@@ -8,7 +8,7 @@
 import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { TRANSACTION_MS_MAX } from "../../../wire/transaction-request-format.ts";
+import { TRANSACTION_MS_MAX } from "../../../wire/binary-format.ts";
 import { LOGIN, onKeys, READ_KEYS } from "../../access/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";

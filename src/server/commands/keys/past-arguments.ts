@@ -2,7 +2,7 @@
 import type { Moment } from "../../../cluster/moments/moments.ts";
 import { parseDuration } from "../../../core/text/units.ts";
 import { stampNumber, stampOfNumber } from "../../../core/stamp.ts";
-import type { PastPoint } from "../../../wire/binary-messages.ts";
+import type { PastPoint } from "../../../wire/binary-request-format.ts";
 
 export const INVALID_TOKEN = "ERR invalid snapshot: give the text that SNAPSHOT TAKE has returned";
 export const INVALID_VERSION = "ERR invalid version: give an integer of 64 bits without a sign";

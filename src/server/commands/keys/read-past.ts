@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../../core/text/glob.ts";
 import { stampMs, stampOfNumber } from "../../../core/stamp.ts";
 import type { Result } from "../../../record/result.ts";
-import type { PastPoint } from "../../../wire/binary-messages.ts";
+import type { PastPoint } from "../../../wire/binary-request-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import type { KeyCommand } from "../../command/command-table.ts";

@@ -8,7 +8,7 @@ import {
   type GivenSettings,
   showSettings,
 } from "../../../core/bucket-settings.ts";
-import type { BinaryReply } from "../../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import * as admin from "../../admin/buckets.ts";
 import { badRequest } from "../http-error.ts";
 import type { Caller } from "./caller.ts";

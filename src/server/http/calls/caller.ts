@@ -6,7 +6,8 @@
 import type { AuditDetails } from "../../../core/reports/audit-format.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { Timer } from "../../../env/clock.ts";
-import type { BinaryReply, BinaryRequest } from "../../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { Identity } from "../../access/access.ts";
 import { ConnectionLogin } from "../../access/connection-login.ts";
 import type { RecordedAct } from "../../access/recorded-act.ts";

@@ -1,7 +1,8 @@
 /** Watches and the history of a key, as REST and gRPC share them. Main thread only. */
 import { assert } from "../../../core/assert.ts";
 import { stampMilliseconds } from "../../../core/stamp.ts";
-import type { ChangesReply, WatchRequest } from "../../../wire/binary-messages.ts";
+import type { ChangesReply } from "../../../wire/binary-reply-format.ts";
+import type { WatchRequest } from "../../../wire/binary-request-format.ts";
 import type { Caller } from "./caller.ts";
 
 /** Proxies close a stream that is silent for long, and only a write finds a client that has vanished. */

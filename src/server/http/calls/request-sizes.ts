@@ -1,6 +1,7 @@
 /** The sizes that the decoder of the binary protocol limits. Requests from HTTP do not pass it. */
 import { EnvelopeError } from "../../../core/errors.ts";
-import type { BinaryRequest, KeyOperation } from "../../../wire/binary-messages.ts";
+import type { KeyOperation } from "../../../wire/binary-messages.ts";
+import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 
 const NAME_LENGTH_MAX = 1024;
 const PATH_LENGTH_MAX = 64 * 1024;

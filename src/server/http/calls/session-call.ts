@@ -5,7 +5,9 @@
  */
 import type { EnvelopeError } from "../../../core/errors.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
-import type { BinaryReply, BinaryRequest, ErrorReply } from "../../../wire/binary-messages.ts";
+import type { ErrorReply } from "../../../wire/binary-messages.ts";
+import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import type { BinaryPort } from "../../binary/binary-connection.ts";
 import { BinarySession } from "../../binary/binary-session.ts";

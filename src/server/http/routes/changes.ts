@@ -1,7 +1,7 @@
 /** Routes for what happens to keys: their changes as server-sent events, and the history of one. */
 import { z } from "zod";
 import type { EnvelopeError } from "../../../core/errors.ts";
-import type { WatchReplyChange } from "../../../wire/binary-messages.ts";
+import type { WatchReplyChange } from "../../../wire/binary-reply-format.ts";
 import type { Caller } from "../calls/caller.ts";
 import { changePages, versionsOf, type WatchWish } from "../calls/change-calls.ts";
 import type { Exchange } from "../exchange.ts";
