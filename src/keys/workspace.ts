@@ -16,12 +16,13 @@ import { Evaluation } from "./evaluation.ts";
 import { TOO_LARGE } from "./key-context.ts";
 import type { KeyState } from "./transaction-context.ts";
 
-export interface PlainWrite {
+interface PlainWrite {
   readonly bucket: string;
   readonly key: Uint8Array;
   /** Null: the key is removed. */
   readonly value: Uint8Array | null;
   readonly expiryMs: number;
+  readonly cause: number;
 }
 
 type Writing = Extract<TransactionOperation, { kind: "write" }>;
@@ -80,11 +81,15 @@ export class Workspace {
     return byteCount;
   }
 
-  *writes(): Generator<PlainWrite & { readonly cause: number }> {
+  *writes(): Generator<PlainWrite> {
     for (const [bucket, { evaluation }] of this.#buckets) {
       for (const { key, value, expiryMs, cause } of evaluation.changes.versions.values())
         yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
     }
+  }
+
+  protected changesIn(bucket: string): ReadonlyMap<string, { readonly key: Uint8Array }> {
+    return this.#of(bucket).evaluation.changes.versions;
   }
 
   /** A rename or copy into another bucket. */

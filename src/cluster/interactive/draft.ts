@@ -1,13 +1,10 @@
-/** The keys as one attempt of a transaction sees them: the versions that it has read, under its own writes. Main thread only. */
+/** Runs the operations of one attempt of a transaction in its overlay, within its limits. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
-import { transactionKeys } from "../../keys/command-keys.ts";
-import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
+import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
-import { type BucketKey, type Host, KEY_COST_BYTES, nameOf } from "./host.ts";
-import type { OwnWrites } from "./range-page.ts";
-import { WrittenKeys } from "./written-keys.ts";
+import { type Host, KEY_COST_BYTES } from "./host.ts";
 
 const BUCKETS_MAX = 256;
 /** Counted for a result besides its value; enough for an error. */
@@ -18,21 +15,18 @@ const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was 
 
 export class Draft {
   readonly #host: Host;
-  readonly #workspace: Workspace;
-  /** The keys of all writing operations, whether they have changed them or not: their names, and by bucket. */
-  readonly #writtenNames = new Set<string>();
-  readonly #written = new Map<string, WrittenKeys>();
+  readonly overlay: Overlay;
   readonly #buckets = new Set<string>();
   #loadedBytes = 0;
 
   constructor(host: Host) {
     this.#host = host;
     // The shards judge the expiry of stored keys, and `#run` that of new ones.
-    this.#workspace = new Workspace(LONG_AGO_MS, host.node.commonValueBytesMax);
+    this.overlay = new Overlay(LONG_AGO_MS, host.node.commonValueBytesMax);
   }
 
   get heldBytes(): number {
-    return this.#loadedBytes + this.#workspace.writtenBytes;
+    return this.#loadedBytes + this.overlay.writtenBytes;
   }
 
   /** The keys that must be loaded before these operations. A plain put does not depend on the old value. Throws TOO_LARGE. */
@@ -43,14 +37,13 @@ export class Draft {
       if (this.#buckets.add(key.bucket).size > BUCKETS_MAX)
         throw new EnvelopeError("TOO_LARGE", `a transaction uses at most ${BUCKETS_MAX} buckets`);
       const name = nameOf(key);
-      if (isRead && !seen.has(name) && !this.#workspace.has(key.bucket, key.key)) missing.push(key);
+      if (isRead && !seen.has(name) && !this.overlay.has(key.bucket, key.key)) missing.push(key);
       seen.add(name);
     };
     for (const { conditions, operations } of groups) {
       for (const { bucket = ownBucket, key } of conditions) note({ bucket, key }, true);
       for (const operation of operations) {
-        const isBlind = conditions.length === 0 && operation.kind === "write" && operation.type === CommandType.put;
-        for (const key of keysOf(ownBucket, operation)) note(key, !isBlind);
+        for (const key of keysOf(ownBucket, operation)) note(key, conditions.length > 0 || !isBlind(operation));
       }
     }
     return missing;
@@ -58,7 +51,7 @@ export class Draft {
 
   load({ bucket, key }: BucketKey, version: StampedResult | null): void {
     this.#loadedBytes += KEY_COST_BYTES + key.length + (version?.valueBytes ?? 0);
-    this.#workspace.load(bucket, key, version);
+    this.overlay.load(bucket, key, version);
   }
 
   /** As `InteractiveTransaction.execute`. `onWrite` gets each key that may change. Throws TOO_LARGE. */
@@ -73,7 +66,7 @@ export class Draft {
     let byteCount = 0;
     for (const { conditions, operations } of groups) {
       if (byteCount > resultBytesMax) break;
-      const isMet = conditions.every((condition) => this.#workspace.holds(bucket, condition));
+      const isMet = conditions.every((condition) => this.overlay.holds(bucket, condition));
       const results: Result[] = [];
       byteCount += RESULT_BYTES;
       for (const operation of isMet ? operations : []) {
@@ -89,53 +82,18 @@ export class Draft {
     return all;
   }
 
-  writesIn(bucket: string, metadataOnly: boolean): OwnWrites {
-    return {
-      keys: this.#writtenIn(bucket),
-      entryOf: (key) => {
-        const found = this.#workspace.execute(bucket, { kind: "read", key, metadataOnly });
-        return found.kind === "version" ? { key, expiryMs: found.expiryMs, value: found.value.slice() } : null;
-      },
-    };
-  }
-
-  writes(): readonly PlainWrite[] {
-    return [...this.#workspace.writes()];
-  }
-
-  #writtenIn(bucket: string): WrittenKeys {
-    const keys = this.#written.get(bucket) ?? new WrittenKeys();
-    this.#written.set(bucket, keys);
-    return keys;
-  }
-
   #run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Result {
-    if (operation.kind === "read") return this.#workspace.execute(bucket, operation);
+    if (operation.kind === "read") return this.overlay.execute(bucket, operation);
     const { coordinator, node } = this.#host;
-    for (const key of keysOf(bucket, operation)) {
-      onWrite(key);
-      const name = nameOf(key);
-      if (!this.#writtenNames.has(name)) this.#writtenIn(key.bucket).add(key.key);
-      this.#writtenNames.add(name);
-    }
+    for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
-    const result = this.#workspace.execute(bucket, isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation);
-    if (this.#workspace.writtenBytes <= node.commonValueBytesMax) return result;
+    const result = this.overlay.execute(bucket, isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation);
+    if (this.overlay.writtenBytes <= node.commonValueBytesMax) return result;
     throw new EnvelopeError(
       "TOO_LARGE",
       `a transaction writes at most ${node.commonValueBytesMax} bytes (valueBytesMax)`,
     );
   }
-}
-
-function keysOf(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
-  const { bucket = ownBucket } = operation;
-  if (operation.kind === "read") return [{ bucket, key: operation.key }];
-  const { toBucket = bucket } = operation;
-  return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
-    bucket: i === 0 ? bucket : toBucket,
-    key,
-  }));
 }

@@ -1,5 +1,4 @@
 /** What the parts of an interactive transaction share: their node, their errors, and a way to wait for it. Main thread only. */
-import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { errorAmong, type Result } from "../../record/result.ts";
@@ -13,18 +12,8 @@ export interface Host {
   readonly coordinator: Coordinator;
 }
 
-export interface BucketKey {
-  readonly bucket: string;
-  readonly key: Uint8Array;
-}
-
 /** The memory of a key in a transaction, besides its bytes. */
 export const KEY_COST_BYTES = 256;
-
-/** The name of a bucket has no slash. */
-export function nameOf({ bucket, key }: BucketKey): string {
-  return `${bucket}/${byteString(key)}`;
-}
 
 /** Makes `count` requests at once. `take` gets each result while its bytes are valid. Throws the first error. */
 export function* askAll(

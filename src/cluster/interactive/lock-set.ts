@@ -5,10 +5,11 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
+import { type BucketKey, nameOf } from "../../keys/overlay.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/call-type.ts";
 import type { Steps } from "../commit/steps.ts";
-import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
+import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
 import { encodeBody, LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 

@@ -3,12 +3,11 @@
  * workspace over the versions that it has read; no shard sees its writes before the commit. The commit is one transaction of plain
  * writes with all reads as conditions, so it takes effect at an instant at which they are still true. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
-import { CommandType, type Once } from "../../record/command-format.ts";
+import type { Once } from "../../record/command-format.ts";
 import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
-import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
 import type { Ordering } from "../api/request.ts";
@@ -176,8 +175,7 @@ export class OpenTransaction implements InteractiveTransaction {
   }
 
   *#range(bucket: string, query: PageQuery): Steps<Result> {
-    const own = this.#openDraft().writesIn(bucket, query.keysOnly);
-    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), query, own);
+    return yield* rangePage(this.#reads, this.#host.coordinator.buckets.ref(bucket), query, this.#openDraft().overlay);
   }
 
   *#lock(locks: readonly WantedLock[]): Steps<Result> {
@@ -191,18 +189,14 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#commit(once: Once | undefined): Steps<Result> {
     const { coordinator } = this.#host;
-    const writes = this.#openDraft().writes();
+    const writes = this.#openDraft().overlay.plainWrites();
     if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
     if (writes.length > 0) {
-      const operations = writes.map(({ bucket, key, value, expiryMs }): TransactionOperation => {
-        const type = value === null ? CommandType.delete : CommandType.put;
-        return { kind: "write", type, modifiers: 0, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
-      });
       const transaction = {
         conditions: this.#reads.conditions(),
         ranges: this.#reads.ranges,
-        operations,
+        operations: writes,
         isBulk: true,
       };
       // Without this, a transaction that takes no locks would overtake those that do.

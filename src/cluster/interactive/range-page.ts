@@ -9,26 +9,19 @@ import type { PastView } from "../moments/moments.ts";
 import { askAll } from "./host.ts";
 import type { PageQuery } from "./interactive.ts";
 import type { ReadSet } from "./read-set.ts";
-import type { WrittenKeys } from "./written-keys.ts";
+import type { Overlay } from "../../keys/overlay.ts";
 
 const PAGE_ENTRIES_MAX = 512;
 const PAGE_BYTES_MAX = 256 * 1024;
 
-/** The keys of the bucket that the transaction may have changed. */
-export interface OwnWrites {
-  readonly keys: WrittenKeys;
-  /** Null: the key is absent. */
-  entryOf(key: Uint8Array): ScanEntry | null;
-}
-
 /** A page that is cut has at least one entry. Only the range up to its last entry counts as read. */
-export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, own: OwnWrites): Steps<EntriesResult> {
+export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, own: Overlay): Steps<EntriesResult> {
   const view = yield* reads.view();
   const { prefix, lower, upper, isReverse } = query;
   const limit = Math.min(query.limit || PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX);
   const merge = new PageMerge<ScanEntry>(view.shardCount, query);
   const whole = keyBounds(prefix, lower, upper);
-  const written = own.keys.between(whole.low, whole.high, isReverse);
+  const written = own.writtenKeys(bucket.name, whole, isReverse);
   const entries: ScanEntry[] = [];
   /** The stored entries that were passed, and how many of them lie up to the last entry of the page. */
   const passed: ScanEntry[] = [];
@@ -50,7 +43,7 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
     // A written key takes the place of the stored one.
     const order =
       stored === undefined ? 1 : ownKey === undefined ? -1 : compareBytes(stored.key, ownKey) * (isReverse ? -1 : 1);
-    const entry = order < 0 ? stored! : own.entryOf(ownKey!);
+    const entry = order < 0 ? stored! : own.entryOf(bucket.name, ownKey!, query.keysOnly);
     if (order <= 0) passed.push({ ...stored!, value: EMPTY_BYTES });
     if (order <= 0) stored = undefined;
     if (order >= 0) ownKey = written.next().value;

@@ -8,13 +8,14 @@
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited } from "../../core/waiting.ts";
+import { type BucketKey, conditionOn, nameOf } from "../../keys/overlay.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
 import type { Steps } from "../commit/steps.ts";
 import type { Ordering, Waiter } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
-import { askAll, type BucketKey, type Host, KEY_COST_BYTES, nameOf, throwIfError } from "./host.ts";
+import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";
 
 const CHECKED_KEYS_MAX = 16;
@@ -52,7 +53,7 @@ export class ReadSet {
     const isFew = this.#moment === null && this.keys.size + keys.length <= CHECKED_KEYS_MAX;
     const view = isFew ? null : yield* this.view();
     const found = yield* this.#fetch(keys, view, false);
-    const reads = keys.map((key, i) => readOf(key, found[i]!));
+    const reads = keys.map((key, i) => conditionOn(key, found[i]!));
     if (view === null && !(yield* this.#holdTogether(reads))) {
       if (this.keys.size > 0) throw conflict();
       if (tries === TRIES_MAX) yield* this.view();
@@ -164,12 +165,6 @@ export class ReadSet {
 
 export function conflict(): EnvelopeError {
   return new EnvelopeError("CONFLICT", "something that the transaction has read was changed; nothing was done");
-}
-
-function readOf({ bucket, key }: BucketKey, found: Found): Read {
-  return found === null
-    ? { kind: "absent", bucket, key }
-    : { kind: "stamp", bucket, key, high: found.stampHigh, low: found.stampLow };
 }
 
 function isCurrent(read: Read, found: Found): boolean {

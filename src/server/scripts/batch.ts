@@ -3,15 +3,15 @@
  * A view cannot undo a job, so if a later job fails or is slow, the lane runs the earlier ones again without it. Main thread only.
  */
 import type { Ordering } from "../../cluster/api/request.ts";
-import type { BucketKey } from "../../cluster/interactive/host.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
+import { type BucketKey, isBlind, keysOf } from "../../keys/overlay.ts";
 import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { bytesOf } from "./byte-strings.ts";
-import { KeyView, keysReadBy, NO_MEMORY } from "./key-view.ts";
+import { KeyView, NO_MEMORY } from "./key-view.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import type { Job } from "./scripting.ts";
@@ -148,7 +148,7 @@ export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
   for (const job of jobs) {
     for (const step of job.steps) {
       if (step.kind === "script") for (const name of step.keys) add(step.bucket, name);
-      else for (const { bucket, key } of keysReadBy(job.bucket, step)) add(bucket, byteString(key));
+      else if (!isBlind(step)) for (const { bucket, key } of keysOf(job.bucket, step)) add(bucket, byteString(key));
     }
   }
   return keys;

@@ -4,18 +4,16 @@
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Ordering } from "../../cluster/api/request.ts";
-import { type BucketKey, nameOf } from "../../cluster/interactive/host.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { transactionKeys } from "../../keys/command-keys.ts";
-import { writeRow } from "../../keys/command-table.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
+import { type BucketKey, conditionOn, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
-import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import type { Workspace } from "../../keys/workspace.ts";
+import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 import { KeyWalk } from "../scan/key-walk.ts";
@@ -66,7 +64,7 @@ export class KeyView {
   #keyCount = 0;
   #longBytes = 0;
   #reservedBytes = 0;
-  #workspace: Workspace | null = null;
+  #workspace: Overlay | null = null;
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
@@ -77,9 +75,9 @@ export class KeyView {
   }
 
   /** Time stands still from its first use on, at an instant at which no fetched version has expired. */
-  get workspace(): Workspace {
+  get workspace(): Overlay {
     const { coordinator, settings } = this.#host;
-    this.#workspace ??= new Workspace(
+    this.#workspace ??= new Overlay(
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
     );
@@ -98,18 +96,13 @@ export class KeyView {
     const { key, version } = fetched;
     workspace.load(bucket, key, version);
     const isAbsent = version === null || (version.expiryMs !== 0 && version.expiryMs <= workspace.nowMs);
-    this.#conditions.push(
-      isAbsent
-        ? { kind: "absent", bucket, key }
-        : { kind: "stamp", bucket, key, high: version.stampHigh, low: version.stampLow },
-    );
+    this.#conditions.push(conditionOn({ bucket, key }, isAbsent ? null : version));
     return true;
   }
 
   /** Null: keys are missing, and nothing was done. */
   execute(bucket: string, operation: TransactionOperation): Result | null {
-    if (readsOnlyItsKey(operation)) this.has(operation.bucket ?? bucket, operation.key);
-    else for (const needed of keysReadBy(bucket, operation)) this.has(needed.bucket, needed.key);
+    if (!isBlind(operation)) for (const needed of keysOf(bucket, operation)) this.has(needed.bucket, needed.key);
     return this.missing.length > 0 ? null : this.workspace.execute(bucket, operation);
   }
 
@@ -201,14 +194,7 @@ export class KeyView {
   listing(bucket: string, prefix: string): ReadonlySet<string> | null {
     const stored = this.#listings.get(`${bucket}/${prefix}`);
     if (stored === undefined) return null;
-    const keys = new Set(stored);
-    for (const write of this.workspace.writes()) {
-      const key = byteString(write.key);
-      if (write.bucket !== bucket || !key.startsWith(prefix)) continue;
-      if (this.#remains(write)) keys.add(key);
-      else keys.delete(key);
-    }
-    return keys;
+    return this.#withOwnWrites(bucket, bytesOf(prefix), new Set(stored));
   }
 
   /**
@@ -217,16 +203,17 @@ export class KeyView {
    */
   page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
     const { workspace } = this;
-    const isRemoved = (key: Uint8Array): boolean =>
-      workspace.has(bucket, key) && workspace.execute(bucket, { kind: "read", key, metadataOnly: true }).kind === "nil";
-    const keys = new Set(stored.filter((key) => !isRemoved(key)).map((key) => byteString(key)));
-    for (const write of isLast ? workspace.writes() : [])
-      if (write.bucket === bucket && this.#remains(write)) keys.add(byteString(write.key));
-    return keys;
+    const left = stored.filter((key) => !workspace.has(bucket, key) || workspace.entryOf(bucket, key, true) !== null);
+    const keys = new Set(left.map((key) => byteString(key)));
+    return isLast ? this.#withOwnWrites(bucket, EMPTY_BYTES, keys) : keys;
   }
 
-  #remains({ value, expiryMs }: PlainWrite): boolean {
-    return value !== null && (expiryMs === 0 || expiryMs > this.workspace.nowMs);
+  #withOwnWrites(bucket: string, prefix: Uint8Array, keys: Set<string>): ReadonlySet<string> {
+    for (const key of this.workspace.writtenKeys(bucket, keyBounds(prefix, null, null))) {
+      if (this.workspace.entryOf(bucket, key, true) === null) keys.delete(byteString(key));
+      else keys.add(byteString(key));
+    }
+    return keys;
   }
 
   /**
@@ -275,11 +262,7 @@ export class KeyView {
 
   /** What must be committed. Null: one read or none, which was true at an instant without a check. */
   transaction(watched: readonly Condition[]): Transaction | null {
-    const operations: TransactionOperation[] = [];
-    for (const { bucket, key, value, expiryMs } of this.workspace.writes()) {
-      const type = value === null ? CommandType.delete : CommandType.put;
-      operations.push({ kind: "write", type, modifiers: 0, bucket, key, value: value ?? EMPTY_BYTES, expiryMs });
-    }
+    const operations = this.workspace.plainWrites();
     if (operations.length + watched.length + this.#ranges.length === 0 && this.#conditions.length <= 1) return null;
     return { conditions: [...watched, ...this.#conditions], operations, ranges: this.#ranges };
   }
@@ -329,25 +312,7 @@ export class KeyView {
   }
 }
 
-function readsOnlyItsKey(operation: TransactionOperation): boolean {
-  if (operation.kind === "read") return true;
-  const row = writeRow(operation.type);
-  return row?.keys === "own" && row.reads !== "nothing";
-}
-
 /** Each key once. */
 export function distinctKeys(keys: readonly BucketKey[]): BucketKey[] {
   return [...new Map(keys.map((one) => [nameOf(one), one])).values()];
-}
-
-/** The keys on which the effect of an operation depends. */
-export function keysReadBy(ownBucket: string, operation: TransactionOperation): readonly BucketKey[] {
-  const { bucket = ownBucket, key } = operation;
-  if (operation.kind === "read" || readsOnlyItsKey(operation)) return [{ bucket, key }];
-  if (writeRow(operation.type)?.reads === "nothing") return [];
-  const { toBucket = bucket } = operation;
-  return transactionKeys({ conditions: [], operations: [operation] }).map((key, i) => ({
-    bucket: i === 0 ? bucket : toBucket,
-    key,
-  }));
 }

@@ -4,9 +4,9 @@
  * Main thread only.
  */
 import type { BucketWork, LockedWork } from "../../cluster/commit/job.ts";
-import { nameOf } from "../../cluster/interactive/host.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
+import { nameOf } from "../../keys/overlay.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
