@@ -12,6 +12,116 @@ declare const text: Codec<string>;
 /** JSON text. Only a schema can check that a value is a T. */
 declare function json<T>(): Codec<T>;
 
+/** The values of a setting. The catalog stores a `Value`, replies contain a `Shown`, and programs pass a `Given`. */
+interface SettingType<Value, Shown = Value, Given = Shown> {
+    /** Decides the JSON schema, and the units in the console. */
+    readonly form: "size" | "count" | "duration" | "text";
+    /** The largest number that REST accepts. */
+    readonly max?: number;
+    /** The value of a setting that was never set, and the console's word for that. */
+    readonly unset: Value;
+    readonly unsetText: string;
+    /** Completes the sentence "The setting is …". */
+    readonly syntax: string;
+    /** Null if the text is invalid. Every port turns numbers and booleans into text first. */
+    parse(text: string): Value | null;
+    /** `parse` accepts the result. */
+    show(value: Value): Shown;
+    /** For people, with a unit. */
+    display(shown: Shown): string;
+    /** Never set: it only declares the type. */
+    readonly given?: Given;
+}
+declare const TABLE: readonly [{
+    readonly field: "durability";
+    readonly name: "durability";
+    readonly word: "durability";
+    readonly label: "Durability";
+    readonly description: "When a write is acknowledged.";
+    readonly type: SettingType<number, string, "sync" | "os" | `interval:${number}`>;
+    readonly right: "admin";
+    readonly feature: null;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "quotaBytes";
+    readonly name: "quotaBytes";
+    readonly word: "quota";
+    readonly label: "Size limit";
+    readonly description: "The bytes of all keys and values.";
+    readonly type: SettingType<number, number, string | number>;
+    readonly right: "cluster";
+    readonly feature: null;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "quotaKeys";
+    readonly name: "quotaKeys";
+    readonly word: "keys";
+    readonly label: "Key limit";
+    readonly description: "The number of keys.";
+    readonly type: SettingType<number, number, number>;
+    readonly right: "cluster";
+    readonly feature: null;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "rate";
+    readonly name: "rate";
+    readonly word: "rate";
+    readonly label: "Rate limit";
+    readonly description: "Requests a second of clients without a login. Without a limit the node's setting applies.";
+    readonly type: SettingType<number, number, number>;
+    readonly right: "cluster";
+    readonly feature: null;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "historyMs";
+    readonly name: "history";
+    readonly word: "history";
+    readonly label: "History";
+    readonly description: "How long replaced and deleted values stay readable.";
+    readonly type: SettingType<number, number, string | number | boolean>;
+    readonly right: "admin";
+    readonly feature: 11;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: true;
+}, {
+    readonly field: "changesMs";
+    readonly name: "changes";
+    readonly word: "changes";
+    readonly label: "Changes";
+    readonly description: "How long changes are kept for watches.";
+    readonly type: SettingType<number, number, string | number | boolean>;
+    readonly right: "admin";
+    readonly feature: 11;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: true;
+}, {
+    readonly field: "placement";
+    readonly name: "placement";
+    readonly word: "placement";
+    readonly label: "Placement";
+    readonly description: "Whether the keys are spread over all shards, or lie in a single one.";
+    readonly type: SettingType<"spread" | "single", "spread" | "single", "spread" | "single">;
+    readonly right: "admin";
+    readonly feature: 22;
+    readonly isChangeable: false;
+    readonly isCopiedToShards: false;
+}];
+type Row = (typeof TABLE)[number];
+/** The settings as replies show them, by field or by name. */
+type ShownSettings<Key extends "field" | "name"> = {
+    readonly [Of in Row as Of[Key]]: ReturnType<Of["type"]["show"]>;
+};
+/** The options of the client for the settings that are changeable, or for those that are not. */
+type SettingOptions<IsChangeable extends boolean> = {
+    readonly [Of in Extract<Row, {
+        isChangeable: IsChangeable;
+    }> as Of["name"]]?: Required<Of["type"]>["given"];
+};
+
 /**
  * The used part of the Standard Schema interface (standardschema.dev, version 1), which validators like zod, valibot and arktype
  * implement. Only types.
@@ -170,6 +280,10 @@ type StepResult = {
     readonly kind: "failed";
     readonly error: Error;
 };
+/** A number is sent as decimal text. */
+type CallArgument = string | number | bigint | Uint8Array;
+/** `true` stands for OK, and null for a missing value. */
+type CallResult = true | null | bigint | Uint8Array | readonly CallResult[];
 interface CommitOptions extends CallOptions {
     /** All or none, and no read sees a part of it. */
     readonly atomic?: boolean;
@@ -233,6 +347,12 @@ interface Bucket<T> {
      */
     increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
     increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
+    /**
+     * Runs a command on one key by its name, such as `setrange` or `bitcount`, with the arguments that follow the key in
+     * RESP. It works on the stored bytes, without the bucket's codec and schema. A write is executed once, and a read is
+     * linearizable.
+     */
+    call(name: string, key: Key, args?: readonly CallArgument[], options?: CallOptions): Promise<CallResult>;
     batch(): Batch<T>;
     /**
      * Every committed change of a key or prefix, once and in the order of each key, over failovers and lost connections. The bucket
@@ -297,7 +417,7 @@ interface Watcher<T> extends AsyncIterableIterator<WatchEvent<T>> {
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment"> {
+interface TransactionBucket<T> extends Pick<Bucket<T>, "name" | "get" | "getMany" | "has" | "path" | "ttl" | "expire" | "persist">, Pick<Bucket<T>, "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "call"> {
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
     /** A page shows the writes that the transaction had made when it was fetched. */
     scan(options: TransactionScanOptions & {
@@ -364,25 +484,23 @@ interface Difference<T> {
     readonly after: T | undefined;
 }
 type DifferenceOptions = Omit<ScanOptions, "keysOnly" | "versions">;
-interface BucketInfo {
+/** A bucket with its settings. A setting that is not set is absent. */
+interface BucketInfo extends Partial<ShownSettings<"field">> {
     readonly name: string;
     readonly durability: string;
-    /** How long it keeps history and changes; absent if it keeps none. */
-    readonly historyMs?: number;
-    readonly changesMs?: number;
+    /** The shard of a bucket with the placement `single`. */
+    readonly shard?: number;
 }
 /** Milliseconds, or a number with a unit: "500ms", "90s", "15m", "12h", "7d", "2w". */
 type Duration = number | string;
-/** What a bucket keeps besides its present values. `true` is a day; `false` and 0 turn it off. */
-interface AlterOptions extends CallOptions {
-    /** How long replaced and deleted values stay readable. */
-    readonly history?: Duration | boolean;
-    /** How long events are kept for watches. */
-    readonly changes?: Duration | boolean;
+/**
+ * The settings of a bucket that can be changed. A duration may be `true` (a day), and `false` or 0 turn it off. A size is
+ * a number of bytes, or a text such as "100MiB". A limit of 0 is no limit.
+ */
+interface AlterOptions extends CallOptions, SettingOptions<true> {
 }
-interface CreateOptions extends AlterOptions {
-    /** When a write is acknowledged; default: the cluster's setting. */
-    readonly durability?: "sync" | "os" | `interval:${number}`;
+/** Also has the settings that are fixed when a bucket is created. */
+interface CreateOptions extends AlterOptions, SettingOptions<false> {
     /** An existing bucket is left unchanged, without an error. */
     readonly ifAbsent?: boolean;
 }
@@ -485,8 +603,8 @@ interface ConnectOptions {
 declare function connect(options: ConnectOptions): Promise<Database>;
 
 /**
- * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol and never
- * changes its meaning. `retry` tells the caller what it may do:
+ * The closed set of errors that disk, network and callers can cause. A code is part of the interface of every protocol
+ * and never changes its meaning. `retry` tells the caller what it may do:
  *
  *   safe     nothing was executed; the same request may be sent again
  *   decide   nothing was executed, because the data is not as the request expects: read it, then decide what to send
@@ -494,48 +612,243 @@ declare function connect(options: ConnectOptions): Promise<Database>;
  *   never    sending the same request again gives the same error
  */
 type Retry = "safe" | "decide" | "unknown" | "never";
-declare const RETRY_OF: {
-    readonly CORRUPTION: "never";
-    readonly IO: "never";
-    readonly DISKFULL: "safe";
-    readonly UNAVAILABLE: "safe";
-    readonly OVERLOADED: "safe";
-    readonly UNKNOWN_OUTCOME: "unknown";
-    readonly SHUTTING_DOWN: "safe";
-    readonly FENCED: "safe";
-    readonly INVALID_ARGUMENT: "never";
-    readonly TOO_LARGE: "never";
-    readonly NO_BUCKET: "never";
-    readonly BUCKET_EXISTS: "never";
-    readonly NOT_AN_INTEGER: "never";
-    readonly OVERFLOW: "never";
-    readonly NOT_JSON: "never";
-    readonly PROTOCOL: "never";
-    readonly CONFIG: "never";
-    readonly DIRECTORY_IN_USE: "never";
-    readonly FOREIGN_DIRECTORY: "never";
-    readonly NEWER_FORMAT: "never";
-    readonly MISSING_FILE: "never";
-    readonly HISTORY_GONE: "never";
-    readonly SESSION_GONE: "unknown";
-    readonly MEMBER_EXISTS: "never";
-    readonly NO_MEMBER: "never";
-    readonly NO_QUORUM: "safe";
-    readonly UNAUTHENTICATED: "never";
-    readonly BAD_CREDENTIALS: "never";
-    readonly FORBIDDEN: "never";
-    readonly RATE_LIMITED: "safe";
-    readonly QUOTA_EXCEEDED: "safe";
-    readonly CROSS_SHARD: "never";
-    readonly CONFLICT: "decide";
-    readonly DEADLOCK: "decide";
-    readonly ABORTED: "decide";
-    readonly NOT_A_FLOAT: "never";
-    readonly NO_KEY: "never";
-    readonly DEADLINE_EXCEEDED: "unknown";
-    readonly CANCELLED: "unknown";
+declare const ERRORS: {
+    readonly INVALID_ARGUMENT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly PROTOCOL: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly CONFIG: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly CROSS_SHARD: {
+        readonly retry: "never";
+        readonly word: "CROSSSLOT";
+        readonly http: 400;
+        readonly grpc: "InvalidArgument";
+    };
+    readonly UNAUTHENTICATED: {
+        readonly retry: "never";
+        readonly word: "NOAUTH";
+        readonly http: 401;
+        readonly grpc: "Unauthenticated";
+    };
+    readonly BAD_CREDENTIALS: {
+        readonly retry: "never";
+        readonly word: "WRONGPASS";
+        readonly http: 401;
+        readonly grpc: "Unauthenticated";
+    };
+    readonly FORBIDDEN: {
+        readonly retry: "never";
+        readonly word: "NOPERM";
+        readonly http: 403;
+        readonly grpc: "PermissionDenied";
+    };
+    readonly NO_BUCKET: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly NO_KEY: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly NO_MEMBER: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 404;
+        readonly grpc: "NotFound";
+    };
+    readonly BUCKET_EXISTS: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
+    readonly MEMBER_EXISTS: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 409;
+        readonly grpc: "AlreadyExists";
+    };
+    readonly CONFLICT: {
+        readonly retry: "decide";
+        readonly word: "CONFLICT";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly DEADLOCK: {
+        readonly retry: "decide";
+        readonly word: "DEADLOCK";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly ABORTED: {
+        readonly retry: "decide";
+        readonly word: "ABORTED";
+        readonly http: 409;
+        readonly grpc: "Aborted";
+    };
+    readonly HISTORY_GONE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 410;
+        readonly grpc: "OutOfRange";
+    };
+    readonly TOO_LARGE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 413;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly NOT_AN_INTEGER: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly NOT_A_FLOAT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly NOT_JSON: {
+        readonly retry: "never";
+        readonly word: "NOTJSON";
+        readonly http: 422;
+        readonly grpc: "FailedPrecondition";
+    };
+    readonly OVERFLOW: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 422;
+        readonly grpc: "OutOfRange";
+    };
+    readonly RATE_LIMITED: {
+        readonly retry: "safe";
+        readonly word: "RATELIMIT";
+        readonly http: 429;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly CANCELLED: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 499;
+        readonly grpc: "Canceled";
+    };
+    readonly CORRUPTION: {
+        readonly retry: "never";
+        readonly word: "IOERR";
+        readonly http: 500;
+        readonly grpc: "DataLoss";
+    };
+    readonly MISSING_FILE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "DataLoss";
+    };
+    readonly IO: {
+        readonly retry: "never";
+        readonly word: "IOERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly DIRECTORY_IN_USE: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly FOREIGN_DIRECTORY: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly NEWER_FORMAT: {
+        readonly retry: "never";
+        readonly word: "ERR";
+        readonly http: 500;
+        readonly grpc: "Internal";
+    };
+    readonly UNAVAILABLE: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly OVERLOADED: {
+        readonly retry: "safe";
+        readonly word: "BUSY";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly SHUTTING_DOWN: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly FENCED: {
+        readonly retry: "safe";
+        readonly word: "TRYAGAIN";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly NO_QUORUM: {
+        readonly retry: "safe";
+        readonly word: "NOQUORUM";
+        readonly http: 503;
+        readonly grpc: "Unavailable";
+    };
+    readonly UNKNOWN_OUTCOME: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "Unknown";
+    };
+    readonly SESSION_GONE: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "Unknown";
+    };
+    readonly DEADLINE_EXCEEDED: {
+        readonly retry: "unknown";
+        readonly word: "UNKNOWN";
+        readonly http: 504;
+        readonly grpc: "DeadlineExceeded";
+    };
+    readonly DISKFULL: {
+        readonly retry: "safe";
+        readonly word: "DISKFULL";
+        readonly http: 507;
+        readonly grpc: "ResourceExhausted";
+    };
+    readonly QUOTA_EXCEEDED: {
+        readonly retry: "safe";
+        readonly word: "QUOTA";
+        readonly http: 507;
+        readonly grpc: "ResourceExhausted";
+    };
 };
-type ErrorCode = keyof typeof RETRY_OF;
+type ErrorCode = keyof typeof ERRORS;
 /** Place and kind of a damage. */
 interface DamagePlace {
     readonly file: string;
@@ -545,7 +858,7 @@ interface DamagePlace {
 declare class EnvelopeError extends Error {
     readonly name: string;
     readonly code: ErrorCode;
-    /** Known for a CORRUPTION only, and not for each. */
+    /** Only some CORRUPTION errors have a place. */
     readonly place: DamagePlace | null;
     constructor(code: ErrorCode, message: string, place?: DamagePlace | null);
     get retry(): Retry;
@@ -699,4 +1012,4 @@ declare function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SessionGoneError, ShuttingDownError, TooLargeError, UnauthenticatedError, UnavailableError, UnknownOutcomeError, bytes, connect, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallOptions, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };
+export type { AlterOptions, Batch, Bucket, BucketInfo, BucketOptions, Buckets, CallArgument, CallOptions, CallResult, Codec, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseStatus, DeleteOptions, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, Key, KeyEntry, KeyVersion, LockOptions, MemberInfo, Metadata, PastBucket, PastTime, PutOptions, ReadMode, ReadOptions, Retry, ScanOptions, SchemaIssue, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written };

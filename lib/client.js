@@ -1778,7 +1778,7 @@ var require_dist = __commonJS(function(exports) {
   } });
 });
 
-// src/core/bytes.ts
+// src/core/bytes/bytes.ts
 var ENCODER = new TextEncoder;
 var DECODER = new TextDecoder;
 var RECENT = new Array(256).fill("");
@@ -1809,48 +1809,49 @@ function compareBytes(a, b) {
   }
   return a.length - b.length;
 }
+var copy = Buffer.prototype.copy;
 
 // src/core/errors.ts
-var RETRY_OF = {
-  CORRUPTION: "never",
-  IO: "never",
-  DISKFULL: "safe",
-  UNAVAILABLE: "safe",
-  OVERLOADED: "safe",
-  UNKNOWN_OUTCOME: "unknown",
-  SHUTTING_DOWN: "safe",
-  FENCED: "safe",
-  INVALID_ARGUMENT: "never",
-  TOO_LARGE: "never",
-  NO_BUCKET: "never",
-  BUCKET_EXISTS: "never",
-  NOT_AN_INTEGER: "never",
-  OVERFLOW: "never",
-  NOT_JSON: "never",
-  PROTOCOL: "never",
-  CONFIG: "never",
-  DIRECTORY_IN_USE: "never",
-  FOREIGN_DIRECTORY: "never",
-  NEWER_FORMAT: "never",
-  MISSING_FILE: "never",
-  HISTORY_GONE: "never",
-  SESSION_GONE: "unknown",
-  MEMBER_EXISTS: "never",
-  NO_MEMBER: "never",
-  NO_QUORUM: "safe",
-  UNAUTHENTICATED: "never",
-  BAD_CREDENTIALS: "never",
-  FORBIDDEN: "never",
-  RATE_LIMITED: "safe",
-  QUOTA_EXCEEDED: "safe",
-  CROSS_SHARD: "never",
-  CONFLICT: "decide",
-  DEADLOCK: "decide",
-  ABORTED: "decide",
-  NOT_A_FLOAT: "never",
-  NO_KEY: "never",
-  DEADLINE_EXCEEDED: "unknown",
-  CANCELLED: "unknown"
+var ERRORS = {
+  INVALID_ARGUMENT: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  PROTOCOL: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  CONFIG: { retry: "never", word: "ERR", http: 400, grpc: "InvalidArgument" },
+  CROSS_SHARD: { retry: "never", word: "CROSSSLOT", http: 400, grpc: "InvalidArgument" },
+  UNAUTHENTICATED: { retry: "never", word: "NOAUTH", http: 401, grpc: "Unauthenticated" },
+  BAD_CREDENTIALS: { retry: "never", word: "WRONGPASS", http: 401, grpc: "Unauthenticated" },
+  FORBIDDEN: { retry: "never", word: "NOPERM", http: 403, grpc: "PermissionDenied" },
+  NO_BUCKET: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_KEY: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  NO_MEMBER: { retry: "never", word: "ERR", http: 404, grpc: "NotFound" },
+  BUCKET_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+  MEMBER_EXISTS: { retry: "never", word: "ERR", http: 409, grpc: "AlreadyExists" },
+  CONFLICT: { retry: "decide", word: "CONFLICT", http: 409, grpc: "Aborted" },
+  DEADLOCK: { retry: "decide", word: "DEADLOCK", http: 409, grpc: "Aborted" },
+  ABORTED: { retry: "decide", word: "ABORTED", http: 409, grpc: "Aborted" },
+  HISTORY_GONE: { retry: "never", word: "ERR", http: 410, grpc: "OutOfRange" },
+  TOO_LARGE: { retry: "never", word: "ERR", http: 413, grpc: "ResourceExhausted" },
+  NOT_AN_INTEGER: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+  NOT_A_FLOAT: { retry: "never", word: "ERR", http: 422, grpc: "FailedPrecondition" },
+  NOT_JSON: { retry: "never", word: "NOTJSON", http: 422, grpc: "FailedPrecondition" },
+  OVERFLOW: { retry: "never", word: "ERR", http: 422, grpc: "OutOfRange" },
+  RATE_LIMITED: { retry: "safe", word: "RATELIMIT", http: 429, grpc: "ResourceExhausted" },
+  CANCELLED: { retry: "unknown", word: "UNKNOWN", http: 499, grpc: "Canceled" },
+  CORRUPTION: { retry: "never", word: "IOERR", http: 500, grpc: "DataLoss" },
+  MISSING_FILE: { retry: "never", word: "ERR", http: 500, grpc: "DataLoss" },
+  IO: { retry: "never", word: "IOERR", http: 500, grpc: "Internal" },
+  DIRECTORY_IN_USE: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  FOREIGN_DIRECTORY: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  NEWER_FORMAT: { retry: "never", word: "ERR", http: 500, grpc: "Internal" },
+  UNAVAILABLE: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  OVERLOADED: { retry: "safe", word: "BUSY", http: 503, grpc: "Unavailable" },
+  SHUTTING_DOWN: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  FENCED: { retry: "safe", word: "TRYAGAIN", http: 503, grpc: "Unavailable" },
+  NO_QUORUM: { retry: "safe", word: "NOQUORUM", http: 503, grpc: "Unavailable" },
+  UNKNOWN_OUTCOME: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+  SESSION_GONE: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "Unknown" },
+  DEADLINE_EXCEEDED: { retry: "unknown", word: "UNKNOWN", http: 504, grpc: "DeadlineExceeded" },
+  DISKFULL: { retry: "safe", word: "DISKFULL", http: 507, grpc: "ResourceExhausted" },
+  QUOTA_EXCEEDED: { retry: "safe", word: "QUOTA", http: 507, grpc: "ResourceExhausted" }
 };
 
 class EnvelopeError extends Error {
@@ -1863,14 +1864,14 @@ class EnvelopeError extends Error {
     this.place = place;
   }
   get retry() {
-    return RETRY_OF[this.code];
+    return ERRORS[this.code]?.retry;
   }
 }
 function retryOf(code) {
-  return RETRY_OF[code];
+  return ERRORS[code].retry;
 }
 function isErrorCode(code) {
-  return Object.hasOwn(RETRY_OF, code);
+  return Object.hasOwn(ERRORS, code);
 }
 
 // src/client/errors.ts
@@ -2226,11 +2227,11 @@ function isAddress(text) {
   return match !== null && Number(match[1]) <= PORT_MAX;
 }
 
-// src/client/admission.ts
+// src/client/transport/call-limiter.ts
 var CALL_BYTES = 256;
 var WAITING_BYTES_FACTOR = 16;
 
-class Admission {
+class CallLimiter {
   #settings;
   #waiters = new Set;
   #waitingBytes = 0;
@@ -2381,7 +2382,7 @@ function rotateLeft(value, bits) {
   return value << bits | value >>> 32 - bits;
 }
 
-// src/client/node-pool.ts
+// src/client/transport/node-pool.ts
 var BACKOFF_MS_MIN = 25;
 var BACKOFF_MS_MAX = 2000;
 
@@ -2484,7 +2485,7 @@ class NodePool {
   }
 }
 
-// src/client/nodes.ts
+// src/client/transport/nodes.ts
 class Nodes {
   #settings;
   #open;
@@ -2611,7 +2612,7 @@ class Nodes {
   }
 }
 
-// src/client/abort-listeners.ts
+// src/client/transport/patience.ts
 var known = new WeakMap;
 function onAbort(signal, run) {
   const listeners = known.get(signal) ?? listenTo(signal);
@@ -2634,8 +2635,6 @@ function listenTo(signal) {
   known.set(signal, listeners);
   return listeners;
 }
-
-// src/client/patience.ts
 var NOTHING = () => {
   return;
 };
@@ -2697,7 +2696,7 @@ class Patience {
   }
 }
 
-// src/client/retry-policy.ts
+// src/client/transport/retry-policy.ts
 var FINAL = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
 var OF_COMMAND = new Set([
   ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
@@ -2728,7 +2727,7 @@ function lostError(reason) {
   return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 function errorFrom({ code, message, retry }) {
-  const isOutdated = code === "PROTOCOL" && message.startsWith("a request of unknown type");
+  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
   return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
 }
 function lastError(error, doubt) {
@@ -2746,7 +2745,7 @@ function impatienceError(patience, inDoubt, last) {
   return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
 }
 
-// src/core/murmur3.ts
+// src/core/bytes/murmur3.ts
 var C1 = 3432918353 | 0;
 var C2 = 461845907;
 function murmur3(bytes, start, end, seed) {
@@ -2817,9 +2816,12 @@ class TokenTable {
     }
     return this.#owners[low === points.length ? 0 : low];
   }
-  shardOf(seed, bytes, start, end) {
+  shardOf(place, bytes, start, end) {
     if (this.shardCount === 1)
       return 0;
+    const { seed, shard } = place;
+    if (shard !== null)
+      return shard;
     let open = start;
     while (open < end && bytes[open] !== OPEN_BRACE)
       open++;
@@ -2834,13 +2836,13 @@ class TokenTable {
   }
 }
 
-// src/client/routes.ts
-var SEED_AGE_MS_MAX = 60000;
+// src/client/transport/routes.ts
+var PLACE_AGE_MS_MAX = 60000;
 var POINTS_DRAWN_MAX = 256 * 1024;
 
 class Routes {
   #ask;
-  #seeds = new Map;
+  #places = new Map;
   #topology = null;
   #tokens = null;
   constructor(ask) {
@@ -2864,34 +2866,34 @@ class Routes {
       return null;
     if (this.#tokens.shardCount === 1)
       return 0;
-    const seed = this.#seedOf(bucket);
-    return seed === null ? null : this.#tokens.shardOf(seed, key, 0, key.length);
+    const place = this.#placeOf(bucket);
+    return place === null ? null : this.#tokens.shardOf(place, key, 0, key.length);
   }
   leaderOfShard(shard) {
-    const place = this.#topology?.leaders[shard] ?? -1;
-    return this.#topology?.members[place]?.name ?? null;
+    const position = this.#topology?.leaders[shard] ?? -1;
+    return this.#topology?.members[position]?.name ?? null;
   }
-  #seedOf(bucket) {
+  #placeOf(bucket) {
     const now = performance.now();
-    const known = this.#seeds.get(bucket);
-    if (known !== undefined && now - known.askedAt < SEED_AGE_MS_MAX)
-      return known.seed;
-    const entry = known ?? { seed: null, askedAt: now };
+    const known = this.#places.get(bucket);
+    if (known !== undefined && now - known.askedAt < PLACE_AGE_MS_MAX)
+      return known.place;
+    const entry = known ?? { place: null, askedAt: now };
     entry.askedAt = now;
-    this.#seeds.set(bucket, entry);
-    this.#ask(bucket).then((seed) => {
-      entry.seed = seed;
-      if (seed === null)
-        this.#seeds.delete(bucket);
+    this.#places.set(bucket, entry);
+    this.#ask(bucket).then((place) => {
+      entry.place = place;
+      if (place === null)
+        this.#places.delete(bucket);
     });
-    return entry.seed;
+    return entry.place;
   }
 }
 
-// src/core/session-window.ts
+// src/core/sessions.ts
 var SESSION_WINDOW = 128;
 
-// src/client/sessions.ts
+// src/client/transport/sessions.ts
 var SESSIONS_MAX = 16;
 
 class Sessions {
@@ -2998,7 +3000,38 @@ class Sessions {
   }
 }
 
-// src/core/timer-limit.ts
+// src/core/text/units.ts
+var UNIT_MS = {
+  ms: 1,
+  s: 1000,
+  m: 60000,
+  h: 3600000,
+  d: 86400000,
+  w: 604800000
+};
+function parseDuration(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
+  if (match === null)
+    return null;
+  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
+  return Number.isSafeInteger(ms) ? ms : null;
+}
+var KIB = 1024;
+var BYTES_OF_SUFFIX = {
+  "": 1,
+  kib: KIB,
+  mib: KIB * KIB,
+  gib: KIB * KIB * KIB,
+  tib: KIB * KIB * KIB * KIB
+};
+function parseByteSize(text) {
+  const match = /^(\d{1,16})\s*([a-z]*)$/i.exec(text);
+  const unit = BYTES_OF_SUFFIX[match?.[2]?.toLowerCase() ?? "none"];
+  if (match === null || unit === undefined)
+    return null;
+  const byteCount = Number(match[1]) * unit;
+  return Number.isSafeInteger(byteCount) ? byteCount : null;
+}
 var TIMER_MS_MAX = 2 ** 31 - 1;
 
 // src/client/settings.ts
@@ -3046,10 +3079,10 @@ function refuseEndless(name, ms) {
   throw new InvalidArgumentError(`${name} is ${ms}; it must be from 0 to ${TIMER_MS_MAX} (24 days)`);
 }
 
-// src/client/caller.ts
+// src/client/transport/retrying-caller.ts
 var SESSION_CLOSE_MS = 1000;
 
-class Caller {
+class RetryingCaller {
   settings;
   routes;
   nodes;
@@ -3060,13 +3093,13 @@ class Caller {
   constructor(settings, open, retrying) {
     this.#retrying = retrying;
     this.settings = settings;
-    this.admission = new Admission(settings);
-    this.routes = new Routes((bucket) => this.#askSeed(bucket));
+    this.admission = new CallLimiter(settings);
+    this.routes = new Routes((bucket) => this.#askPlace(bucket));
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
     this.sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
   }
   static async connect(settings, open, retrying) {
-    const caller = new Caller(settings, open, retrying);
+    const caller = new RetryingCaller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
     const patience = caller.patience({ timeoutMs });
     const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
@@ -3172,10 +3205,11 @@ class Caller {
       return found;
     throw lastError(found, doubt);
   }
-  async#askSeed(bucket) {
+  async#askPlace(bucket) {
     try {
       const { buckets } = await this.#ask((deadlineMs) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }), this.settings.timeoutMs, "buckets");
-      return buckets[0]?.seed ?? null;
+      const [found] = buckets;
+      return found === undefined ? null : { seed: found.seed, shard: found.shard ?? null };
     } catch (cause) {
       if (cause instanceof EnvelopeError)
         return null;
@@ -3233,42 +3267,230 @@ function expected(reply, types) {
   throw new ProtocolError(`the node answers with ${reply.type}, where it should be ${types.join(" or ")}`);
 }
 
-// src/core/duration.ts
-var UNIT_MS = {
-  ms: 1,
-  s: 1000,
-  m: 60000,
-  h: 3600000,
-  d: 86400000,
-  w: 604800000
-};
-function parseDuration(text) {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?) ?(ms|s|m|h|d|w)?$/.exec(text.toLowerCase());
-  if (match === null)
-    return null;
-  const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] ?? "ms"]);
-  return Number.isSafeInteger(ms) ? ms : null;
+// src/core/durability.ts
+var SYNC = 0;
+var OS_DECIDES = 65535;
+var INTERVAL_MS_MAX = 60000;
+function durabilityLevel(durability) {
+  if (durability === SYNC)
+    return "sync";
+  return durability === OS_DECIDES ? "os" : "interval";
+}
+function durabilityText(durability) {
+  const level = durabilityLevel(durability);
+  return level === "interval" ? `interval:${durability}` : level;
+}
+function parseDurability(text) {
+  if (text === "sync")
+    return SYNC;
+  if (text === "os")
+    return OS_DECIDES;
+  const digits = /^interval:([1-9][0-9]{0,4})$/.exec(text)?.[1];
+  const ms = Number(digits ?? Number.NaN);
+  return ms <= INTERVAL_MS_MAX ? ms : null;
 }
 
-// src/core/bucket-keeps.ts
+// src/core/text/quantities.ts
+var UNKNOWN = "–";
+var BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((unit, power) => [1024 ** power, ` ${unit}`]);
+var COUNTS = ["", "k", "M", "G"].map((unit, power) => [1000 ** power, unit]);
+var TIMES = [
+  [0.001, " µs"],
+  [1, " ms"],
+  [1000, " s"],
+  [60000, " min"],
+  [3600000, " h"],
+  [86400000, " d"]
+];
+function scaled(value, scale) {
+  if (value === null || !Number.isFinite(value))
+    return UNKNOWN;
+  const [size, unit] = scale.findLast(([least]) => Math.abs(value) >= least * 0.9995) ?? scale[0];
+  const shown = value / size;
+  return `${Number(shown.toFixed(Math.abs(shown) >= 100 ? 0 : Math.abs(shown) >= 10 ? 1 : 2))}${unit}`;
+}
+function showBytes(byteCount) {
+  return scaled(byteCount, BYTES);
+}
+function showMs(ms) {
+  return ms === 0 ? "0 ms" : scaled(ms, TIMES);
+}
+function showRate(perSecond, unit = "ops") {
+  return perSecond === null ? UNKNOWN : `${scaled(perSecond, COUNTS)} ${unit}/s`;
+}
+function showCount(count, one, many = `${one}s`) {
+  return count === null ? UNKNOWN : `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+}
+
+// src/core/bucket-settings.ts
+var HISTORY_FEATURE = 11;
+var PLACEMENT_FEATURE = 22;
 var DAY_MS = 86400000;
-var KEEP_MS_MAX = 36500 * DAY_MS;
-function parseKeep(given) {
-  if (typeof given !== "string" && typeof given !== "number" && typeof given !== "boolean")
-    return null;
-  const word = String(given).toLowerCase();
-  if (word === "on" || word === "true" || word === "yes")
-    return DAY_MS;
-  if (word === "off" || word === "false" || word === "no")
-    return 0;
-  const ms = parseDuration(word);
-  return ms === null || ms > KEEP_MS_MAX ? null : ms;
+var RETENTION_MS_MAX = 36500 * DAY_MS;
+var COUNT_MAX = 10 ** 15 - 1;
+function limit(max, display) {
+  const parse = (text) => /^\d{1,15}$/.test(text) && Number(text) <= max ? Number(text) : null;
+  const syntax = `a whole number${max < COUNT_MAX ? ` up to ${max}` : ""}; 0 is no limit`;
+  return { form: "count", max, unset: 0, unsetText: "none", syntax, parse, show: Number, display };
 }
-function invalidKeep(setting) {
-  return `${setting} is a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off`;
+var BYTE_LIMIT = {
+  ...limit(COUNT_MAX, showBytes),
+  form: "size",
+  syntax: "a size like 4096 or 100MiB; 0 is no limit",
+  parse: parseByteSize
+};
+var RETENTION = {
+  form: "duration",
+  unset: 0,
+  unsetText: "off",
+  syntax: "a duration such as 90s, 15m, 12h or 7d, at most 36500d; 0 turns it off",
+  parse(text) {
+    if (/^(on|true|yes)$/i.test(text))
+      return DAY_MS;
+    const ms = /^(off|false|no)$/i.test(text) ? 0 : parseDuration(text);
+    return ms === null || ms > RETENTION_MS_MAX ? null : ms;
+  },
+  show: Number,
+  display: showMs
+};
+var DURABILITY = {
+  form: "text",
+  unset: -1,
+  unsetText: "as the node has it",
+  syntax: "sync, os or interval:<milliseconds up to 60000>",
+  parse: (text) => parseDurability(text.toLowerCase()),
+  show: durabilityText,
+  display: String
+};
+var PLACEMENT = {
+  form: "text",
+  unset: "spread",
+  unsetText: "spread",
+  syntax: "spread or single",
+  parse: (text) => ["spread", "single"].find((word) => word === text.toLowerCase()) ?? null,
+  show: (value) => value,
+  display: String
+};
+var TABLE = [
+  {
+    field: "durability",
+    name: "durability",
+    word: "durability",
+    label: "Durability",
+    description: "When a write is acknowledged.",
+    type: DURABILITY,
+    right: "admin",
+    feature: null,
+    isChangeable: false,
+    isCopiedToShards: false
+  },
+  {
+    field: "quotaBytes",
+    name: "quotaBytes",
+    word: "quota",
+    label: "Size limit",
+    description: "The bytes of all keys and values.",
+    type: BYTE_LIMIT,
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "quotaKeys",
+    name: "quotaKeys",
+    word: "keys",
+    label: "Key limit",
+    description: "The number of keys.",
+    type: limit(COUNT_MAX, (count) => showCount(count, "key")),
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "rate",
+    name: "rate",
+    word: "rate",
+    label: "Rate limit",
+    description: "Requests a second of clients without a login. Without a limit the node's setting applies.",
+    type: limit(1e7, showRate),
+    right: "cluster",
+    feature: null,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "historyMs",
+    name: "history",
+    word: "history",
+    label: "History",
+    description: "How long replaced and deleted values stay readable.",
+    type: RETENTION,
+    right: "admin",
+    feature: HISTORY_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: true
+  },
+  {
+    field: "changesMs",
+    name: "changes",
+    word: "changes",
+    label: "Changes",
+    description: "How long changes are kept for watches.",
+    type: RETENTION,
+    right: "admin",
+    feature: HISTORY_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: true
+  },
+  {
+    field: "placement",
+    name: "placement",
+    word: "placement",
+    label: "Placement",
+    description: "Whether the keys are spread over all shards, or lie in a single one.",
+    type: PLACEMENT,
+    right: "admin",
+    feature: PLACEMENT_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false
+  }
+];
+var BUCKET_SETTINGS = TABLE;
+var CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
+var UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
+function isLimit({ right }) {
+  return right === "cluster";
 }
-function keepFields(historyMs, changesMs) {
-  return { ...historyMs == null ? {} : { historyMs }, ...changesMs == null ? {} : { changesMs } };
+function parseSettings(given) {
+  const settings = {};
+  for (const [name, text] of Object.entries(given)) {
+    if (text === undefined)
+      continue;
+    const row = BUCKET_SETTINGS.find((known) => known.name === name);
+    if (row === undefined)
+      return `this build has no bucket setting ${JSON.stringify(name)}`;
+    const value = typeof text === "object" ? null : row.type.parse(String(text));
+    if (value === null)
+      return `${name} is ${row.type.syntax}`;
+    settings[row.field] = value;
+  }
+  return settings;
+}
+function settingsWhere(settings, test) {
+  const kept = BUCKET_SETTINGS.filter((row) => settings[row.field] !== undefined && test(row, settings[row.field]));
+  return Object.fromEntries(kept.map(({ field }) => [field, settings[field]]));
+}
+function isSet({ type }, value) {
+  return value !== type.unset;
+}
+function showSettings(settings, key) {
+  const present = BUCKET_SETTINGS.filter(({ field }) => settings[field] !== undefined);
+  return Object.fromEntries(present.map((row) => [row[key], row.type.show(settings[row.field])]));
+}
+function settingTexts(settings) {
+  return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
 
 // src/client/known-options.ts
@@ -3279,7 +3501,7 @@ var READ = { ...CALL, read: true };
 var PUT = { ...CALL, ...CONDITION, ...EXPIRY };
 var RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
 var SCAN = { ...CALL, ...RANGE, versions: true };
-var ALTER = { ...CALL, history: true, changes: true };
+var namesOf = (rows) => Object.fromEntries(rows.map(({ name }) => [name, true]));
 var TLS = { ca: true, cert: true, key: true, serverName: true };
 var CONNECT = {
   nodes: true,
@@ -3326,8 +3548,8 @@ var OPTIONS = {
   lock: { bucket: true, shared: true },
   commit: { ...CALL, atomic: true },
   bucket: { codec: true, schema: true, read: true },
-  "buckets.alter": ALTER,
-  "buckets.create": { ...ALTER, durability: true, ifAbsent: true },
+  "buckets.alter": { ...CALL, ...namesOf(CHANGEABLE_SETTINGS) },
+  "buckets.create": { ...CALL, ...namesOf(BUCKET_SETTINGS), ifAbsent: true },
   connect: CONNECT,
   tls: TLS
 };
@@ -3657,45 +3879,6 @@ function byKey(operations) {
   return keys.values();
 }
 
-// src/client/read-many.ts
-var KEYS_OF_REQUEST_MAX = 64;
-async function readMany(calls, keys, versioned, options, decode) {
-  const items = keys.map(() => {
-    return;
-  });
-  await inParallel(byLeader(calls, keys), async (group) => {
-    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
-    for (const [i, { key, place }] of group.entries()) {
-      let reply = replies[i];
-      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
-        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
-      }
-      if (reply?.type === "error")
-        throw errorFrom(reply);
-      if (reply?.type === "value")
-        items[place] = await decode(reply);
-      else if (reply?.type !== "absent")
-        throw new ProtocolError("the node answers a read with something else");
-    }
-  });
-  return items;
-}
-function* byLeader(calls, keys) {
-  const groups = new Map;
-  for (const [place, key] of keys.entries()) {
-    const leader = calls.leaderOf(key);
-    const group = groups.get(leader) ?? [];
-    group.push({ key, place });
-    if (group.length < KEYS_OF_REQUEST_MAX)
-      groups.set(leader, group);
-    else {
-      groups.delete(leader);
-      yield group;
-    }
-  }
-  yield* groups.values();
-}
-
 // src/client/key-calls.ts
 class KeyCalls {
   bucket;
@@ -3769,12 +3952,62 @@ class KeyCalls {
     return this.caller.routes.leaderOf(this.bucket, key);
   }
 }
+function callResult(reply) {
+  if (reply.type === "error")
+    throw errorFrom(reply);
+  if (reply.type === "list")
+    return reply.items.map(callResult);
+  if (reply.type === "value")
+    return new Uint8Array(reply.value);
+  return reply.type === "integer" ? reply.value : reply.type === "absent" ? null : true;
+}
 function isConditional(operation) {
   return "condition" in operation && operation.condition.kind !== "always";
 }
 function bytesOf(operation) {
+  if (operation.type === "call")
+    return operation.arguments.reduce((total, one) => total + one.length, operation.key.length);
   const isLong = operation.type === "put" || operation.type === "append";
   return operation.key.length + (isLong ? operation.value.length : 0);
+}
+
+// src/client/read-many.ts
+var KEYS_OF_REQUEST_MAX = 64;
+async function readMany(calls, keys, versioned, options, decode) {
+  const items = keys.map(() => {
+    return;
+  });
+  await inParallel(byLeader(calls, keys), async (group) => {
+    const replies = await calls.batch(group.map(({ key }) => ({ type: "get", key, versioned })), false, options);
+    for (const [i, { key, place }] of group.entries()) {
+      let reply = replies[i];
+      if (reply?.type === "error" && reply.code === "TOO_LARGE") {
+        reply = await calls.read({ type: "get", key, versioned }, options, "value", "absent");
+      }
+      if (reply?.type === "error")
+        throw errorFrom(reply);
+      if (reply?.type === "value")
+        items[place] = await decode(reply);
+      else if (reply?.type !== "absent")
+        throw new ProtocolError("the node answers a read with something else");
+    }
+  });
+  return items;
+}
+function* byLeader(calls, keys) {
+  const groups = new Map;
+  for (const [place, key] of keys.entries()) {
+    const leader = calls.leaderOf(key);
+    const group = groups.get(leader) ?? [];
+    group.push({ key, place });
+    if (group.length < KEYS_OF_REQUEST_MAX)
+      groups.set(leader, group);
+    else {
+      groups.delete(leader);
+      yield group;
+    }
+  }
+  yield* groups.values();
 }
 
 // src/wire/chunk-queue.ts
@@ -3844,64 +4077,12 @@ var COMPRESSED_BODY_BYTES_MIN = 1024;
 var EXPANSION_MAX = 100;
 var NO_REQUEST = 0;
 var SCANS_OF_CONNECTION_MAX = 16;
+var TRANSACTIONS_OF_CONNECTION_MAX = 256;
+var STEP_OPERATIONS_MAX = 1024;
+var TRANSACTION_LOCKS_MAX = 1e4;
+var TRANSACTION_MS_MAX = 600000;
 var LENGTH_AND_CRC_BYTES = 8;
 var FLAG_COMPRESSED = 1;
-var RequestType = {
-  hello: 1,
-  ping: 2,
-  operation: 3,
-  batch: 4,
-  scan: 5,
-  credit: 6,
-  cancel: 7,
-  createBucket: 8,
-  dropBucket: 9,
-  emptyBucket: 10,
-  listBuckets: 11,
-  describeBucket: 12,
-  openSession: 13,
-  closeSession: 14,
-  topology: 15,
-  status: 16,
-  begin: 17,
-  step: 18,
-  range: 19,
-  lock: 20,
-  commit: 21,
-  rollback: 22,
-  settle: 23,
-  watch: 33,
-  configureBucket: 25,
-  takeSnapshot: 26,
-  renewSnapshot: 27,
-  releaseSnapshot: 28,
-  readAt: 29,
-  scanAt: 30,
-  countAt: 31,
-  versions: 32,
-  trace: 39
-};
-var ReplyType = {
-  welcome: 129,
-  pong: 130,
-  done: 131,
-  absent: 132,
-  value: 133,
-  metadata: 134,
-  integer: 135,
-  flag: 136,
-  results: 137,
-  page: 138,
-  buckets: 139,
-  session: 140,
-  topology: 141,
-  status: 142,
-  entries: 143,
-  snapshot: 148,
-  versions: 149,
-  changes: 153,
-  error: 255
-};
 function beginBinaryFrame(writer, type, requestId) {
   const start = writer.length;
   writer.u32(0);
@@ -4793,6 +4974,12 @@ class TypedBucket {
     checkOptions("call", options);
     return (await this.calls.write({ type: "persist", key: keyBytes(key) }, options, "flag")).value;
   }
+  async call(name, key, args = [], options = {}) {
+    checkOptions("call", options);
+    const list = checkedList(args, "args").map((one) => keyBytes(typeof one === "number" || typeof one === "bigint" ? String(one) : one));
+    const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
+    return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
+  }
   watch(target, options = {}) {
     return new BucketWatcher(this.calls, this.values, target, options);
   }
@@ -4970,6 +5157,552 @@ class HeldSnapshot {
     }
   }
 }
+
+// src/client/transaction/attempt.ts
+var STEP_BYTES_MAX = 64 * 1024;
+var RATE_PAUSE_MS = 50;
+
+class TransactionAttempt {
+  channel;
+  head;
+  failure = null;
+  hasWritten = false;
+  #traceparent;
+  #last = Promise.resolve();
+  #open = null;
+  #isClosed = false;
+  constructor(channel, transaction, traceparent) {
+    this.#traceparent = traceparent;
+    this.channel = channel;
+    this.head = { deadlineMs: 0, transaction };
+  }
+  async operate(bucket, operation) {
+    const compared = "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
+    const byteCount = bytesOf(operation) + compared;
+    let step = this.#open;
+    if (step?.bucket !== bucket || step.operations.length === STEP_OPERATIONS_MAX || step.byteCount + byteCount > STEP_BYTES_MAX) {
+      const operations = [];
+      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
+      this.#open = step;
+    }
+    step.byteCount += byteCount;
+    const place = step.operations.push(operation) - 1;
+    return (await step.replies)[place];
+  }
+  async ask(request, type) {
+    return this.#inOrder(() => this.#reply(request, type));
+  }
+  async close() {
+    this.#isClosed = true;
+    this.#open = null;
+    await this.#last;
+  }
+  async send(request) {
+    for (;; ) {
+      const outcome = await new Promise((resolve) => {
+        this.channel.send(request, {
+          traceparent: this.#traceparent,
+          replied: (reply) => resolve({ kind: "reply", reply }),
+          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
+        });
+      });
+      if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
+        return outcome;
+      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
+      if (this.failure !== null)
+        return outcome;
+    }
+  }
+  #inOrder(run) {
+    if (this.#isClosed)
+      throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
+    this.#open = null;
+    const result = this.#last.then(run);
+    this.#last = result.catch((cause) => {
+      this.failure ??= cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
+    });
+    return result;
+  }
+  async#step(bucket, all) {
+    if (this.#open?.operations === all)
+      this.#open = null;
+    const replies = [];
+    while (replies.length < all.length) {
+      const operations = all.slice(replies.length);
+      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
+      if (results.length === 0)
+        throw new ProtocolError("the node answers a step without results");
+      replies.push(...results);
+    }
+    return replies;
+  }
+  async#reply(request, type) {
+    if (this.failure !== null)
+      throw this.failure;
+    const outcome = await this.send(request);
+    if (outcome.kind === "lost")
+      throw nodeLost(outcome.reason);
+    if (outcome.reply.type === "error")
+      throw errorFrom(outcome.reply);
+    return expected(outcome.reply, [type]);
+  }
+}
+function nodeLost(reason) {
+  return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
+}
+
+// src/client/transaction/attempt-view.ts
+class AttemptView {
+  attempt;
+  #caller;
+  #run;
+  #buckets = new Set;
+  constructor(caller, run, attempt) {
+    this.#caller = caller;
+    this.#run = run;
+    this.attempt = attempt;
+  }
+  bucket(bucket, options = {}) {
+    const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
+    const name = nameOf(bucket);
+    this.#buckets.add(name);
+    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
+  }
+  async lock(keys, options = {}) {
+    checkOptions("lock", options);
+    const [only] = this.#buckets.size === 1 ? this.#buckets : [];
+    const named = options.bucket ?? only;
+    if (named === undefined)
+      throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
+    const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
+    const all = checkedList(keys, "keys").map(copiedKey);
+    for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
+      await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
+    }
+  }
+}
+function nameOf(bucket) {
+  return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
+}
+
+class AttemptBucket extends TypedBucket {
+  async* pages(options) {
+    const { attempt } = this.calls;
+    for (let scan = wireScan(this.name, options);scan !== null; ) {
+      const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
+      scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
+      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
+    }
+  }
+}
+
+class AttemptCalls extends KeyCalls {
+  attempt;
+  constructor(caller, bucket, attempt) {
+    super(caller, bucket, "linearizable");
+    this.attempt = attempt;
+  }
+  async read(operation, _options, ...types) {
+    const reply = await this.attempt.operate(this.bucket, operation);
+    if (reply.type === "error")
+      throw locatedConflict(errorFrom(reply), operation.key, null);
+    return expected(reply, types);
+  }
+  send(operation, _tellsVersion, options, types) {
+    this.attempt.hasWritten = true;
+    return this.read(operation, options, ...types);
+  }
+  async batch(operations, isAtomic) {
+    if (isAtomic)
+      throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
+    return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
+  }
+  leaderOf() {
+    return null;
+  }
+}
+
+// src/client/transaction/commit.ts
+async function commit(caller, attempt, patience) {
+  if (!caller.settings.exactlyOnce)
+    return send(attempt, null, patience);
+  const grant = await caller.sessions.acquire(patience);
+  if (grant === null)
+    return impatienceError(patience, false, null);
+  if (grant instanceof Error)
+    return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
+  try {
+    const error = await send(attempt, grant, patience);
+    if (error?.retry !== "unknown" || patience.over !== null)
+      return error;
+    if (error.code !== "SESSION_GONE")
+      return await settle(caller, grant, error, patience);
+    caller.sessions.gone(grant.session);
+    return new UnavailableError("the session had ended; nothing was done");
+  } finally {
+    caller.sessions.release(grant);
+  }
+}
+async function send(attempt, grant, patience) {
+  if (patience.over !== null)
+    return impatienceError(patience, false, null);
+  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
+  if (outcome === null)
+    return impatienceError(patience, true, null);
+  if (outcome.kind === "lost")
+    return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
+  const reply = expected(outcome.reply, ["done", "error"]);
+  return reply.type === "error" ? errorFrom(reply) : null;
+}
+async function settle(caller, { once, session }, doubt, patience) {
+  const call = {
+    kind: "read",
+    byteCount: 0,
+    leader: () => null,
+    request: (deadlineMs) => ({ type: "settle", deadlineMs, once })
+  };
+  const { remainingMs: timeoutMs, signal } = patience;
+  try {
+    const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
+    if (value)
+      return null;
+    if (performance.now() > session.endsAt)
+      return doubt;
+    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
+    return new UnknownOutcomeError(message, "unknown", cause);
+  }
+}
+
+// src/client/transaction/transactions.ts
+var CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
+var OUTAGE = new Set([
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "FENCED",
+  "NO_QUORUM",
+  "ABORTED"
+]);
+
+class Transactions {
+  #caller;
+  #admission;
+  #lastNumber = 0;
+  #openCount = 0;
+  #closed = null;
+  constructor(caller) {
+    this.#caller = caller;
+    this.#admission = new CallLimiter({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
+  }
+  async run(work, options) {
+    checkOptions("call", options);
+    if (typeof work !== "function")
+      throw new InvalidArgumentError("a transaction is a function");
+    if (this.#closed !== null)
+      throw new ShuttingDownError("the database was closed");
+    const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
+    if (timeoutMs > TRANSACTION_MS_MAX)
+      throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
+    const patience = this.#caller.patience({ ...options, timeoutMs });
+    let isAdmitted = false;
+    this.#openCount += 1;
+    try {
+      isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, patience);
+      return await this.#repeat(work, patience);
+    } finally {
+      this.#openCount -= 1;
+      patience.release();
+      if (isAdmitted)
+        this.#admission.leave(0);
+    }
+  }
+  close() {
+    this.#closed ??= this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
+    return this.#closed;
+  }
+  async#repeat(work, patience) {
+    const number = ++this.#lastNumber;
+    let channel = null;
+    let last = null;
+    let outages = 0;
+    let runs = 0;
+    while (patience.over === null) {
+      if (channel === null || last === null || !CONTENTION.has(last.code))
+        channel = await this.#caller.channel(null, channel, patience);
+      const attempt = new TransactionAttempt(channel, number, patience.traceparent);
+      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
+      if ("value" in ending && attempt.hasWritten)
+        return ending.value;
+      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
+      if (!isContended)
+        await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
+      if ("value" in ending)
+        return ending.value;
+      if ("thrown" in ending)
+        throw ending.thrown;
+      const { failure } = ending;
+      if (failure.retry === "unknown")
+        throw failure;
+      if (patience.over !== null)
+        break;
+      if (!isContended && !OUTAGE.has(failure.code))
+        throw failure;
+      if (failure.code !== "ABORTED" || last === null)
+        last = failure;
+      if (!isContended)
+        await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+    }
+    throw tooLate(patience, last);
+  }
+  async#attempt(attempt, work, patience) {
+    const ending = await patience.race(call(attempt, work, patience.remainingMs));
+    if (ending === null)
+      attempt.failure = tooLate(patience, null);
+    else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
+      attempt.failure = await commit(this.#caller, attempt, patience);
+    }
+    return attempt.failure === null ? ending : { failure: attempt.failure };
+  }
+}
+async function call(attempt, work, timeoutMs) {
+  try {
+    await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
+    return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
+  } catch (thrown) {
+    return { thrown };
+  } finally {
+    await attempt.close();
+  }
+}
+function tooLate({ over, signal, timeoutMs }, last) {
+  if (over === "abort")
+    return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
+  const why = last === null ? "" : ` (an attempt failed with ${last.code})`;
+  const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
+  return new DeadlineExceededError(message, "safe", last ?? undefined);
+}
+
+// src/client/channel-database.ts
+class ChannelDatabase {
+  buckets;
+  #caller;
+  #transactions;
+  #snapshots = new Set;
+  constructor(caller) {
+    this.#caller = caller;
+    this.#transactions = new Transactions(caller);
+    this.buckets = new ChannelBuckets(caller);
+  }
+  bucket(name, options = {}) {
+    const values = new Values(options);
+    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
+  }
+  snapshot(options = {}) {
+    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
+  }
+  async status(options = {}) {
+    const [status, known] = await Promise.all([
+      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
+      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology")
+    ]);
+    const { members, leaders } = known.topology;
+    return {
+      node: status.node,
+      members: members.map(({ name, clientAddress, isConnected }) => ({
+        name,
+        clientAddress: clientAddress === "" ? null : clientAddress,
+        isConnected
+      })),
+      leaders: leaders.map((place) => members[place]?.name ?? null),
+      figures: new Map(status.figures)
+    };
+  }
+  transaction(work, options = {}) {
+    return this.#transactions.run(work, options);
+  }
+  async close() {
+    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
+  }
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+}
+
+class ChannelBuckets {
+  #caller;
+  constructor(caller) {
+    this.#caller = caller;
+  }
+  async create(name, given = {}) {
+    checkOptions("buckets.create", given);
+    const settings = settingsWhere(settingsIn(given, BUCKET_SETTINGS), (row, value) => isSet(row, value) || isLimit(row));
+    try {
+      await this.#set(name, true, settings, given);
+    } catch (cause) {
+      if (given.ifAbsent !== true || !(cause instanceof BucketExistsError))
+        throw cause;
+    }
+  }
+  async alter(name, given) {
+    checkOptions("buckets.alter", given);
+    await this.#set(name, false, settingsIn(given, CHANGEABLE_SETTINGS), given);
+  }
+  async#set(name, creates, settings, options) {
+    const bucket = checkedText(name);
+    const request = (deadlineMs) => settingRequest({ deadlineMs, bucket }, creates, settings);
+    await this.#caller.perform({ kind: "admin", byteCount: 0, leader: () => null, request }, options, ["done"]);
+  }
+  async drop(name, options = {}) {
+    const bucket = checkedText(name);
+    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
+  }
+  async empty(name, options = {}) {
+    const bucket = checkedText(name);
+    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
+  }
+  async list(options = {}) {
+    const request = (deadlineMs) => ({ type: "listBuckets", deadlineMs });
+    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
+      const known = more.map((pair) => parseSettings(Object.fromEntries([pair]))).filter((one) => typeof one !== "string");
+      const settings = settingsWhere(Object.assign({ historyMs, changesMs }, ...known), isSet);
+      return { name, durability, ...showSettings(settings, "field"), ...shard !== undefined && { shard } };
+    });
+  }
+  async count(name, options = {}) {
+    const bucket = checkedText(name);
+    const request = (deadlineMs) => ({
+      type: "describeBucket",
+      deadlineMs,
+      bucket,
+      countKeys: true
+    });
+    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    return buckets[0]?.keyCount ?? 0;
+  }
+}
+function settingsIn(options, rows) {
+  const given = { ...options, durability: options.durability || undefined };
+  const settings = parseSettings(Object.fromEntries(rows.map(({ name }) => [name, given[name]])));
+  if (typeof settings === "string")
+    throw new InvalidArgumentError(settings);
+  return settings;
+}
+function settingRequest(target, creates, settings) {
+  const { durability: level, historyMs = null, changesMs = null, ...more } = settings;
+  if (Object.keys(more).length > 0)
+    return { type: "setBucket", ...target, creates, settings: settingTexts(settings) };
+  const durability = level === undefined ? "" : durabilityText(level);
+  if (creates && historyMs === null && changesMs === null)
+    return { type: "createBucket", ...target, durability };
+  return { type: "configureBucket", ...target, durability: creates ? durability : null, historyMs, changesMs };
+}
+async function ask(caller, kind, request, options, type) {
+  checkOptions("call", options);
+  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
+}
+
+// src/client/transport/open-socket.ts
+import { connect as connectPlain, isIP } from "node:net";
+import { connect as connectTls } from "node:tls";
+
+// src/core/bytes/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
+    larger.set(this.bytes.subarray(0, this.length));
+    this.#replace(larger);
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}
+
+// src/core/reports/trace-context.ts
+var TRACE_TEXT_LENGTH_MAX = 512;
 
 // src/wire/ascii-text.ts
 function asciiText(bytes) {
@@ -5367,6 +6100,101 @@ class PackReader {
   }
 }
 
+// src/wire/pack-fields.ts
+var FIELDS_MAX = 64;
+var U32_MAX = 4294967295;
+var bool = { write: packBoolean, read: (from) => from.boolean() };
+var bytes2 = { write: packBytes, read: (from) => from.bytes() };
+var float = { write: packFloat, read: (from) => from.float() };
+var integer2 = { write: packInteger, read: (from) => from.integer() };
+var count = { write: packInteger, read: (from) => from.count() };
+var count32 = { write: packInteger, read: (from) => from.count(U32_MAX) };
+var unsigned64 = { write: packWide, read: (from) => from.unsigned() };
+function text3(bytesMax) {
+  return { write: packText, read: (from) => from.text(bytesMax) };
+}
+function oneOf(values) {
+  return {
+    write: (into, value) => packInteger(into, values.indexOf(value) + 1),
+    read(from) {
+      const place = from.integer();
+      const value = values[place - 1];
+      if (value === undefined)
+        throw from.invalid(`${place}, which is not between 1 and ${values.length}`);
+      return value;
+    }
+  };
+}
+function orNil(field) {
+  return {
+    write: (into, value) => value === null ? packNil(into) : field.write(into, value),
+    read: (from) => from.nil() ? null : field.read(from)
+  };
+}
+function listOf(field, ownMax) {
+  return {
+    write(into, values) {
+      packArray(into, values.length);
+      for (const value of values)
+        field.write(into, value);
+    },
+    read(from, itemsMax = U32_MAX) {
+      const values = [];
+      for (let left = from.array(ownMax ?? itemsMax);left > 0; left--)
+        values.push(field.read(from));
+      return values;
+    }
+  };
+}
+function struct(fields, type) {
+  const entries = Object.entries(fields);
+  return {
+    write(into, value) {
+      packArray(into, entries.length);
+      for (const [name, field] of entries)
+        field.write(into, value[name]);
+    },
+    read(from, itemsMax) {
+      const extra = openFields(from, entries.length);
+      const value = type === undefined ? {} : { type };
+      for (const [name, field] of entries)
+        value[name] = field.read(from, itemsMax);
+      closeFields(from, extra);
+      return value;
+    }
+  };
+}
+function openFields(from, known) {
+  const extra = from.array(FIELDS_MAX) - known;
+  if (extra < 0)
+    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
+  return extra;
+}
+function closeFields(from, extra) {
+  for (let i = 0;i < extra; i++)
+    from.skip();
+}
+function messages(table) {
+  const numbers = {};
+  const byType = new Map;
+  const byNumber = new Map;
+  for (const [type, [number, body]] of Object.entries(table)) {
+    assert(!byNumber.has(number), "each message has its own number");
+    const packed = isByHand(body) ? body : struct(body, type);
+    numbers[type] = number;
+    byType.set(type, packed);
+    byNumber.set(number, packed);
+  }
+  return {
+    numbers,
+    write: (into, message) => byType.get(message.type).write(into, message),
+    read: (number, from, itemsMax) => byNumber.get(number)?.read(from, itemsMax) ?? null
+  };
+}
+function isByHand(body) {
+  return typeof body.read === "function";
+}
+
 // src/wire/binary-operation-format.ts
 var OperationCode = {
   get: 1,
@@ -5379,22 +6207,21 @@ var OperationCode = {
   append: 8,
   expire: 9,
   persist: 10,
-  check: 11
+  check: 11,
+  call: 12
 };
-var FIELDS_MAX = 64;
 var PATH_BYTES_MAX = 64 * 1024;
-var ONLY = ["all", "withoutExpiry", "withExpiry", "later", "earlier"];
-function openFields(from, known) {
-  const extra = from.array(FIELDS_MAX) - known;
-  if (extra < 0)
-    throw from.invalid(`an array of ${known + extra} fields, which has ${known}`);
-  return extra;
-}
-function closeFields(from, extra) {
-  for (let i = 0;i < extra; i++)
-    from.skip();
-}
-function encodeOperation(operation, into) {
+var NAME_BYTES_MAX = 1024;
+var ARGUMENTS_MAX = 65536;
+var SEQUENCE_MAX = 4294967295;
+var ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
+var ONLY = oneOf(["all", "withoutExpiry", "withExpiry", "later", "earlier"]);
+var NO_EXPIRY = { kind: "none" };
+var KEEP_EXPIRY = { kind: "keep" };
+var ALWAYS = { kind: "always" };
+var ABSENT = { kind: "absent" };
+var PRESENT = { kind: "present" };
+function encodeOperation(into, operation) {
   const begin = (fields) => {
     packArray(into, fields + 2);
     packInteger(into, OperationCode[operation.type]);
@@ -5437,7 +6264,7 @@ function encodeOperation(operation, into) {
     case "expire":
       begin(2);
       encodeExpiry(operation.expiry, into);
-      packInteger(into, ONLY.indexOf(operation.only) + 1);
+      ONLY.write(into, operation.only);
       return;
     case "persist":
       begin(0);
@@ -5446,18 +6273,78 @@ function encodeOperation(operation, into) {
       begin(1);
       encodeCondition(operation.condition, into);
       return;
+    case "call":
+      begin(2);
+      packText(into, operation.name);
+      ARGUMENTS.write(into, operation.arguments);
+      return;
     default:
       unreachable(operation);
   }
 }
-function placeIn(list, from) {
-  const place = from.integer();
-  const value = list[place - 1];
-  if (value === undefined)
-    throw from.invalid(`${place}, which is not between 1 and ${list.length}`);
-  return value;
+function decodeOperation(from) {
+  const extra = openFields(from, 2);
+  const code = from.integer();
+  const key = from.bytes();
+  const fields = fieldsOf(code);
+  if (fields < 0)
+    throw from.invalid(`an operation of unknown code ${code}`);
+  if (extra < fields)
+    throw from.invalid(`an operation of code ${code} without its fields`);
+  const operation = decodeFields(code, key, from);
+  closeFields(from, extra - fields);
+  return operation;
 }
-function encodeOnce(once, into) {
+function fieldsOf(code) {
+  switch (code) {
+    case OperationCode.put:
+      return 4;
+    case OperationCode.delete:
+    case OperationCode.expire:
+    case OperationCode.call:
+      return 2;
+    case OperationCode.persist:
+      return 0;
+    default:
+      return code >= OperationCode.get && code <= OperationCode.check ? 1 : -1;
+  }
+}
+function decodeFields(code, key, from) {
+  switch (code) {
+    case OperationCode.get:
+      return { type: "get", key, versioned: from.boolean() };
+    case OperationCode.metadata:
+      return { type: "metadata", key, versioned: from.boolean() };
+    case OperationCode.getField:
+      return { type: "getField", key, path: from.text(PATH_BYTES_MAX) };
+    case OperationCode.put:
+      return {
+        type: "put",
+        key,
+        value: from.bytes(),
+        expiry: decodeExpiry(from),
+        condition: decodeCondition(from),
+        returnOld: from.boolean()
+      };
+    case OperationCode.delete:
+      return { type: "delete", key, condition: decodeCondition(from), returnOld: from.boolean() };
+    case OperationCode.increment:
+      return { type: "increment", key, by: from.signed() };
+    case OperationCode.incrementFloat:
+      return { type: "incrementFloat", key, by: from.float() };
+    case OperationCode.append:
+      return { type: "append", key, value: from.bytes() };
+    case OperationCode.expire:
+      return { type: "expire", key, expiry: decodeExpiry(from), only: ONLY.read(from) };
+    case OperationCode.check:
+      return { type: "check", key, condition: decodeCondition(from) };
+    case OperationCode.call:
+      return { type: "call", key, name: from.text(NAME_BYTES_MAX), arguments: ARGUMENTS.read(from) };
+    default:
+      return { type: "persist", key };
+  }
+}
+function encodeOnce(into, once) {
   if (once === null) {
     packNil(into);
     return;
@@ -5466,14 +6353,16 @@ function encodeOnce(once, into) {
   packInteger(into, once.session);
   packInteger(into, once.sequence);
 }
-function encodeBound(bound, into) {
-  if (bound === null) {
-    packNil(into);
-    return;
-  }
-  packArray(into, 2);
-  packBytes(into, bound.key);
-  packBoolean(into, bound.isInclusive);
+function decodeOnce(from) {
+  if (from.nil())
+    return null;
+  const extra = openFields(from, 2);
+  const session = from.count();
+  const sequence = from.count(SEQUENCE_MAX);
+  if (sequence === 0)
+    throw from.invalid("a sequence of 0");
+  closeFields(from, extra);
+  return { session, sequence };
 }
 function encodeExpiry(expiry, into) {
   switch (expiry.kind) {
@@ -5493,6 +6382,21 @@ function encodeExpiry(expiry, into) {
     default:
       unreachable(expiry);
   }
+}
+function decodeExpiry(from) {
+  if (from.nil())
+    return NO_EXPIRY;
+  const fields = from.array(FIELDS_MAX);
+  const code = fields === 0 ? 0 : from.integer();
+  if (code === 1) {
+    closeFields(from, fields - 1);
+    return KEEP_EXPIRY;
+  }
+  if (code !== 2 && code !== 3 || fields < 2)
+    throw from.invalid("no expiry");
+  const ms = from.integer();
+  closeFields(from, fields - 2);
+  return code === 2 ? { kind: "ttl", ms } : { kind: "at", ms };
 }
 function encodeCondition(condition, into) {
   switch (condition.kind) {
@@ -5518,1074 +6422,455 @@ function encodeCondition(condition, into) {
       unreachable(condition);
   }
 }
-
-// src/wire/transaction-request-format.ts
-var TRANSACTIONS_OF_CONNECTION_MAX = 256;
-var STEP_OPERATIONS_MAX = 1024;
-var TRANSACTION_LOCKS_MAX = 1e4;
-var TRANSACTION_MS_MAX = 600000;
-var FIELD_COUNTS = {
-  begin: 3,
-  step: 4,
-  range: 9,
-  lock: 5,
-  commit: 3,
-  rollback: 2,
-  settle: 2
-};
-var TYPES = new Map(Object.keys(FIELD_COUNTS).map((type) => [RequestType[type], type]));
-function encodeTransactionRequest(request, into) {
-  packArray(into, FIELD_COUNTS[request.type]);
-  packInteger(into, request.deadlineMs);
-  if ("transaction" in request)
-    packInteger(into, request.transaction);
-  if ("bucket" in request)
-    packText(into, request.bucket);
-  switch (request.type) {
-    case "begin":
-      return packInteger(into, request.timeoutMs);
-    case "step":
-      packArray(into, request.operations.length);
-      for (const operation of request.operations)
-        encodeOperation(operation, into);
-      return;
-    case "range":
-      packBytes(into, request.prefix);
-      encodeBound(request.lower, into);
-      encodeBound(request.upper, into);
-      packBoolean(into, request.isReverse);
-      packBoolean(into, request.keysOnly);
-      return packInteger(into, request.limit);
-    case "lock":
-      packBoolean(into, request.isShared);
-      packArray(into, request.keys.length);
-      for (const key of request.keys)
-        packBytes(into, key);
-      return;
-    case "commit":
-    case "settle":
-      return encodeOnce(request.once, into);
-    case "rollback":
-      return;
-    default:
-      unreachable(request);
-  }
-}
-
-// src/client/transaction/attempt.ts
-var STEP_BYTES_MAX = 64 * 1024;
-var RATE_PAUSE_MS = 50;
-
-class Attempt {
-  channel;
-  head;
-  failure = null;
-  hasWritten = false;
-  #traceparent;
-  #last = Promise.resolve();
-  #open = null;
-  #isClosed = false;
-  constructor(channel, transaction, traceparent) {
-    this.#traceparent = traceparent;
-    this.channel = channel;
-    this.head = { deadlineMs: 0, transaction };
-  }
-  async operate(bucket, operation) {
-    const compared = "condition" in operation && operation.condition.kind === "value" ? operation.condition.value.length : 0;
-    const byteCount = bytesOf(operation) + compared;
-    let step = this.#open;
-    if (step?.bucket !== bucket || step.operations.length === STEP_OPERATIONS_MAX || step.byteCount + byteCount > STEP_BYTES_MAX) {
-      const operations = [];
-      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
-      this.#open = step;
-    }
-    step.byteCount += byteCount;
-    const place = step.operations.push(operation) - 1;
-    return (await step.replies)[place];
-  }
-  async ask(request, type) {
-    return this.#inOrder(() => this.#reply(request, type));
-  }
-  async close() {
-    this.#isClosed = true;
-    this.#open = null;
-    await this.#last;
-  }
-  async send(request) {
-    for (;; ) {
-      const outcome = await new Promise((resolve) => {
-        this.channel.send(request, {
-          traceparent: this.#traceparent,
-          replied: (reply) => resolve({ kind: "reply", reply }),
-          lost: (reason, wasSent) => resolve({ kind: "lost", reason, wasSent })
-        });
-      });
-      if (outcome.kind === "lost" || outcome.reply.type !== "error" || outcome.reply.code !== "RATE_LIMITED")
-        return outcome;
-      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
-      if (this.failure !== null)
-        return outcome;
-    }
-  }
-  #inOrder(run) {
-    if (this.#isClosed)
-      throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
-    this.#open = null;
-    const result = this.#last.then(run);
-    this.#last = result.catch((cause) => {
-      this.failure ??= cause instanceof EnvelopeError ? cause : new ProtocolError(String(cause), "never", cause);
-    });
-    return result;
-  }
-  async#step(bucket, all) {
-    if (this.#open?.operations === all)
-      this.#open = null;
-    const replies = [];
-    while (replies.length < all.length) {
-      const operations = all.slice(replies.length);
-      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
-      if (results.length === 0)
-        throw new ProtocolError("the node answers a step without results");
-      replies.push(...results);
-    }
-    return replies;
-  }
-  async#reply(request, type) {
-    if (this.failure !== null)
-      throw this.failure;
-    const outcome = await this.send(request);
-    if (outcome.kind === "lost")
-      throw nodeLost(outcome.reason);
-    if (outcome.reply.type === "error")
-      throw errorFrom(outcome.reply);
-    return expected(outcome.reply, [type]);
-  }
-}
-function nodeLost(reason) {
-  return new UnavailableError(`the transaction has lost its node (${reason}); nothing was done`);
-}
-
-// src/client/transaction/attempt-view.ts
-class AttemptView {
-  attempt;
-  #caller;
-  #run;
-  #buckets = new Set;
-  constructor(caller, run, attempt) {
-    this.#caller = caller;
-    this.#run = run;
-    this.attempt = attempt;
-  }
-  bucket(bucket, options = {}) {
-    const values = bucket instanceof TypedBucket ? TypedBucket.valuesOf(bucket) : new Values(options);
-    const name = nameOf(bucket);
-    this.#buckets.add(name);
-    return new AttemptBucket(new AttemptCalls(this.#caller, name, this.#run), values);
-  }
-  async lock(keys, options = {}) {
-    checkOptions("lock", options);
-    const [only] = this.#buckets.size === 1 ? this.#buckets : [];
-    const named = options.bucket ?? only;
-    if (named === undefined)
-      throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
-    const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
-    const all = checkedList(keys, "keys").map(copiedKey);
-    for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
-      await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
-    }
-  }
-}
-function nameOf(bucket) {
-  return checkedText(typeof bucket === "object" ? bucket?.name : bucket);
-}
-
-class AttemptBucket extends TypedBucket {
-  async* pages(options) {
-    const { attempt } = this.calls;
-    for (let scan = wireScan(this.name, options);scan !== null; ) {
-      const { entries, isCut } = await attempt.ask({ ...scan, ...attempt.head, type: "range" }, "entries");
-      scan = isCut ? restOfScan(scan, entries.at(-1)?.key ?? null, entries.length) : null;
-      yield entries.map(({ key, expiryMs, value }) => ({ key: key.slice(), expiryMs, value }));
-    }
-  }
-}
-
-class AttemptCalls extends KeyCalls {
-  attempt;
-  constructor(caller, bucket, attempt) {
-    super(caller, bucket, "linearizable");
-    this.attempt = attempt;
-  }
-  async read(operation, _options, ...types) {
-    const reply = await this.attempt.operate(this.bucket, operation);
-    if (reply.type === "error")
-      throw locatedConflict(errorFrom(reply), operation.key, null);
-    return expected(reply, types);
-  }
-  send(operation, _tellsVersion, options, types) {
-    this.attempt.hasWritten = true;
-    return this.read(operation, options, ...types);
-  }
-  async batch(operations, isAtomic) {
-    if (isAtomic)
-      throw new InvalidArgumentError("a transaction has no batches: all its writes are atomic");
-    return Promise.all(operations.map((operation) => this.attempt.operate(this.bucket, operation)));
-  }
-  leaderOf() {
-    return null;
-  }
-}
-
-// src/client/transaction/commit.ts
-async function commit(caller, attempt, patience) {
-  if (!caller.settings.exactlyOnce)
-    return send(attempt, null, patience);
-  const grant = await caller.sessions.acquire(patience);
-  if (grant === null)
-    return impatienceError(patience, false, null);
-  if (grant instanceof Error)
-    return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
-  try {
-    const error = await send(attempt, grant, patience);
-    if (error?.retry !== "unknown" || patience.over !== null)
-      return error;
-    if (error.code !== "SESSION_GONE")
-      return await settle(caller, grant, error, patience);
-    caller.sessions.gone(grant.session);
-    return new UnavailableError("the session had ended; nothing was done");
-  } finally {
-    caller.sessions.release(grant);
-  }
-}
-async function send(attempt, grant, patience) {
-  if (patience.over !== null)
-    return impatienceError(patience, false, null);
-  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
-  if (outcome === null)
-    return impatienceError(patience, true, null);
-  if (outcome.kind === "lost")
-    return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
-  const reply = expected(outcome.reply, ["done", "error"]);
-  return reply.type === "error" ? errorFrom(reply) : null;
-}
-async function settle(caller, { once, session }, doubt, patience) {
-  const call = {
-    kind: "read",
-    byteCount: 0,
-    leader: () => null,
-    request: (deadlineMs) => ({ type: "settle", deadlineMs, once })
-  };
-  const { remainingMs: timeoutMs, signal } = patience;
-  try {
-    const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
-    if (value)
-      return null;
-    if (performance.now() > session.endsAt)
-      return doubt;
-    return new UnavailableError("the commit was interrupted; nothing was done", "safe", doubt);
-  } catch (cause) {
-    if (!(cause instanceof EnvelopeError))
-      throw cause;
-    const message = "the answer to the commit was lost, and no node could tell its outcome; all or nothing was done";
-    return new UnknownOutcomeError(message, "unknown", cause);
-  }
-}
-
-// src/client/transaction/transactions.ts
-var CONTENTION = new Set(["CONFLICT", "DEADLOCK"]);
-var OUTAGE = new Set([
-  "UNAVAILABLE",
-  "OVERLOADED",
-  "SHUTTING_DOWN",
-  "FENCED",
-  "NO_QUORUM",
-  "ABORTED"
-]);
-
-class Transactions {
-  #caller;
-  #admission;
-  #lastNumber = 0;
-  #openCount = 0;
-  #closed = null;
-  constructor(caller) {
-    this.#caller = caller;
-    this.#admission = new Admission({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
-  }
-  async run(work, options) {
-    checkOptions("call", options);
-    if (typeof work !== "function")
-      throw new InvalidArgumentError("a transaction is a function");
-    if (this.#closed !== null)
-      throw new ShuttingDownError("the database was closed");
-    const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
-    if (timeoutMs > TRANSACTION_MS_MAX)
-      throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
-    const patience = this.#caller.patience({ ...options, timeoutMs });
-    let isAdmitted = false;
-    this.#openCount += 1;
-    try {
-      isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, patience);
-      return await this.#repeat(work, patience);
-    } finally {
-      this.#openCount -= 1;
-      patience.release();
-      if (isAdmitted)
-        this.#admission.leave(0);
-    }
-  }
-  close() {
-    this.#closed ??= this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
-    return this.#closed;
-  }
-  async#repeat(work, patience) {
-    const number = ++this.#lastNumber;
-    let channel = null;
-    let last = null;
-    let outages = 0;
-    let runs = 0;
-    while (patience.over === null) {
-      if (channel === null || last === null || !CONTENTION.has(last.code))
-        channel = await this.#caller.channel(null, channel, patience);
-      const attempt = new Attempt(channel, number, patience.traceparent);
-      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
-      if ("value" in ending && attempt.hasWritten)
-        return ending.value;
-      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
-      if (!isContended)
-        await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
-      if ("value" in ending)
-        return ending.value;
-      if ("thrown" in ending)
-        throw ending.thrown;
-      const { failure } = ending;
-      if (failure.retry === "unknown")
-        throw failure;
-      if (patience.over !== null)
-        break;
-      if (!isContended && !OUTAGE.has(failure.code))
-        throw failure;
-      if (failure.code !== "ABORTED" || last === null)
-        last = failure;
-      if (!isContended)
-        await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
-    }
-    throw tooLate(patience, last);
-  }
-  async#attempt(attempt, work, patience) {
-    const ending = await patience.race(call(attempt, work, patience.remainingMs));
-    if (ending === null)
-      attempt.failure = tooLate(patience, null);
-    else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await commit(this.#caller, attempt, patience);
-    }
-    return attempt.failure === null ? ending : { failure: attempt.failure };
-  }
-}
-async function call(attempt, work, timeoutMs) {
-  try {
-    await attempt.ask({ type: "begin", ...attempt.head, timeoutMs: Math.min(timeoutMs, TRANSACTION_MS_MAX) }, "done");
-    return attempt.failure === null ? { value: await work() } : { failure: attempt.failure };
-  } catch (thrown) {
-    return { thrown };
-  } finally {
-    await attempt.close();
-  }
-}
-function tooLate({ over, signal, timeoutMs }, last) {
-  if (over === "abort")
-    return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
-  const why = last === null ? "" : ` (an attempt failed with ${last.code})`;
-  const message = `the transaction did not end within ${timeoutMs} ms${why}; nothing was done`;
-  return new DeadlineExceededError(message, "safe", last ?? undefined);
-}
-
-// src/client/channel-database.ts
-class ChannelDatabase {
-  buckets;
-  #caller;
-  #transactions;
-  #snapshots = new Set;
-  constructor(caller) {
-    this.#caller = caller;
-    this.#transactions = new Transactions(caller);
-    this.buckets = new ChannelBuckets(caller);
-  }
-  bucket(name, options = {}) {
-    const values = new Values(options);
-    return new TypedBucket(new KeyCalls(this.#caller, name, options.read), values);
-  }
-  snapshot(options = {}) {
-    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
-  }
-  async status(options = {}) {
-    const [status, known] = await Promise.all([
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology")
-    ]);
-    const { members, leaders } = known.topology;
-    return {
-      node: status.node,
-      members: members.map(({ name, clientAddress, isConnected }) => ({
-        name,
-        clientAddress: clientAddress === "" ? null : clientAddress,
-        isConnected
-      })),
-      leaders: leaders.map((place) => members[place]?.name ?? null),
-      figures: new Map(status.figures)
-    };
-  }
-  transaction(work, options = {}) {
-    return this.#transactions.run(work, options);
-  }
-  async close() {
-    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
-  }
-  [Symbol.asyncDispose]() {
-    return this.close();
-  }
-}
-
-class ChannelBuckets {
-  #caller;
-  constructor(caller) {
-    this.#caller = caller;
-  }
-  async create(name, given = {}) {
-    checkOptions("buckets.create", given);
-    const { durability, ifAbsent, history, changes, ...options } = given;
-    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
-    const isPlain = !keeps.historyMs && !keeps.changesMs;
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => ({
-      ...isPlain ? { type: "createBucket" } : { type: "configureBucket", ...keeps },
-      deadlineMs,
-      bucket,
-      durability: checkedText(durability ?? "")
-    });
-    try {
-      await ask(this.#caller, "admin", request, options, "done");
-    } catch (cause) {
-      if (ifAbsent !== true || !(cause instanceof BucketExistsError))
-        throw cause;
-    }
-  }
-  async alter(name, given) {
-    checkOptions("buckets.alter", given);
-    const { history, changes, ...options } = given;
-    const keeps = { historyMs: keptMs("history", history), changesMs: keptMs("changes", changes) };
-    const request = { type: "configureBucket", bucket: checkedText(name), durability: null, ...keeps };
-    await ask(this.#caller, "admin", (deadlineMs) => ({ ...request, deadlineMs }), options, "done");
-  }
-  async drop(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
-  }
-  async empty(name, options = {}) {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
-  }
-  async list(options = {}) {
-    const request = (deadlineMs) => ({ type: "listBuckets", deadlineMs });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets.map(({ name, durability, historyMs, changesMs }) => ({
-      name,
-      durability,
-      ...keepFields(historyMs || null, changesMs || null)
-    }));
-  }
-  async count(name, options = {}) {
-    const bucket = checkedText(name);
-    const request = (deadlineMs) => ({
-      type: "describeBucket",
-      deadlineMs,
-      bucket,
-      countKeys: true
-    });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
-    return buckets[0]?.keyCount ?? 0;
-  }
-}
-function keptMs(setting, given) {
-  if (given === undefined)
-    return null;
-  const ms = parseKeep(given);
-  if (ms === null)
-    throw new InvalidArgumentError(invalidKeep(setting));
-  return ms;
-}
-async function ask(caller, kind, request, options, type) {
-  checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
-}
-
-// src/client/open-socket.ts
-import { connect as connectPlain, isIP } from "node:net";
-import { connect as connectTls } from "node:tls";
-
-// src/core/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  ascii(value) {
-    const offset = this.reserve(value.length);
-    for (let i = 0;i < value.length; i++)
-      this.bytes[offset + i] = value.charCodeAt(i);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
-    larger.set(this.bytes.subarray(0, this.length));
-    this.#replace(larger);
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
-}
-
-// src/core/trace-context.ts
-var TRACE_TEXT_LENGTH_MAX = 512;
-
-// src/wire/binary-messages.ts
-function isLastReply(reply) {
-  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
-}
-
-// src/wire/binary-watch-format.ts
-var U32_MAX = 4294967295;
-var TOKEN_BYTES_MAX = 1024 * 1024;
-var TYPES2 = ["put", "delete", "expire"];
-function encodeWatch(watch, into) {
-  packArray(into, 7);
-  packInteger(into, watch.deadlineMs);
-  packText(into, watch.bucket);
-  packBytes(into, watch.key);
-  packBoolean(into, watch.isPrefix);
-  if (watch.since === null)
-    packNil(into);
-  else
-    packText(into, watch.since);
-  packBoolean(into, watch.withPrevious);
-  packInteger(into, watch.credits);
-}
-function decodeChanges(from) {
-  const token = from.text(TOKEN_BYTES_MAX);
-  const changes = [];
-  for (let left = from.array(U32_MAX);left > 0; left--) {
-    const extra = openFields(from, 7);
-    changes.push({
-      type: placeIn(TYPES2, from),
-      key: from.bytes(),
-      value: from.nil() ? null : from.bytes(),
-      previous: from.nil() ? null : from.bytes(),
-      expiryMs: from.count(),
-      version: from.unsigned(),
-      token: from.text(TOKEN_BYTES_MAX)
-    });
-    closeFields(from, extra);
-  }
-  return { type: "changes", token, changes };
-}
-
-// src/wire/binary-reply-format.ts
-var U32_MAX2 = 4294967295;
-var SHARDS_MAX = 65535;
-var TEXT_BYTES_MAX = 1024 * 1024;
-var ITEMS_MAX = U32_MAX2;
-var CHANGES = [null, "added", "changed", "deleted"];
-var DURABILITIES = ["sync", "interval", "os"];
-var RETRIES = ["safe", "unknown", "never"];
-var CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
-function decodeReply(type, from) {
-  const known = FIELD_COUNTS2.get(type);
-  if (known === undefined)
-    return null;
-  const reply = decodeBody(type, known, from);
-  from.finish();
-  return reply;
-}
-var FIELD_COUNTS2 = new Map([
-  [ReplyType.welcome, 6],
-  [ReplyType.pong, 0],
-  [ReplyType.changes, 2],
-  [ReplyType.done, 1],
-  [ReplyType.absent, 0],
-  [ReplyType.value, 3],
-  [ReplyType.metadata, 3],
-  [ReplyType.integer, 1],
-  [ReplyType.flag, 1],
-  [ReplyType.results, 1],
-  [ReplyType.page, 2],
-  [ReplyType.entries, 2],
-  [ReplyType.versions, 2],
-  [ReplyType.snapshot, 3],
-  [ReplyType.buckets, 1],
-  [ReplyType.session, 1],
-  [ReplyType.topology, 5],
-  [ReplyType.status, 2],
-  [ReplyType.error, 3]
-]);
-function decodeBody(type, known, from) {
-  const extra = openFields(from, known);
-  return closeReply(decodeFields(type, from), extra, from);
-}
-function closeReply(reply, extra, from) {
-  const mayTell = extra > 0 && (reply.type === "done" || reply.type === "integer");
-  const version = mayTell ? from.optionalUnsigned() : null;
-  closeFields(from, version === null ? extra : extra - 1);
-  return version === null ? reply : { ...reply, version };
-}
-function decodeFields(type, from) {
-  switch (type) {
-    case ReplyType.welcome:
-      return decodeWelcome(from);
-    case ReplyType.changes:
-      return decodeChanges(from);
-    case ReplyType.pong:
-      return { type: "pong" };
-    case ReplyType.results:
-      return { type: "results", results: decodeList(from, decodeResult) };
-    case ReplyType.page: {
-      const isLast = from.boolean();
-      return { type: "page", isLast, entries: decodeList(from, decodeEntry) };
-    }
-    case ReplyType.entries:
-      return { type: "entries", isCut: from.boolean(), entries: decodeList(from, decodeEntry) };
-    case ReplyType.versions:
-      return { type: "versions", isLast: from.boolean(), entries: decodeList(from, decodeEntry) };
-    case ReplyType.snapshot:
-      return { type: "snapshot", version: from.unsigned(), id: from.count(), node: from.text(TEXT_BYTES_MAX) };
-    case ReplyType.buckets:
-      return { type: "buckets", buckets: decodeList(from, decodeBucket) };
-    case ReplyType.session:
-      return { type: "session", session: from.count() };
-    case ReplyType.topology:
-      return { type: "topology", topology: decodeTopology(from) };
-    case ReplyType.status:
-      return { type: "status", node: from.text(TEXT_BYTES_MAX), figures: decodeList(from, decodeFigure) };
-    default:
-      return decodeOperationReply(type, from);
-  }
-}
-function decodeOperationReply(type, from) {
-  switch (type) {
-    case ReplyType.done:
-      return { type: "done", durability: placeIn(DURABILITIES, from) };
-    case ReplyType.absent:
-      return { type: "absent" };
-    case ReplyType.value:
-      return { type: "value", value: from.bytes(), expiryMs: from.count(), version: from.unsigned() };
-    case ReplyType.metadata:
-      return { type: "metadata", valueBytes: from.count(), expiryMs: from.count(), version: from.unsigned() };
-    case ReplyType.integer:
-      return { type: "integer", value: from.signed() };
-    case ReplyType.flag:
-      return { type: "flag", value: from.boolean() };
-    case ReplyType.error:
-      return decodeError(from);
-    default:
-      throw from.invalid(`a result of unknown type ${type}`);
-  }
-}
-function decodeError(from) {
-  const code = from.text(TEXT_BYTES_MAX);
-  const message = from.text(TEXT_BYTES_MAX);
-  const retry = placeIn(RETRIES, from);
-  if (isErrorCode(code)) {
-    const mustDecide = retry === "safe" && retryOf(code) === "decide";
-    return { type: "error", code, message, retry: mustDecide ? "decide" : retry };
-  }
-  return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
-}
-function decodeResult(from) {
-  const extra = openFields(from, 2);
-  const type = from.integer();
-  const inner = openFields(from, FIELD_COUNTS2.get(type) ?? 0);
-  const reply = closeReply(decodeOperationReply(type, from), inner, from);
-  closeFields(from, extra);
-  return reply;
-}
-function decodeList(from, decode) {
-  const items = [];
-  for (let left = from.array(ITEMS_MAX);left > 0; left--)
-    items.push(decode(from));
-  return items;
-}
-function decodeEntry(from) {
-  const extra = openFields(from, 3);
-  const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
-  const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
-  closeFields(from, past === null ? extra : extra - 2);
-  return past === null ? entry : { ...entry, ...past };
-}
-function decodeBucket(from) {
-  const extra = openFields(from, 5);
-  const name = from.text(TEXT_BYTES_MAX);
-  const id = from.count(U32_MAX2);
-  const seed = from.count(U32_MAX2);
-  const durability = from.text(TEXT_BYTES_MAX);
-  const keyCount = from.integer();
-  const keeps = extra >= 2 ? { historyMs: from.count(), changesMs: from.count() } : null;
-  closeFields(from, keeps === null ? extra : extra - 2);
-  return { name, id, seed, durability, keyCount, ...keeps };
-}
-function decodeTopology(from) {
-  const version = from.count();
-  const shardCount = from.count(SHARDS_MAX);
-  if (shardCount === 0)
-    throw from.invalid("a cluster of no shards");
-  const pointsPerShard = from.count(U32_MAX2);
-  const members = decodeList(from, decodeMember);
-  const leaders = decodeList(from, (one) => one.integer());
-  return { version, shardCount, pointsPerShard, members, leaders };
-}
-function decodeMember(from) {
-  const extra = openFields(from, 5);
-  const name = from.text(TEXT_BYTES_MAX);
-  const clientAddress = from.text(TEXT_BYTES_MAX);
-  const rack = from.text(TEXT_BYTES_MAX);
-  const member = { name, clientAddress, rack, isLeaving: from.boolean(), isConnected: from.boolean() };
-  closeFields(from, extra);
-  return member;
-}
-function decodeWelcome(from) {
-  const version = from.count();
-  const serverVersion = from.text(TEXT_BYTES_MAX);
-  const node = from.text(TEXT_BYTES_MAX);
-  const name = from.nil() ? null : from.text(TEXT_BYTES_MAX);
-  if (name !== null && name !== "zstd" && name !== "deflate")
-    throw from.invalid(`the compression '${name}'`);
-  const limits = decodeLimits(from);
-  const extra = openFields(from, 5);
-  const topology = decodeTopology(from);
-  closeFields(from, extra);
-  return { type: "welcome", version, serverVersion, node, compression: name, limits, topology };
-}
-function decodeLimits(from) {
-  const extra = openFields(from, 5);
-  const limits = {
-    keyBytesMax: from.count(),
-    valueBytesMax: from.count(),
-    frameBytesMax: from.count(),
-    requestsInflightMax: from.count(),
-    operationsMax: from.count()
-  };
-  closeFields(from, extra);
-  return limits;
-}
-function decodeFigure(from) {
-  const extra = openFields(from, 2);
-  const figure = [from.text(TEXT_BYTES_MAX), from.float()];
-  closeFields(from, extra);
-  return figure;
-}
-
-// src/wire/binary-past-format.ts
-var POINTS = ["snapshot", "time", "version"];
-var FIELD_COUNTS3 = {
-  takeSnapshot: 2,
-  renewSnapshot: 4,
-  releaseSnapshot: 3,
-  readAt: 4,
-  countAt: 6,
-  scanAt: 12,
-  versions: 5
-};
-var NAMES = new Map(Object.keys(FIELD_COUNTS3).map((name) => [RequestType[name], name]));
-function encodePastRequest(request, into) {
-  packArray(into, FIELD_COUNTS3[request.type]);
-  packInteger(into, request.deadlineMs);
-  switch (request.type) {
-    case "takeSnapshot":
-      return packInteger(into, request.leaseMs);
-    case "renewSnapshot":
-    case "releaseSnapshot":
-      packWide(into, request.version);
-      packInteger(into, request.id);
-      if (request.type === "renewSnapshot")
-        packInteger(into, request.leaseMs);
-      return;
-    case "readAt":
-      packText(into, request.bucket);
-      encodePoint(request.at, into);
-      packArray(into, request.operations.length);
-      for (const operation of request.operations)
-        encodeOperation(operation, into);
-      return;
-    case "countAt":
-      return encodeRange(request, into);
-    case "scanAt":
-      encodeRange(request, into);
-      packBoolean(into, request.isReverse);
-      packBoolean(into, request.keysOnly);
-      for (const number of [request.limit, request.pageEntries, request.credits])
-        packInteger(into, number);
-      return request.since === null ? packNil(into) : encodePoint(request.since, into);
-    case "versions":
-      packText(into, request.bucket);
-      packBytes(into, request.key);
-      packWide(into, request.before);
-      return packInteger(into, request.limit);
-    default:
-      unreachable(request);
-  }
-}
-function encodeRange({ bucket, at, prefix, lower, upper }, into) {
-  packText(into, bucket);
-  encodePoint(at, into);
-  packBytes(into, prefix);
-  encodeBound(lower, into);
-  encodeBound(upper, into);
-}
-function encodePoint({ kind, value }, into) {
-  packArray(into, 2);
-  packInteger(into, POINTS.indexOf(kind) + 1);
-  packWide(into, value);
+function decodeCondition(from) {
+  if (from.nil())
+    return ALWAYS;
+  const fields = from.array(FIELDS_MAX);
+  const code = fields === 0 ? 0 : from.integer();
+  if (code === 1 || code === 2) {
+    closeFields(from, fields - 1);
+    return code === 1 ? ABSENT : PRESENT;
+  }
+  if (code !== 3 && code !== 4 || fields < 2)
+    throw from.invalid("no condition");
+  const condition = code === 3 ? { kind: "version", version: from.unsigned() } : { kind: "value", value: from.bytes() };
+  closeFields(from, fields - 2);
+  return condition;
 }
 
 // src/wire/binary-request-format.ts
-var TOKEN_BYTES_MAX2 = 16 * 1024;
+var NAME_BYTES_MAX2 = 1024;
+var TOKEN_BYTES_MAX = 16 * 1024;
 var TRACE_BYTES_MAX = 16 * 1024;
-var MODES2 = ["linearizable", "lease", "follower", "stale"];
-function encodeRequest(request, into) {
-  switch (request.type) {
-    case "hello":
-      encodeHello(request, into);
-      return;
-    case "operation":
-      packArray(into, request.tellsVersion === true ? 7 : 6);
-      packInteger(into, request.deadlineMs);
-      packText(into, request.bucket);
-      packInteger(into, MODES2.indexOf(request.mode) + 1);
-      packInteger(into, request.staleMs);
-      encodeOnce(request.once, into);
-      encodeOperation(request.operation, into);
-      if (request.tellsVersion === true)
-        packBoolean(into, true);
-      return;
-    case "batch":
-      encodeBatch(request, into);
-      return;
-    case "scan":
-      encodeScan(request, into);
-      return;
-    case "begin":
-    case "step":
-    case "range":
-    case "lock":
-    case "commit":
-    case "rollback":
-    case "settle":
-      return encodeTransactionRequest(request, into);
-    case "watch":
-      return encodeWatch(request, into);
-    case "credit":
-      packIntegers(into, request.target, request.credits);
-      return;
-    case "cancel":
-      packIntegers(into, request.target);
-      return;
-    case "trace":
-      packArray(into, 3);
-      packInteger(into, request.target);
-      packText(into, request.traceparent);
-      packText(into, request.tracestate);
-      return;
-    case "openSession":
-      packIntegers(into, request.deadlineMs, request.ttlMs);
-      return;
-    case "closeSession":
-      packIntegers(into, request.deadlineMs, request.session);
-      return;
-    case "configureBucket":
-      return encodeConfigure(request, into);
-    case "createBucket":
-    case "dropBucket":
-    case "emptyBucket":
-    case "describeBucket":
-      encodeBucketRequest(request, into);
-      return;
-    case "ping":
-    case "listBuckets":
-    case "topology":
-    case "status":
-      packIntegers(into, request.deadlineMs);
-      return;
-    default:
-      encodePastRequest(request, into);
+var WATCH_TOKEN_BYTES_MAX = 1024 * 1024;
+var SETTING_BYTES_MAX = 4096;
+var deadlineMs = count;
+var transaction = count;
+var target = count32;
+var credits = count32;
+var name = text3(NAME_BYTES_MAX2);
+var bucket = name;
+var mode = oneOf(["linearizable", "lease", "follower", "stale"]);
+var once = { write: encodeOnce, read: decodeOnce };
+var operation = { write: encodeOperation, read: decodeOperation };
+var operations = listOf(operation);
+var settingText = text3(SETTING_BYTES_MAX);
+var bound = struct({ key: bytes2, isInclusive: bool });
+var point = struct({ kind: oneOf(["snapshot", "time", "version"]), value: unsigned64 });
+var RANGE2 = { prefix: bytes2, lower: orNil(bound), upper: orNil(bound) };
+var SCAN2 = { ...RANGE2, isReverse: bool, keysOnly: bool, limit: count };
+var PAGES = { pageEntries: count32, credits };
+var requiredOnce = {
+  write: encodeOnce,
+  read(from) {
+    const value = decodeOnce(from);
+    if (value === null)
+      throw from.invalid("no session");
+    return value;
   }
-}
-var FIELD_COUNTS4 = new Map([
-  [RequestType.hello, 7],
-  [RequestType.ping, 1],
-  [RequestType.operation, 6],
-  [RequestType.batch, 7],
-  [RequestType.scan, 10],
-  [RequestType.credit, 2],
-  [RequestType.watch, 7],
-  [RequestType.cancel, 1],
-  [RequestType.trace, 3],
-  [RequestType.createBucket, 3],
-  [RequestType.configureBucket, 5],
-  [RequestType.dropBucket, 2],
-  [RequestType.emptyBucket, 2],
-  [RequestType.listBuckets, 1],
-  [RequestType.describeBucket, 3],
-  [RequestType.openSession, 2],
-  [RequestType.closeSession, 2],
-  [RequestType.topology, 1],
-  [RequestType.status, 1]
-]);
-function encodeHello(hello, into) {
-  packArray(into, 7);
-  packInteger(into, hello.versionMin);
-  packInteger(into, hello.versionMax);
-  packText(into, hello.clientName);
-  packText(into, hello.clientVersion);
-  encodeCredentials(hello.credentials, into);
-  packArray(into, hello.compression.length);
-  for (const name of hello.compression)
-    packText(into, name);
-  packBoolean(into, hello.watchesTopology);
-}
-function encodeCredentials(credentials, into) {
-  if (credentials === null)
-    packNil(into);
-  else if (credentials.kind === "password") {
-    packArray(into, 3);
-    packInteger(into, 1);
-    packText(into, credentials.user);
-    packText(into, credentials.password);
-  } else {
-    packArray(into, 2);
-    packInteger(into, 2);
-    packText(into, credentials.token);
+};
+var credentials = {
+  write(into, value) {
+    const texts = value.kind === "password" ? [value.user, value.password] : [value.token];
+    packArray(into, 1 + texts.length);
+    packInteger(into, value.kind === "password" ? 1 : 2);
+    for (const one of texts)
+      packText(into, one);
+  },
+  read(from) {
+    const fields = from.array(FIELDS_MAX);
+    const code = fields === 0 ? 0 : from.integer();
+    const known = code === 1 ? 3 : 2;
+    if (code !== 1 && code !== 2 || fields < known)
+      throw from.invalid("no credentials");
+    const value = code === 1 ? { kind: "password", user: name.read(from), password: name.read(from) } : { kind: "token", token: from.text(TOKEN_BYTES_MAX) };
+    closeFields(from, fields - known);
+    return value;
   }
-}
-function encodeBatch(batch, into) {
-  packArray(into, batch.tellsVersion === true ? 8 : 7);
-  packInteger(into, batch.deadlineMs);
-  packText(into, batch.bucket);
-  packInteger(into, MODES2.indexOf(batch.mode) + 1);
-  packInteger(into, batch.staleMs);
-  encodeOnce(batch.once, into);
-  packBoolean(into, batch.isAtomic);
-  packArray(into, batch.operations.length);
-  for (const operation of batch.operations)
-    encodeOperation(operation, into);
-  if (batch.tellsVersion === true)
-    packBoolean(into, true);
-}
-function encodeScan(scan, into) {
-  packArray(into, 10);
-  packInteger(into, scan.deadlineMs);
-  packText(into, scan.bucket);
-  packBytes(into, scan.prefix);
-  encodeBound(scan.lower, into);
-  encodeBound(scan.upper, into);
-  packBoolean(into, scan.isReverse);
-  packBoolean(into, scan.keysOnly);
-  packInteger(into, scan.limit);
-  packInteger(into, scan.pageEntries);
-  packInteger(into, scan.credits);
-}
-function encodeBucketRequest(request, into) {
-  const hasMore = request.type === "createBucket" || request.type === "describeBucket";
-  packArray(into, hasMore ? 3 : 2);
+};
+var names = listOf(name, FIELDS_MAX);
+var compressions = {
+  write: names.write,
+  read: (from) => names.read(from).filter((one) => one === "zstd" || one === "deflate")
+};
+var setting = {
+  write: listOf(settingText).write,
+  read(from) {
+    if (from.array(2) !== 2)
+      throw from.invalid("a setting without a name and a value");
+    return [settingText.read(from), settingText.read(from)];
+  }
+};
+var settingTexts2 = listOf(setting, FIELDS_MAX);
+var OPERATION = {
+  write(into, request) {
+    packHead(into, 6, request);
+    encodeOperation(into, request.operation);
+    if (request.tellsVersion === true)
+      packBoolean(into, true);
+  },
+  read(from) {
+    const extra = openFields(from, 6);
+    return closeRequest(from, extra, {
+      type: "operation",
+      deadlineMs: from.count(),
+      bucket: from.name(NAME_BYTES_MAX2),
+      mode: mode.read(from),
+      staleMs: from.count(),
+      once: decodeOnce(from),
+      operation: decodeOperation(from)
+    });
+  }
+};
+var BATCH = {
+  write(into, request) {
+    packHead(into, 7, request);
+    packBoolean(into, request.isAtomic);
+    operations.write(into, request.operations);
+    if (request.tellsVersion === true)
+      packBoolean(into, true);
+  },
+  read(from, operationsMax) {
+    const extra = openFields(from, 7);
+    return closeRequest(from, extra, {
+      type: "batch",
+      deadlineMs: from.count(),
+      bucket: from.text(NAME_BYTES_MAX2),
+      mode: mode.read(from),
+      staleMs: from.count(),
+      once: decodeOnce(from),
+      isAtomic: from.boolean(),
+      operations: operations.read(from, operationsMax)
+    });
+  }
+};
+function packHead(into, fieldCount, request) {
+  packArray(into, request.tellsVersion === true ? fieldCount + 1 : fieldCount);
   packInteger(into, request.deadlineMs);
   packText(into, request.bucket);
-  if (request.type === "createBucket")
-    packText(into, request.durability);
-  if (request.type === "describeBucket")
-    packBoolean(into, request.countKeys);
+  mode.write(into, request.mode);
+  packInteger(into, request.staleMs);
+  encodeOnce(into, request.once);
 }
-function encodeConfigure(request, into) {
-  packArray(into, 5);
-  packInteger(into, request.deadlineMs);
-  for (const field of [request.bucket, request.durability, request.historyMs, request.changesMs]) {
-    if (field === null)
-      packNil(into);
-    else if (typeof field === "string")
-      packText(into, field);
-    else
-      packInteger(into, field);
+function closeRequest(from, extra, request) {
+  const tellsVersion = extra > 0 && from.yes();
+  closeFields(from, tellsVersion ? extra - 1 : extra);
+  return tellsVersion ? { ...request, tellsVersion } : request;
+}
+var TRANSACTION_REQUESTS = {
+  begin: [17, { deadlineMs, transaction, timeoutMs: count }],
+  step: [18, { deadlineMs, transaction, bucket, operations: listOf(operation, STEP_OPERATIONS_MAX) }],
+  range: [19, { deadlineMs, transaction, bucket, ...SCAN2 }],
+  lock: [20, { deadlineMs, transaction, bucket, isShared: bool, keys: listOf(bytes2) }],
+  commit: [21, { deadlineMs, transaction, once }],
+  rollback: [22, { deadlineMs, transaction }],
+  settle: [23, { deadlineMs, once: requiredOnce }]
+};
+var PAST_REQUESTS = {
+  takeSnapshot: [26, { deadlineMs, leaseMs: count }],
+  renewSnapshot: [27, { deadlineMs, version: unsigned64, id: count, leaseMs: count }],
+  releaseSnapshot: [28, { deadlineMs, version: unsigned64, id: count }],
+  countAt: [31, { deadlineMs, bucket, at: point, ...RANGE2 }],
+  versions: [32, { deadlineMs, bucket, key: bytes2, before: unsigned64, limit: count }]
+};
+var BUCKET_REQUESTS = {
+  createBucket: [8, { deadlineMs, bucket, durability: settingText }],
+  dropBucket: [9, { deadlineMs, bucket }],
+  emptyBucket: [10, { deadlineMs, bucket }],
+  listBuckets: [11, { deadlineMs }],
+  describeBucket: [12, { deadlineMs, bucket, countKeys: bool }],
+  configureBucket: [
+    25,
+    { deadlineMs, bucket, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
+  ],
+  setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts2 }]
+};
+var REQUESTS = {
+  hello: [
+    1,
+    {
+      versionMin: count,
+      versionMax: count,
+      clientName: name,
+      clientVersion: name,
+      credentials: orNil(credentials),
+      compression: compressions,
+      watchesTopology: bool
+    }
+  ],
+  ping: [2, { deadlineMs }],
+  operation: [3, OPERATION],
+  batch: [4, BATCH],
+  scan: [5, { deadlineMs, bucket, ...SCAN2, ...PAGES }],
+  credit: [6, { target, credits }],
+  cancel: [7, { target }],
+  openSession: [13, { deadlineMs, ttlMs: count32 }],
+  closeSession: [14, { deadlineMs, session: count }],
+  topology: [15, { deadlineMs }],
+  status: [16, { deadlineMs }],
+  readAt: [29, { deadlineMs, bucket, at: point, operations }],
+  scanAt: [30, { deadlineMs, bucket, at: point, ...SCAN2, ...PAGES, since: orNil(point) }],
+  watch: [
+    33,
+    {
+      deadlineMs,
+      bucket,
+      key: bytes2,
+      isPrefix: bool,
+      since: orNil(text3(WATCH_TOKEN_BYTES_MAX)),
+      withPrevious: bool,
+      credits
+    }
+  ],
+  trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
+  ...TRANSACTION_REQUESTS,
+  ...PAST_REQUESTS,
+  ...BUCKET_REQUESTS
+};
+var CODEC = messages(REQUESTS);
+var RequestType = CODEC.numbers;
+function encodeRequest(request, into) {
+  if (request.type === "operation")
+    OPERATION.write(into, request);
+  else
+    CODEC.write(into, request);
+}
+
+// src/wire/binary-reply-format.ts
+var SHARDS_MAX = 65535;
+var TEXT_BYTES_MAX = 1024 * 1024;
+var LIST_DEPTH_MAX = 8;
+var CHANGES = [null, "added", "changed", "deleted"];
+var CODE_FOR = { safe: "UNAVAILABLE", unknown: "UNKNOWN_OUTCOME", never: "INVALID_ARGUMENT" };
+var words = text3(TEXT_BYTES_MAX);
+var durability = oneOf(["sync", "interval", "os"]);
+var retries = oneOf(["safe", "unknown", "never"]);
+var DONE = {
+  write(into, reply) {
+    packArray(into, reply.version === undefined ? 1 : 2);
+    durability.write(into, reply.durability);
+    if (reply.version !== undefined)
+      packWide(into, reply.version);
+  },
+  read: (from) => closeVersioned(from, openFields(from, 1), { type: "done", durability: durability.read(from) })
+};
+var INTEGER = {
+  write(into, reply) {
+    packArray(into, reply.version === undefined ? 1 : 2);
+    packWide(into, reply.value);
+    if (reply.version !== undefined)
+      packWide(into, reply.version);
+  },
+  read: (from) => closeVersioned(from, openFields(from, 1), { type: "integer", value: from.signed() })
+};
+function closeVersioned(from, extra, reply) {
+  const version = extra > 0 ? from.optionalUnsigned() : null;
+  closeFields(from, version === null ? extra : extra - 1);
+  return version === null ? reply : { ...reply, version };
+}
+var VALUE = {
+  write(into, reply) {
+    packArray(into, 3);
+    packBytes(into, reply.value);
+    packInteger(into, reply.expiryMs);
+    packWide(into, reply.version);
+  },
+  read(from) {
+    const extra = openFields(from, 3);
+    const reply = { type: "value", value: from.bytes(), expiryMs: from.count(), version: from.unsigned() };
+    closeFields(from, extra);
+    return reply;
   }
+};
+var errorFields = struct({ code: words, message: words, retry: retries });
+var ERROR = {
+  write: (into, { code, message, retry }) => errorFields.write(into, { code, message, retry: retry === "decide" ? "safe" : retry }),
+  read(from) {
+    const { code, message, retry } = errorFields.read(from);
+    if (!isErrorCode(code))
+      return { type: "error", code: CODE_FOR[retry], message: `${code}: ${message}`, retry };
+    return { type: "error", code, message, retry: retry === "safe" && retryOf(code) === "decide" ? "decide" : retry };
+  }
+};
+function operationReplies(depth) {
+  const items = depth < LIST_DEPTH_MAX ? listOf(resultAt(depth + 1)) : TOO_DEEP;
+  return {
+    done: [131, DONE],
+    absent: [132, {}],
+    value: [133, VALUE],
+    metadata: [134, { valueBytes: count, expiryMs: count, version: unsigned64 }],
+    integer: [135, INTEGER],
+    flag: [136, { value: bool }],
+    list: [160, { items }],
+    error: [255, ERROR]
+  };
 }
-function packIntegers(into, ...values) {
-  packArray(into, values.length);
-  for (const value of values)
-    packInteger(into, value);
+var TOO_DEEP = {
+  write: (into, items) => results.write(into, items),
+  read(from) {
+    throw from.invalid(`lists that are nested more than ${LIST_DEPTH_MAX} deep`);
+  }
+};
+function resultAt(depth) {
+  const codec = messages(operationReplies(depth));
+  return {
+    write(into, reply) {
+      packArray(into, 2);
+      packInteger(into, ReplyType[reply.type]);
+      encodeReply(reply, into);
+    },
+    read(from) {
+      const extra = openFields(from, 2);
+      const type = from.integer();
+      const reply = codec.read(type, from);
+      if (reply === null) {
+        openFields(from, 0);
+        throw from.invalid(`a result of unknown type ${type}`);
+      }
+      closeFields(from, extra);
+      return reply;
+    }
+  };
+}
+var results = listOf(resultAt(0));
+var entries = listOf({
+  write(into, { key, expiryMs, value, version, change = null }) {
+    packArray(into, version === undefined ? 3 : 5);
+    packBytes(into, key);
+    packInteger(into, expiryMs);
+    packBytes(into, value);
+    if (version === undefined)
+      return;
+    packWide(into, version);
+    packInteger(into, CHANGES.indexOf(change));
+  },
+  read(from) {
+    const extra = openFields(from, 3);
+    const entry = { key: from.bytes(), expiryMs: from.count(), value: from.bytes() };
+    const past = extra >= 2 ? { version: from.unsigned(), change: CHANGES[from.count()] ?? null } : null;
+    closeFields(from, past === null ? extra : extra - 2);
+    return past === null ? entry : { ...entry, ...past };
+  }
+});
+var bucket2 = {
+  write(into, { name, id, seed, durability, keyCount, historyMs, changesMs = 0, more, shard }) {
+    const times = historyMs === undefined && more === undefined ? [] : [historyMs ?? 0, changesMs];
+    packArray(into, more === undefined ? 5 + times.length : shard === undefined ? 8 : 9);
+    packText(into, name);
+    packInteger(into, id);
+    packInteger(into, seed);
+    packText(into, durability);
+    for (const number of [keyCount, ...times])
+      packInteger(into, number);
+    if (more === undefined)
+      return;
+    settingTexts2.write(into, more);
+    if (shard !== undefined)
+      packInteger(into, shard);
+  },
+  read(from) {
+    const extra = openFields(from, 5);
+    const head = { name: settingText.read(from), id: from.count(U32_MAX), seed: from.count(U32_MAX) };
+    const first = { ...head, durability: settingText.read(from), keyCount: from.integer() };
+    const later = {
+      ...extra >= 2 && { historyMs: from.count(), changesMs: from.count() },
+      ...extra >= 3 && { more: settingTexts2.read(from) },
+      ...extra >= 4 && { shard: from.count(U32_MAX) }
+    };
+    closeFields(from, extra - Object.keys(later).length);
+    return { ...first, ...later };
+  }
+};
+var figureFields = struct({ name: words, value: float });
+var figure = {
+  write: (into, [name, value]) => figureFields.write(into, { name, value }),
+  read(from) {
+    const { name, value } = figureFields.read(from);
+    return [name, value];
+  }
+};
+var compression = {
+  write: packText,
+  read(from) {
+    const name = words.read(from);
+    if (name !== "zstd" && name !== "deflate")
+      throw from.invalid(`the compression '${name}'`);
+    return name;
+  }
+};
+var shardCount = {
+  write: packInteger,
+  read(from) {
+    const value = from.count(SHARDS_MAX);
+    if (value === 0)
+      throw from.invalid("a cluster of no shards");
+    return value;
+  }
+};
+var member = struct({ name: words, clientAddress: words, rack: words, isLeaving: bool, isConnected: bool });
+var topology = struct({
+  version: count,
+  shardCount,
+  pointsPerShard: count32,
+  members: listOf(member),
+  leaders: listOf(integer2)
+});
+var TOPOLOGY = {
+  write: (into, reply) => topology.write(into, reply.topology),
+  read: (from) => ({ type: "topology", topology: topology.read(from) })
+};
+var limits = struct({
+  keyBytesMax: count,
+  valueBytesMax: count,
+  frameBytesMax: count,
+  requestsInflightMax: count,
+  operationsMax: count
+});
+var change = struct({
+  type: oneOf(["put", "delete", "expire"]),
+  key: bytes2,
+  value: orNil(bytes2),
+  previous: orNil(bytes2),
+  expiryMs: count,
+  version: unsigned64,
+  token: words
+});
+var REPLIES = {
+  welcome: [
+    129,
+    { version: count, serverVersion: words, node: words, compression: orNil(compression), limits, topology }
+  ],
+  pong: [130, {}],
+  results: [137, { results }],
+  page: [138, { isLast: bool, entries }],
+  buckets: [139, { buckets: listOf(bucket2) }],
+  session: [140, { session: count }],
+  topology: [141, TOPOLOGY],
+  status: [142, { node: words, figures: listOf(figure) }],
+  entries: [143, { isCut: bool, entries }],
+  snapshot: [148, { version: unsigned64, id: count, node: words }],
+  versions: [149, { isLast: bool, entries }],
+  changes: [153, { token: words, changes: listOf(change) }],
+  ...operationReplies(0)
+};
+var CODEC2 = messages(REPLIES);
+var ReplyType = CODEC2.numbers;
+function encodeReply(reply, into) {
+  if (reply.type === "value")
+    VALUE.write(into, reply);
+  else if (reply.type === "done")
+    DONE.write(into, reply);
+  else
+    CODEC2.write(into, reply);
+}
+function decodeReply(type, from) {
+  const reply = CODEC2.read(type, from);
+  if (reply !== null)
+    from.finish();
+  return reply;
+}
+function isLastReply(reply) {
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
 }
 
 // src/wire/body-compression.ts
@@ -6624,14 +6909,12 @@ function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
 
-// src/client/checksum.ts
+// src/client/transport/socket-channel.ts
 var import_crc_32 = __toESM(require_crc32(), 1);
 import * as zlib2 from "node:zlib";
 var native = zlib2.crc32;
 var portableChecksum = (bytes, start, end) => import_crc_32.buf(bytes.subarray(start, end)) >>> 0;
 var checksum = native === undefined ? portableChecksum : (bytes, start, end) => native(bytes.subarray(start, end));
-
-// src/client/socket-channel.ts
 var CLIENT_VERSION = "0.1.0";
 var REQUEST_ID_MAX = 4294967295;
 var REPLY_BYTES_MAX = 256 * 1024 * 1024;
@@ -6898,7 +7181,7 @@ function parseTarget(address, login = null) {
   return { host: (match[1] ?? "").replace(/^\[|\]$/g, ""), port, address, tls: null, login };
 }
 
-// src/client/open-socket.ts
+// src/client/transport/open-socket.ts
 async function openSocketChannel(settings, address, events) {
   const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address);
   return new Promise((resolve, reject) => {
@@ -6977,7 +7260,7 @@ async function connect(options) {
       throw new InvalidArgumentError(`${JSON.stringify(node)} is not host:port`);
   }
   const settings = settingsOf(options);
-  const caller = await Caller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
+  const caller = await RetryingCaller.connect(settings, (address, events) => openSocketChannel(settings, address, events));
   return new ChannelDatabase(caller);
 }
 // src/client/structured-codec.ts

@@ -1,5 +1,5 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallOptions, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, BadCredentialsError, Batch, BucketExistsError, BucketInfo, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, ForbiddenError, ForeignDirectoryError, HistoryGoneError, InvalidArgumentError, IoError, KeyVersion, LockOptions, MemberExistsError, MemberInfo, Metadata, MissingFileError, NewerFormatError, NoBucketError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, PastBucket, PastTime, ProtocolError, PutOptions, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaError, SchemaIssue, SessionGoneError, ShuttingDownError, Snapshot, StandardSchema, StepResult, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Written, bytes, connect, errorOf, json, structured, text } from './client.js';
 
 /** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
 
@@ -14,19 +14,26 @@ interface Logger {
 }
 
 /**
- * The options of `open` and `serve`. They are not derived from the settings' schema, so that an editor shows each with its
- * description, and the package's declarations need no other package. The types in settings.ts check them against the schema.
+ * The options of `open` and `serve`. They are not derived from the table of settings, so that an editor shows each with
+ * its description, and the package's declarations need no other package. The types in settings.ts check them against
+ * the table.
  */
 
-/** The options of `open`. New options belong here, because programs may list all of OpenOptions (`Required<OpenOptions>`). */
+/**
+ * The options of `open`. New options belong here, because programs may list all of OpenOptions
+ * (`Required<OpenOptions>`).
+ */
 interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "waitingMax"> {
     /**
-     * First closes the database that this program has open on the directory, if there is one. For `bun --hot`, which runs the
-     * program again in the same process. Open calls are finished before.
+     * First closes the database that this program has open on the directory, if there is one. For `bun --hot`, which runs
+     * the program again in the same process. Open calls are finished before.
      */
     readonly replace?: boolean;
 }
-/** Except `path`, these are settings of a server's storage (docs/settings.md) or of a client, with their defaults here. */
+/**
+ * Except `path`, these are settings of a server's storage (docs/reference/settings.md) or of a client, with their
+ * defaults here.
+ */
 interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendingMax" | "pendingBytesMax"> {
     /** The data directory; it is created if it is missing. ":memory:" uses no files, and the data is lost at `close`. */
     readonly path: string;
@@ -42,7 +49,10 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly compactors?: number;
     /** Planned memory. Memtables, block cache and log tail are sized by it unless they are set. */
     readonly memoryBytes?: number;
-    /** When a write is acknowledged, in buckets without their own durability: "sync", "interval:<ms>" or "os" (default: "sync"). */
+    /**
+     * When a write is acknowledged, in buckets without their own durability: "sync", "interval:<ms>" or "os" (default:
+     * "sync").
+     */
     readonly durability?: string;
     /** The longest key (default: 64 KiB). */
     readonly keyBytesMax?: number;
@@ -58,7 +68,9 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly segmentBytes?: number;
     /** Limit of log that a start has to replay, per shard (default: 256 MiB). */
     readonly replayBytes?: number;
-    /** How the log is written: through the page cache, or past it if the file system supports that (default: "buffered"). */
+    /**
+     * How the log is written: through the page cache, or past it if the file system supports that (default: "buffered").
+     */
     readonly logIo?: "buffered" | "direct";
     /** One memtable (default: 64 MiB). */
     readonly memtableBytes?: number;
@@ -92,7 +104,10 @@ interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" | "pendi
     readonly tableBytes?: number;
     /** Compaction backlog of a shard above which its writes are delayed (default: 1 GiB). */
     readonly debtBytes?: number;
-    /** Values of at least this length stay in the log, and tables point to them; above `valueBytesMax`: none (default: 1 GiB). */
+    /**
+     * Values of at least this length stay in the log, and tables point to them; above `valueBytesMax`: none (default: 1
+     * GiB).
+     */
     readonly separateValueBytes?: number;
     /** A file of separated values is collected if a smaller part of it is live; 0: never (default: 50). */
     readonly collectBelowPercent?: number;
@@ -125,7 +140,9 @@ interface ServeOptions {
     readonly initialUser?: string;
     /** The file whose first line is the password of `initialUser`. */
     readonly initialPasswordFile?: string;
-    /** Serve all clients that can reach the ports, even from other machines, while there are no users (default: false). */
+    /**
+     * Serve all clients that can reach the ports, even from other machines, while there are no users (default: false).
+     */
     readonly insecureOpen?: boolean;
     /** Login timeout (default: 10,000). */
     readonly loginTimeoutMs?: number;
@@ -151,7 +168,10 @@ interface ServeOptions {
     readonly connectionsMax?: number;
     /** Unanswered requests of one connection (default: 1,024). */
     readonly requestsInflightMax?: number;
-    /** Commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit (default: 0). */
+    /**
+     * Commands per second of a user, or of a bucket if there are no users, without its own rate; 0: no limit (default:
+     * 0).
+     */
     readonly requestsPerSecond?: number;
     /** Limit of the mean wait of commands above the rate; more are refused (default: 1,000). */
     readonly rateDelayMs?: number;
