@@ -11,10 +11,7 @@ import {
   type AccessCensus,
   accessKeyOf,
   decodeAccessCensus,
-  decodeRevocation,
-  decodeRole,
-  decodeTokenKey,
-  decodeUser,
+  decodeAccessRecord,
   type Revocation,
   type RoleRecord,
   type TokenKeyRecord,
@@ -48,10 +45,10 @@ export class AccessContent {
     if (entry === null) return;
     const { kind, name } = entry;
     if (value === null) this[kind].delete(name);
-    else if (kind === "users") this.users.set(name, decodeUser(value));
-    else if (kind === "roles") this.roles.set(name, decodeRole(value));
-    else if (kind === "tokenKeys") this.tokenKeys.set(name, decodeTokenKey(value));
-    else this.revocations.set(name, decodeRevocation(value));
+    else if (kind === "users") this.users.set(name, decodeAccessRecord("users", value));
+    else if (kind === "roles") this.roles.set(name, decodeAccessRecord("roles", value));
+    else if (kind === "tokenKeys") this.tokenKeys.set(name, decodeAccessRecord("tokenKeys", value));
+    else this.revocations.set(name, decodeAccessRecord("revocations", value));
   }
 }
 

@@ -21,7 +21,20 @@ import { decode, encode } from "@msgpack/msgpack";
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
-import { type MemberList, memberListMap, memberListOf } from "../../record/system/member-format.ts";
+import {
+  anyBoolean,
+  anyNumber,
+  anyText,
+  arrayOf,
+  ignoringNil,
+  mapOf,
+  orElse,
+  type Shaped,
+  verbatim,
+  when,
+  whole,
+} from "../../record/shapes.ts";
+import { memberListMap, memberListOf } from "../../record/system/member-format.ts";
 import { isFeatureList } from "../api/features.ts";
 
 const MAGIC = 0x4e505645;
@@ -32,63 +45,52 @@ const PLAIN_VERSION = 2;
 export const FIRST_POINTS_PER_SHARD = 64;
 const HEADER_BYTES = 16;
 
-export interface NodeIdentity {
-  /** Hex of a hash over the cluster's name and its first members; empty until the node has joined one. */
-  readonly clusterId: string;
-  /** Hex; distinguishes a cluster that was recovered or copied from another one. Usually empty. */
-  readonly branch: string;
-  readonly nodeName: string;
-  /** Its id among the members; 0 until it has joined. */
-  readonly nodeId: number;
-  /** Hex, drawn when the directory was created. */
-  readonly incarnation: string;
-  /** 0 until it has joined. */
-  readonly shardCount: number;
-  /** Points of each shard on the ring of tokens (core/token-table.ts); fixed when the cluster was created. */
-  readonly pointsPerShard: number;
-  /** Whether each numbered database lies in one shard. It is fixed when the cluster is created. */
-  readonly hasSingleDatabases: boolean;
-  /** Ids of the initial members if this node is one of them; otherwise empty. */
-  readonly founders: readonly number[];
-  /** The newest known list of the catalog. */
-  readonly members: MemberList;
-  /** The data directories from which members first connected. They apply to members for which the list has none. */
-  readonly heard: readonly HeardMember[];
-  /** Addresses of members before they moved. */
-  readonly formerAddresses: readonly FormerAddress[];
-  readonly features: SavedFeatures;
-  /** Whether the node may vote, lead and acknowledge (founding.ts). */
-  readonly isFounded: boolean;
-}
+const featureList = when(isFeatureList);
 
-/** Numbers of features (features.ts). */
-export interface SavedFeatures {
-  /** Every member has announced them. */
-  readonly agreed: readonly number[];
-  readonly announced: readonly Announcement[];
-  /** The longest value for parts of logs without limits; absent until limitsInLog is agreed. */
-  readonly valueBytesMax?: number;
-}
-
-/** The last announcement of a member. */
-export interface Announcement {
-  readonly id: number;
-  readonly features: readonly number[];
-  /** By its settings; absent if its build does not send it. */
-  readonly valueBytesMax?: number;
-}
+/** The last announcement of a member. `valueBytesMax` is its setting, and is absent if its build does not send it. */
+const ANNOUNCEMENT = mapOf({ id: anyNumber, features: featureList }, { valueBytesMax: whole(1) });
+/**
+ * Numbers of features (features.ts); every member has announced the `agreed` ones. `valueBytesMax` is the longest value
+ * for parts of logs without limits, and is absent until limitsInLog is agreed.
+ */
+const FEATURES = mapOf({ agreed: featureList, announced: arrayOf(ANNOUNCEMENT) }, { valueBytesMax: whole(1) });
+const FORMER_ADDRESS = mapOf({ id: anyNumber, address: anyText });
 
 export const NO_FEATURES: SavedFeatures = { agreed: [], announced: [] };
 
-export interface FormerAddress {
-  readonly id: number;
-  readonly address: string;
-}
+const IDENTITY = mapOf({
+  /** Hex of a hash over the cluster's name and its first members; empty until the node has joined one. */
+  clusterId: anyText,
+  /** Hex; distinguishes a cluster that was recovered or copied from another one. Usually empty. */
+  branch: orElse(anyText, ""),
+  /** Ids of the initial members if this node is one of them; otherwise empty. */
+  founders: arrayOf(anyNumber),
+  /** The newest known list of the catalog. */
+  members: memberListOf,
+  /** The data directories from which members first connected. They apply to members for which the list has none. */
+  heard: verbatim(arrayOf(mapOf({ id: anyNumber, incarnation: anyText }))),
+  /** Addresses of members before they moved. */
+  formerAddresses: orElse(verbatim(arrayOf(FORMER_ADDRESS)), []),
+  nodeName: anyText,
+  /** Its id among the members; 0 until it has joined. */
+  nodeId: anyNumber,
+  /** Hex, drawn when the directory was created. */
+  incarnation: anyText,
+  /** 0 until it has joined. */
+  shardCount: anyNumber,
+  /** Points of each shard on the ring of tokens (core/token-table.ts); fixed when the cluster was created. */
+  pointsPerShard: orElse(whole(1), FIRST_POINTS_PER_SHARD),
+  /** Whether each numbered database lies in one shard. It is fixed when the cluster is created. */
+  hasSingleDatabases: orElse(anyBoolean, false),
+  features: orElse(verbatim(FEATURES), NO_FEATURES),
+  /** Whether the node may vote, lead and acknowledge (founding.ts). */
+  isFounded: orElse(anyBoolean, true),
+});
 
-export interface HeardMember {
-  readonly id: number;
-  readonly incarnation: string;
-}
+export type NodeIdentity = Shaped<typeof IDENTITY>;
+export type SavedFeatures = Shaped<typeof FEATURES>;
+export type Announcement = Shaped<typeof ANNOUNCEMENT>;
+export type FormerAddress = Shaped<typeof FORMER_ADDRESS>;
 
 export function encodeIdentity(identity: NodeIdentity): Uint8Array {
   const body = encode({ ...identity, members: memberListMap(identity.members) });
@@ -115,53 +117,9 @@ export function decodeIdentity(file: Uint8Array, path: string): NodeIdentity {
     throw corruption(path, HEADER_BYTES, "a damaged node identity");
   }
   const fields = decode(body) as Record<string, unknown> | null;
-  const identity = identityOf(version === 1 ? asVersion2(fields) : fields);
-  if (identity === null) throw corruption(path, HEADER_BYTES, "a node identity without its fields");
+  const identity = ignoringNil(IDENTITY)(version === 1 ? asVersion2(fields) : fields);
+  if (identity === undefined) throw corruption(path, HEADER_BYTES, "a node identity without its fields");
   return identity;
-}
-
-function identityOf(fields: Record<string, unknown> | null): NodeIdentity | null {
-  const { clusterId, nodeName, nodeId, incarnation, shardCount, founders, heard } = fields ?? {};
-  const areTexts = typeof clusterId === "string" && typeof nodeName === "string" && typeof incarnation === "string";
-  const members = memberListOf(fields?.["members"]);
-  if (!areTexts || typeof nodeId !== "number" || typeof shardCount !== "number" || members === null) return null;
-  if (!Array.isArray(founders) || !founders.every((id): id is number => typeof id === "number")) return null;
-  if (!Array.isArray(heard) || !heard.every(isHeard)) return null;
-  const features = fields?.["features"] ?? NO_FEATURES;
-  const isFounded = fields?.["isFounded"] ?? true;
-  const branch = fields?.["branch"] ?? "";
-  if (!areFeatures(features) || typeof isFounded !== "boolean" || typeof branch !== "string") return null;
-  const formerAddresses = fields?.["formerAddresses"] ?? [];
-  if (!Array.isArray(formerAddresses) || !formerAddresses.every(isFormerAddress)) return null;
-  const pointsPerShard = fields?.["pointsPerShard"] ?? FIRST_POINTS_PER_SHARD;
-  const hasSingleDatabases = fields?.["hasSingleDatabases"] ?? false;
-  if (!isCount(pointsPerShard) || typeof hasSingleDatabases !== "boolean") return null;
-  const node = { nodeName, nodeId, incarnation, shardCount, pointsPerShard, hasSingleDatabases, features, isFounded };
-  return { clusterId, branch, founders, members, heard, formerAddresses, ...node };
-}
-
-function areFeatures(value: unknown): value is SavedFeatures {
-  const { agreed, announced, valueBytesMax = 1 } = (value ?? {}) as Partial<SavedFeatures>;
-  return isFeatureList(agreed) && Array.isArray(announced) && announced.every(isAnnouncement) && isCount(valueBytesMax);
-}
-
-function isAnnouncement(value: unknown): value is Announcement {
-  const { id, features, valueBytesMax = 1 } = (value ?? {}) as Partial<Announcement>;
-  return typeof id === "number" && isFeatureList(features) && isCount(valueBytesMax);
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 1;
-}
-
-function isHeard(value: unknown): value is HeardMember {
-  const { id, incarnation } = (value ?? {}) as Partial<HeardMember>;
-  return typeof id === "number" && typeof incarnation === "string";
-}
-
-function isFormerAddress(value: unknown): value is FormerAddress {
-  const { id, address } = (value ?? {}) as Partial<FormerAddress>;
-  return typeof id === "number" && typeof address === "string";
 }
 
 interface MemberOfVersion1 {

@@ -1,14 +1,12 @@
 /**
  * Access control: users, roles, token keys and revoked tokens, in the system bucket of shard 0.
  *
- *   user/<name>           UserRecord      MessagePack map: id, hash, enabled, roles, grants, revision, [rate], [formerHash],
- *                                         [bucket]
- *   role/<name>           RoleRecord      MessagePack map: grants, revision
- *   token-key/<id>        TokenKeyRecord  MessagePack map: secret, createdMs, retiredMs, revision
- *   token-revoked/<id>    Revocation      MessagePack map: expiresMs, revision
- *   access                AccessCensus    20 bytes: u32 version, u32 users, u32 roles, u32 token keys, u32 revocations
+ *   user/<name>           USER            these four are MessagePack maps
+ *   role/<name>           ROLE
+ *   token-key/<id>        TOKEN_KEY
+ *   token-revoked/<id>    REVOCATION
+ *   access                CENSUS          20 bytes
  *
- *   grant                 MessagePack map: bucket (a glob), prefix (bytes), rights (bits)
  *   change (a command's)  MessagePack map: expected (the revision it replaces; 0: there is none), record
  *
  * Every change increments the version of the census, and the changed entry gets that number as its revision. A change that
@@ -16,9 +14,10 @@
  * which the name was created, so a reused name means another user.
  */
 import { encode } from "@msgpack/msgpack";
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole, record, u32, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { decodePack } from "../decode-pack.ts";
+import { anyBoolean, arrayOf, bytesOf, mapOf, type Shaped, textOf, when, whole } from "../shapes.ts";
 
 export const USER_PREFIX = "user/";
 export const ROLE_PREFIX = "role/";
@@ -39,60 +38,68 @@ export const Right = {
 } as const;
 export const ALL_RIGHTS = 15;
 
-export interface Grant {
+const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+const GRANTS_MAX = 32;
+const ROLES_MAX = 32;
+const count = whole();
+const passwordHash = textOf(0, 256);
+/** The name of a bucket, or a pattern for names. */
+const bucketText = textOf(1, 255);
+const roleName = when((value): value is string => typeof value === "string" && isAccessName(value));
+
+const GRANT = mapOf({
   /** A glob for names of buckets. */
-  readonly bucket: string;
-  /** Of the keys; empty: all keys, and the bucket as a whole. */
-  readonly prefix: Uint8Array;
+  bucket: bucketText,
+  /** The prefix of the keys. If it is empty, the grant covers all keys and the bucket as a whole. */
+  prefix: bytesOf(0, 1024),
   /** Bits of `Right`. */
-  readonly rights: number;
-}
+  rights: whole(1, ALL_RIGHTS),
+});
+const grants = arrayOf(GRANT, GRANTS_MAX);
 
-export interface UserRecord {
-  readonly id: number;
-  /** Of the password, in argon2id's format with its parameters; empty: login by password is not possible. */
-  readonly hash: string;
-  /** Of the former password, which is valid until it is dropped; absent: none. Requires `Feature.formerPassword`. */
-  readonly formerHash?: string;
-  readonly enabled: boolean;
-  readonly roles: readonly string[];
-  readonly grants: readonly Grant[];
-  /** Commands per second; absent: the default rate. */
-  readonly rate?: number;
-  /** The initial bucket of the user's connections; absent: the default one. Requires `Feature.userBucket`. */
-  readonly bucket?: string;
-  readonly revision: number;
-}
+const USER = mapOf(
+  {
+    id: count,
+    /** The password's hash, in argon2id's format with its parameters. If it is empty, no password logs in. */
+    hash: passwordHash,
+    enabled: anyBoolean,
+    roles: arrayOf(roleName, ROLES_MAX),
+    grants,
+    revision: count,
+  },
+  {
+    /** Commands per second, instead of the default rate. */
+    rate: whole(1),
+    /** The hash of the former password, which is valid until it is dropped. Requires `Feature.formerPassword`. */
+    formerHash: passwordHash,
+    /** The initial bucket of the user's connections, instead of the default one. Requires `Feature.userBucket`. */
+    bucket: bucketText,
+  },
+);
+const ROLE = mapOf({ grants, revision: count });
+/** `retiredMs` is when the key stopped signing new tokens, or 0 if it still signs. */
+const TOKEN_KEY = mapOf({ secret: bytesOf(32, 64), createdMs: count, retiredMs: count, revision: count });
+/** `expiresMs` is when the token would have expired. */
+const REVOCATION = mapOf({ expiresMs: count, revision: count });
 
-export interface RoleRecord {
-  readonly grants: readonly Grant[];
-  readonly revision: number;
-}
+const KINDS = {
+  users: { prefix: USER_PREFIX, shape: USER, what: "a user" },
+  roles: { prefix: ROLE_PREFIX, shape: ROLE, what: "a role" },
+  tokenKeys: { prefix: TOKEN_KEY_PREFIX, shape: TOKEN_KEY, what: "a key of tokens" },
+  revocations: { prefix: REVOCATION_PREFIX, shape: REVOCATION, what: "a revocation" },
+} as const;
 
-export interface TokenKeyRecord {
-  readonly secret: Uint8Array;
-  readonly createdMs: number;
-  /** When it stopped signing new tokens; 0 if it still signs. */
-  readonly retiredMs: number;
-  readonly revision: number;
-}
-
-export interface Revocation {
-  /** When the token would have expired. */
-  readonly expiresMs: number;
-  readonly revision: number;
-}
+export type Grant = Shaped<typeof GRANT>;
+export type UserRecord = Shaped<typeof USER>;
+export type RoleRecord = Shaped<typeof ROLE>;
+export type TokenKeyRecord = Shaped<typeof TOKEN_KEY>;
+export type Revocation = Shaped<typeof REVOCATION>;
+export type AccessKind = keyof typeof KINDS;
+type RecordOf<Kind extends AccessKind> = Shaped<(typeof KINDS)[Kind]["shape"]>;
 
 /** Counters in the catalog. */
-export interface AccessCensus {
-  readonly version: number;
-  readonly users: number;
-  readonly roles: number;
-  readonly tokenKeys: number;
-  readonly revocations: number;
-}
-
-export type AccessKind = "users" | "roles" | "tokenKeys" | "revocations";
+const CENSUS = record({ version: u32, users: u32, roles: u32, tokenKeys: u32, revocations: u32 });
+export type AccessCensus = ValueOf<typeof CENSUS>;
 
 export type AccessRecord = UserRecord | RoleRecord | TokenKeyRecord | Revocation;
 
@@ -101,17 +108,6 @@ export const EMPTY_CENSUS: AccessCensus = { version: 0, users: 0, roles: 0, toke
 /** Longer entries are refused, so that an entry always fits. */
 export const ACCESS_RECORD_BYTES_MAX = 8 * 1024;
 
-const CENSUS_BYTES = 20;
-const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
-const HASH_LENGTH_MAX = 256;
-const GRANTS_MAX = 32;
-const ROLES_MAX = 32;
-/** For the name of a bucket, or a pattern for names. */
-const BUCKET_LENGTH_MAX = 255;
-const PREFIX_BYTES_MAX = 1024;
-const SECRET_BYTES_MIN = 32;
-const SECRET_BYTES_MAX = 64;
-
 /** Whether this can be the name of a user, role, token key or token. */
 export function isAccessName(name: string): boolean {
   return NAME.test(name);
@@ -119,66 +115,40 @@ export function isAccessName(name: string): boolean {
 
 /** Kind and name of an entry by its key in the catalog; null for other keys. */
 export function accessKeyOf(key: string): { readonly kind: AccessKind; readonly name: string } | null {
-  for (const [prefix, kind] of KINDS) {
-    if (key.startsWith(prefix)) return { kind, name: key.slice(prefix.length) };
+  for (const [kind, { prefix }] of Object.entries(KINDS)) {
+    if (key.startsWith(prefix)) return { kind: kind as AccessKind, name: key.slice(prefix.length) };
   }
   return null;
 }
 
-const KINDS: readonly (readonly [string, AccessKind])[] = [
-  [USER_PREFIX, "users"],
-  [ROLE_PREFIX, "roles"],
-  [TOKEN_KEY_PREFIX, "tokenKeys"],
-  [REVOCATION_PREFIX, "revocations"],
-];
-
-export function encodeAccessCensus({ version, users, roles, tokenKeys, revocations }: AccessCensus): Uint8Array {
-  const bytes = new Uint8Array(CENSUS_BYTES);
-  const view = viewOf(bytes);
-  const counts = [version, users, roles, tokenKeys, revocations];
-  for (const [at, count] of counts.entries()) view.setUint32(4 * at, count, true);
-  return bytes;
+export function encodeAccessCensus(census: AccessCensus): Uint8Array {
+  return encodeWhole(CENSUS, census).slice();
 }
 
 /** Throws PROTOCOL. */
 export function decodeAccessCensus(bytes: Uint8Array): AccessCensus {
-  if (bytes.length !== CENSUS_BYTES) return refuse("a census of users of another length");
-  const view = viewOf(bytes);
-  const count = (at: number): number => view.getUint32(4 * at, true);
-  return { version: count(0), users: count(1), roles: count(2), tokenKeys: count(3), revocations: count(4) };
+  return decodeWhole(CENSUS, bytes) ?? refuse("a census of users of another length");
 }
 
-export function encodeAccessRecord(kind: AccessKind, record: AccessRecord): Uint8Array {
-  return encode(mapOf(kind, record));
+export function encodeAccessRecord(kind: AccessKind, entry: AccessRecord): Uint8Array {
+  return encode(inOrder(kind, entry));
 }
 
-export function decodeUser(bytes: Uint8Array): UserRecord {
-  return userOf(decodeMap(bytes));
-}
-
-export function decodeRole(bytes: Uint8Array): RoleRecord {
-  return roleOf(decodeMap(bytes));
-}
-
-export function decodeTokenKey(bytes: Uint8Array): TokenKeyRecord {
-  return tokenKeyOf(decodeMap(bytes));
-}
-
-export function decodeRevocation(bytes: Uint8Array): Revocation {
-  return revocationOf(decodeMap(bytes));
+/** Throws PROTOCOL. */
+export function decodeAccessRecord<Kind extends AccessKind>(kind: Kind, bytes: Uint8Array): RecordOf<Kind> {
+  return recordOf(kind, decodeMap(bytes)) as RecordOf<Kind>;
 }
 
 /** The value of a command that changes an entry. The catalog sets id and revision of the record. */
-export function encodeAccessChange(kind: AccessKind, expected: number, record: AccessRecord): Uint8Array {
-  return encode({ expected, record: mapOf(kind, record) });
+export function encodeAccessChange(kind: AccessKind, expected: number, entry: AccessRecord): Uint8Array {
+  return encode({ expected, record: inOrder(kind, entry) });
 }
 
 /** Throws PROTOCOL. */
 export function decodeAccessChange(kind: AccessKind, bytes: Uint8Array): { expected: number; record: AccessRecord } {
-  const { expected, record } = decodeMap(bytes);
-  return isCount(expected)
-    ? { expected, record: recordOf(kind, fields(record)) }
-    : refuse("a change without a revision");
+  const change = decodeMap(bytes);
+  const expected = count(change["expected"]) ?? refuse("a change without a revision");
+  return { expected, record: recordOf(kind, fields(change["record"])) };
 }
 
 /** The record with the catalog's id and revision. `id`: that of an existing user. */
@@ -189,96 +159,28 @@ export function withRevision(record: AccessRecord, revision: number, id: number)
 /** Works for entries of every kind. Throws PROTOCOL. */
 export function revisionOf(bytes: Uint8Array): { readonly revision: number; readonly id: number } {
   const { revision, id } = decodeMap(bytes);
-  return isCount(revision) ? { revision, id: isCount(id) ? id : 0 } : refuse("an entry without a revision");
+  return { revision: count(revision) ?? refuse("an entry without a revision"), id: count(id) ?? 0 };
 }
 
-function mapOf(kind: AccessKind, record: AccessRecord): Readonly<Record<string, unknown>> {
-  const grantMap = ({ bucket, prefix, rights }: Grant) => ({ bucket, prefix, rights });
-  if ("hash" in record) {
-    const { id, hash, enabled, roles, grants, revision, rate, formerHash, bucket } = record;
-    return {
-      ...{ id, hash, enabled, roles: [...roles], grants: grants.map(grantMap), revision },
-      ...(rate === undefined ? {} : { rate }),
-      ...(formerHash === undefined ? {} : { formerHash }),
-      ...(bucket === undefined ? {} : { bucket }),
-    };
-  }
-  if ("grants" in record) return { grants: record.grants.map(grantMap), revision: record.revision };
-  if ("secret" in record) {
-    const { secret, createdMs, retiredMs, revision } = record;
-    return { secret, createdMs, retiredMs, revision };
-  }
-  return kind === "revocations" ? { expiresMs: record.expiresMs, revision: record.revision } : refuse("another kind");
-}
-
-function recordOf(kind: AccessKind, map: Fields): AccessRecord {
-  if (kind === "users") return userOf(map);
-  if (kind === "roles") return roleOf(map);
-  return kind === "tokenKeys" ? tokenKeyOf(map) : revocationOf(map);
+/** The fields in their stored order. An invalid record is left as it is, and the catalog refuses it. */
+function inOrder(kind: AccessKind, entry: AccessRecord): AccessRecord {
+  return KINDS[kind].shape(entry) ?? entry;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function userOf({ id, hash, enabled, roles, grants, revision, rate, formerHash, bucket }: Fields): UserRecord {
-  const isNamed = Array.isArray(roles) && roles.length <= ROLES_MAX && roles.every(isNameValue);
-  const isHash = isHashValue(hash) && (formerHash === undefined || isHashValue(formerHash));
-  const isRate = rate === undefined || (isCount(rate) && rate > 0);
-  if (bucket !== undefined && !isBucketText(bucket)) return refuse("a user with a bucket that is no name");
-  if (!isCount(id) || !isHash || !isRate || typeof enabled !== "boolean" || !isNamed || !isCount(revision)) {
-    return refuse("a user without its fields");
-  }
-  const user = { id, hash, enabled, roles: roles as string[], grants: grantsOf(grants), revision };
-  return {
-    ...user,
-    ...(rate === undefined ? {} : { rate }),
-    ...(formerHash === undefined ? {} : { formerHash: formerHash as string }),
-    ...(bucket === undefined ? {} : { bucket }),
-  };
+function recordOf(kind: AccessKind, map: Fields): AccessRecord {
+  return KINDS[kind].shape(map) ?? refuse(faultIn(kind, map));
 }
 
-function roleOf({ grants, revision }: Fields): RoleRecord {
-  return isCount(revision) ? { grants: grantsOf(grants), revision } : refuse("a role without its fields");
-}
-
-function tokenKeyOf({ secret, createdMs, retiredMs, revision }: Fields): TokenKeyRecord {
-  const isSecret =
-    secret instanceof Uint8Array && secret.length >= SECRET_BYTES_MIN && secret.length <= SECRET_BYTES_MAX;
-  if (!isSecret || !isCount(createdMs) || !isCount(retiredMs) || !isCount(revision)) {
-    return refuse("a key of tokens without its fields");
-  }
-  return { secret: secret.slice(), createdMs, retiredMs, revision };
-}
-
-function revocationOf({ expiresMs, revision }: Fields): Revocation {
-  return isCount(expiresMs) && isCount(revision) ? { expiresMs, revision } : refuse("a revocation without its fields");
-}
-
-function grantsOf(value: unknown): Grant[] {
-  if (!Array.isArray(value) || value.length > GRANTS_MAX) return refuse("grants that are no list");
-  return (value as unknown[]).map((item) => {
-    const { bucket, prefix, rights } = fields(item);
-    const isPrefix = prefix instanceof Uint8Array && prefix.length <= PREFIX_BYTES_MAX;
-    const isRights = isCount(rights) && rights > 0 && rights <= ALL_RIGHTS;
-    return isBucketText(bucket) && isPrefix && isRights
-      ? { bucket, prefix: prefix.slice(), rights }
-      : refuse("a grant without its fields");
-  });
-}
-
-function isBucketText(value: unknown): value is string {
-  return typeof value === "string" && value.length > 0 && value.length <= BUCKET_LENGTH_MAX;
-}
-
-function isHashValue(value: unknown): value is string {
-  return typeof value === "string" && value.length <= HASH_LENGTH_MAX;
-}
-
-function isNameValue(value: unknown): value is string {
-  return typeof value === "string" && isAccessName(value);
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+/** Names the part of an invalid record that is at fault. */
+function faultIn(kind: AccessKind, map: Fields): string {
+  const { shape, what } = KINDS[kind];
+  const { bucket, grants: given } = map;
+  const isBadBucket = kind === "users" && bucket !== undefined && bucketText(bucket) === undefined;
+  if (isBadBucket) return "a user with a bucket that is no name";
+  if (shape({ ...map, grants: [] }) === undefined) return `${what} without its fields`;
+  return Array.isArray(given) && given.length <= GRANTS_MAX ? "a grant without its fields" : "grants that are no list";
 }
 
 function fields(value: unknown): Fields {

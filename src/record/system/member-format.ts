@@ -16,6 +16,7 @@ import { viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { decodePack } from "../decode-pack.ts";
+import { anyBoolean, arrayOf, mapOf, type Shape, type Shaped, when, whole } from "../shapes.ts";
 
 export interface MemberRecord {
   /** Its number in votes and stamps, 1–65535. */
@@ -61,12 +62,9 @@ export interface Admission {
   readonly rack: string;
 }
 
-export interface Retirement {
-  /** Guards against a name that has been given to another member since. */
-  readonly id: number;
-  /** As in MemberRecord. */
-  readonly forced: boolean;
-}
+/** `id` guards against a name that has been given to another member since. `forced` is as in MemberRecord. */
+const RETIREMENT = mapOf({ id: whole(), forced: anyBoolean });
+export type Retirement = Shaped<typeof RETIREMENT>;
 
 export const MEMBER_PREFIX = "member/";
 export const CENSUS_KEY = "members";
@@ -80,10 +78,24 @@ const INCARNATION_LENGTH_MAX = 64;
 const ADDRESS_LENGTH_MAX = 260;
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const STATE_NUMBER = { member: 1, leaving: 2 } as const;
-const STATES = ["", "member", "leaving"] as const;
+
+const replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
+const RECORD = mapOf({
+  id: whole(1, NODE_ID_MAX) as Shape<NodeId>,
+  name: when(isMemberName),
+  incarnation: when(isIncarnation),
+  peerAddress: when((value): value is string => value === "" || isPeerAddress(value)),
+  rack: when(isRack),
+  state: (value) => (value === STATE_NUMBER.member ? "member" : value === STATE_NUMBER.leaving ? "leaving" : undefined),
+  forced: anyBoolean,
+});
+const LIST = mapOf(
+  { version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) },
+  { replicationFactor },
+);
 
 export function encodeMemberRecord(record: MemberRecord): Uint8Array {
-  return encode(mapOf(record));
+  return encode(recordMap(record));
 }
 
 /** Throws PROTOCOL. */
@@ -142,37 +154,26 @@ export function encodeRetirement({ id, forced }: Retirement): Uint8Array {
 
 /** Throws PROTOCOL. */
 export function decodeRetirement(bytes: Uint8Array): Retirement {
-  const { id, forced } = (decodeMap(bytes) ?? {}) as Record<string, unknown>;
-  return isCount(id) && typeof forced === "boolean" ? { id, forced } : refuse("a retirement without its fields");
+  return RETIREMENT(decodeMap(bytes)) ?? refuse("a retirement without its fields");
 }
 
 /** The list as a value inside another map. */
 export function memberListMap({ version, nextId, members, replicationFactor }: MemberList): unknown {
-  const list = { version, nextId, members: [...members].sort((a, b) => a.id - b.id).map(mapOf) };
+  const list = { version, nextId, members: [...members].sort((a, b) => a.id - b.id).map(recordMap) };
   return replicationFactor === undefined ? list : { ...list, replicationFactor };
 }
 
-/** Null if the value is no list. */
-export function memberListOf(value: unknown): MemberList | null {
-  const { version, nextId, members: items, replicationFactor } = (value ?? {}) as Record<string, unknown>;
-  if (!isCount(version) || !isCount(nextId) || !Array.isArray(items) || items.length > MEMBERS_MAX) return null;
-  const members: MemberRecord[] = [];
-  const names = new Set<string>();
-  let lastId = 0;
-  for (const item of items as unknown[]) {
-    const record = memberRecordOf(item);
-    if (record === null || record.id <= lastId || record.id >= nextId || names.has(record.name)) return null;
-    lastId = record.id;
-    names.add(record.name);
-    members.push(record);
-  }
-  const list = { version, nextId, members };
-  if (replicationFactor === undefined) return list;
-  return isReplicationFactor(replicationFactor) ? { ...list, replicationFactor } : null;
+/** The shape of a list: its ids ascend and are below `nextId`, and its names differ. */
+export function memberListOf(value: unknown): MemberList | undefined {
+  const list = LIST(value);
+  if (list === undefined) return undefined;
+  const { members, nextId } = list;
+  const isAscending = members.every(({ id }, at) => id < (members[at + 1]?.id ?? nextId));
+  return isAscending && new Set(members.map(({ name }) => name)).size === members.length ? list : undefined;
 }
 
 export function isReplicationFactor(value: unknown): value is number {
-  return isCount(value) && value >= 1 && value <= REPLICATION_FACTOR_MAX;
+  return replicationFactor(value) !== undefined;
 }
 
 export function isMemberName(name: unknown): name is string {
@@ -191,22 +192,15 @@ function isRack(value: unknown): value is string {
   return value === "" || isMemberName(value);
 }
 
-function mapOf({ id, name, incarnation, peerAddress, rack, state, forced }: MemberRecord) {
+function recordMap({ id, name, incarnation, peerAddress, rack, state, forced }: MemberRecord) {
   return { id, name, incarnation, peerAddress, rack, state: STATE_NUMBER[state], forced: forced === true };
 }
 
-function memberRecordOf(value: unknown): MemberRecord | null {
-  const { id, name, incarnation, peerAddress, rack, state, forced } = (value ?? {}) as Record<string, unknown>;
-  const stateName = typeof state === "number" ? STATES[state] : undefined;
-  if (!isCount(id) || id === 0 || id > NODE_ID_MAX || !isMemberName(name) || !isIncarnation(incarnation)) return null;
-  if (peerAddress !== "" && !isPeerAddress(peerAddress)) return null;
-  if (!isRack(rack) || stateName === undefined || stateName === "" || typeof forced !== "boolean") return null;
-  const record = { id: id as NodeId, name, incarnation, peerAddress, rack, state: stateName };
-  return forced ? { ...record, forced } : record;
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+function memberRecordOf(value: unknown): MemberRecord | undefined {
+  const record = RECORD(value);
+  if (record === undefined) return undefined;
+  const { forced, ...unforced } = record;
+  return forced ? record : unforced;
 }
 
 function decodeMap(bytes: Uint8Array): unknown {

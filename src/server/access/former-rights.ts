@@ -12,8 +12,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { isAbove, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
 import {
   ACCESS_CENSUS_KEY,
-  decodeRole,
-  decodeUser,
+  decodeAccessRecord,
   type Grant,
   Right,
   ROLE_PREFIX,
@@ -119,12 +118,12 @@ export class FormerRights implements PastGuard {
 
 async function grantsIn(entries: Entries, name: string, userId: number): Promise<readonly Grant[]> {
   const entry = await entries(`${USER_PREFIX}${name}`);
-  const user = entry === null ? null : decodeUser(entry.value);
+  const user = entry === null ? null : decodeAccessRecord("users", entry.value);
   if (user?.id !== userId) return [];
   const roles = new Map<string, RoleRecord>();
   for (const role of user.roles) {
     const found = await entries(`${ROLE_PREFIX}${role}`);
-    if (found !== null) roles.set(role, decodeRole(found.value));
+    if (found !== null) roles.set(role, decodeAccessRecord("roles", found.value));
   }
   return allGrants(user, roles);
 }

@@ -1,5 +1,5 @@
 /** Describes replies of a simulated engine in the words of the model. */
-import { decodeAccessCensus, decodeRole, decodeUser } from "../../record/system/access-format.ts";
+import { decodeAccessCensus, decodeAccessRecord } from "../../record/system/access-format.ts";
 import { decodeCensus, decodeMemberRecord } from "../../record/system/member-format.ts";
 import { decode } from "@msgpack/msgpack";
 import type { CommandResult, ShardBoot } from "../../bridge/shard-protocol.ts";
@@ -42,10 +42,10 @@ export function systemText(key: string, value: Uint8Array): string {
     return `${version} ${users} ${roles}`;
   }
   if (key.startsWith("user/")) {
-    const { id, revision, enabled } = decodeUser(value);
+    const { id, revision, enabled } = decodeAccessRecord("users", value);
     return `${id} ${revision} ${enabled}`;
   }
-  if (key.startsWith("role/")) return `0 ${decodeRole(value).revision} -`;
+  if (key.startsWith("role/")) return `0 ${decodeAccessRecord("roles", value).revision} -`;
   if (key === "next-bucket") return String(viewOf(value).getUint32(0, true));
   return key.startsWith("bucket/") ? String((decode(value) as { id: number }).id) : textOf(value);
 }

@@ -7,10 +7,7 @@ import {
   accessKeyOf,
   decodeAccessCensus,
   decodeAccessChange,
-  decodeRevocation,
-  decodeRole,
-  decodeTokenKey,
-  decodeUser,
+  decodeAccessRecord,
   encodeAccessCensus,
   encodeAccessChange,
   encodeAccessRecord,
@@ -32,22 +29,22 @@ test("golden bytes of every entry", () => {
   expect(hex(encodeAccessRecord("users", USER))).toBe(
     "86a2696403a468617368ab246172676f6e3269642478a7656e61626c6564c3a5726f6c657392a6726561646572a5636c65726ba66772616e74739183a66275636b6574a66f7264657273a6707265666978c40365753aa672696768747303a87265766973696f6e07",
   );
-  expect(decodeUser(encodeAccessRecord("users", USER))).toEqual(USER);
+  expect(decodeAccessRecord("users", encodeAccessRecord("users", USER))).toEqual(USER);
   const rotating = { ...USER, rate: 9, formerHash: "$argon2id$y", bucket: "stock" };
-  expect(decodeUser(encodeAccessRecord("users", rotating))).toEqual(rotating);
+  expect(decodeAccessRecord("users", encodeAccessRecord("users", rotating))).toEqual(rotating);
   const role = { grants: USER.grants, revision: 2 };
   expect(hex(encodeAccessRecord("roles", role))).toBe(
     "82a66772616e74739183a66275636b6574a66f7264657273a6707265666978c40365753aa672696768747303a87265766973696f6e02",
   );
-  expect(decodeRole(encodeAccessRecord("roles", role))).toEqual(role);
+  expect(decodeAccessRecord("roles", encodeAccessRecord("roles", role))).toEqual(role);
   const key = { secret: new Uint8Array(32).fill(5), createdMs: 1, retiredMs: 0, revision: 2 };
   expect(hex(encodeAccessRecord("tokenKeys", key))).toBe(
     `84a6736563726574c420${"05".repeat(32)}a9637265617465644d7301a9726574697265644d7300a87265766973696f6e02`,
   );
-  expect(decodeTokenKey(encodeAccessRecord("tokenKeys", key))).toEqual(key);
+  expect(decodeAccessRecord("tokenKeys", encodeAccessRecord("tokenKeys", key))).toEqual(key);
   const revocation = { expiresMs: 256, revision: 2 };
   expect(hex(encodeAccessRecord("revocations", revocation))).toBe("82a9657870697265734d73cd0100a87265766973696f6e02");
-  expect(decodeRevocation(encodeAccessRecord("revocations", revocation))).toEqual(revocation);
+  expect(decodeAccessRecord("revocations", encodeAccessRecord("revocations", revocation))).toEqual(revocation);
   const census = { version: 1, users: 2, roles: 3, tokenKeys: 4, revocations: 5 };
   expect(hex(encodeAccessCensus(census))).toBe("0100000002000000030000000400000005000000");
   expect(decodeAccessCensus(encodeAccessCensus(census))).toEqual(census);
@@ -84,8 +81,8 @@ test("what is no entry is refused", () => {
     null,
     7,
   ];
-  for (const value of bad) expect(() => decodeUser(encode(value))).toThrow(EnvelopeError);
-  expect(() => decodeUser(Uint8Array.of(0xc1))).toThrow(EnvelopeError);
+  for (const value of bad) expect(() => decodeAccessRecord("users", encode(value))).toThrow(EnvelopeError);
+  expect(() => decodeAccessRecord("users", Uint8Array.of(0xc1))).toThrow(EnvelopeError);
   expect(() => decodeAccessCensus(new Uint8Array(19))).toThrow(EnvelopeError);
   expect(() => decodeAccessChange("roles", encode({ record: {} }))).toThrow(EnvelopeError);
 });

@@ -6,7 +6,7 @@ import {
   type AccessRecord,
   accessKeyOf,
   decodeAccessCensus,
-  decodeUser,
+  decodeAccessRecord,
   encodeAccessChange,
 } from "../../../src/record/system/access-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
@@ -51,7 +51,7 @@ test("the first user is entered once, and not after another", () => {
     "CONFLICT",
   ]);
   const catalog = catalogOf(harness);
-  expect(decodeUser(catalog.get("user/ann")!)).toEqual({ ...USER, id: 1, revision: 1 });
+  expect(decodeAccessRecord("users", catalog.get("user/ann")!)).toEqual({ ...USER, id: 1, revision: 1 });
   expect(decodeAccessCensus(catalog.get("access")!)).toMatchObject({ version: 1, users: 1 });
 });
 
@@ -69,7 +69,7 @@ test("a change that expects another revision is refused; a name given anew is an
   );
   expect(results.map(said)).toEqual(["1", "2", "CONFLICT", "CONFLICT", "3", "CONFLICT", "ok", "5"]);
   const catalog = catalogOf(harness);
-  expect(decodeUser(catalog.get("user/ann")!)).toMatchObject({ id: 5, revision: 5, enabled: true });
+  expect(decodeAccessRecord("users", catalog.get("user/ann")!)).toMatchObject({ id: 5, revision: 5, enabled: true });
   expect(decodeAccessCensus(catalog.get("access")!)).toMatchObject({ version: 5, users: 2 });
 });
 
