@@ -1,5 +1,6 @@
 /**
- * The read of a backup: one page of rows (core/reports/backup-row-format.ts) of a bucket at a pinned moment. Any thread.
+ * The read of a backup: one page of rows (core/reports/backup-row-format.ts) of a bucket at a pinned moment. Any
+ * thread.
  *
  *   u32 bucket, stamp, flag and then a stamp since, flag and then a place, u32 bytes max
  */

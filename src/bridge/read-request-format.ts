@@ -1,8 +1,10 @@
 /**
- * A read of one shard as bytes, in the rings and on the peer link if it is forwarded. Numbers are on the wire: never reuse one.
+ * A read of one shard as bytes, in the rings and on the peer link if it is forwarded. Numbers are on the wire: never
+ * reuse one.
  *
  *   u8 type   1 get     u32 bucket, blob key, u8 metadata only
- *             2 page    u32 bucket, optional blob after, u32 examine max, u32 bytes max, optional blob pattern, u8 count
+ *             2 page    u32 bucket, optional blob after, u32 examine max, u32 bytes max, optional blob pattern,
+ *                       u8 count
  *             3 sample  u32 bucket, u32 random
  *             4 scan    u32 bucket, blob prefix, bound lower, bound upper, u8 reverse, u8 keys only, u32 entries max,
  *                       u32 bytes max, u8 as of a stamp: then u32 high, u32 low

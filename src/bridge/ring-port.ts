@@ -1,11 +1,11 @@
 /**
- * The two rings between main and one worker, as each side uses them. A side sends with `open`, `close` and `flush`, receives with
- * `drain`, and sleeps on its incoming ring. It is woken for messages, and when the other side has made room for its queued
- * messages.
+ * The two rings between main and one worker, as each side uses them. A side sends with `open`, `close` and `flush`,
+ * receives with `drain`, and sleeps on its incoming ring. It is woken for messages, and when the other side has made
+ * room for its queued messages.
  *
- * Main never blocks: messages without room wait in its queue, and `congested` reports this. Whenever main is woken it drains
- * replies, which needs no room. So a worker that blocks in `open` until its replies have room always continues, and two full
- * rings cannot deadlock.
+ * Main never blocks: messages without room wait in its queue, and `congested` reports this. Whenever main is woken it
+ * drains replies, which needs no room. So a worker that blocks in `open` until its replies have room always continues,
+ * and two full rings cannot deadlock.
  */
 import { assert } from "../core/assert.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -78,8 +78,8 @@ export class MainRingPort extends RingPort {
   }
 
   /**
-   * Calls `wake` whenever messages have arrived or room was made; it drains and flushes. Each call is a separate event of the
-   * loop, so a busy worker cannot block main's sockets. At most one wait is pending. Call this once.
+   * Calls `wake` whenever messages have arrived or room was made; it drains and flushes. Each call is a separate event
+   * of the loop, so a busy worker cannot block main's sockets. At most one wait is pending. Call this once.
    */
   listen(wake: () => void): void {
     let woken: Promise<unknown> | null = null;
@@ -96,7 +96,10 @@ export class MainRingPort extends RingPort {
     if (this.hasWork) this.incoming.wakeSelf();
   }
 
-  /** Ends `listen` and its pending wait, which would otherwise keep the ring and everything its callback references alive. */
+  /**
+   * Ends `listen` and its pending wait, which would otherwise keep the ring and everything its callback references
+   * alive.
+   */
   stopListening(): void {
     this.#closed = true;
     this.incoming.wakeSelf();

@@ -4,25 +4,26 @@
  *     byte
  *        0      4  published: bytes the producer has ever put in, modulo 2^32        written by the producer
  *       64      4  consumed: bytes the consumer has ever taken out, modulo 2^32      written by the consumer
- *      128      4  asleep: 1 while the consumer sleeps on this word                  set by consumer, cleared by producer
- *      192      4  starved: 1 while the producer waits for room                      set by producer, cleared by consumer
+ *      128      4  asleep: 1 while the consumer sleeps on this word                  consumer sets, producer clears
+ *      192      4  starved: 1 while the producer waits for room                      producer sets, consumer clears
  *      256      N  data, N a power of two; byte k of the stream lies at k modulo N
  *
- * The stream is a sequence of messages, each a u32 length and its bytes. The end of a `flush` (one Atomics.store) need not be the
- * end of a message. A message larger than the free room, or than the ring, is sent in consecutive pieces without anything in
- * between, so the consumer assembles one message at a time. Differences of the counters are taken modulo 2^32, so the counters
- * may wrap.
+ * The stream is a sequence of messages, each a u32 length and its bytes. The end of a `flush` (one Atomics.store) need
+ * not be the end of a message. A message larger than the free room, or than the ring, is sent in consecutive pieces
+ * without anything in between, so the consumer assembles one message at a time. Differences of the counters are taken
+ * modulo 2^32, so the counters may wrap.
  *
- * The producer encodes into its own queue and copies it to the ring at `flush`; bytes without room stay in the queue. The
- * consumer copies all available bytes at once and frees the room immediately. The messages it passes on are views of that copy,
- * which the receiver may keep. A copy of which it keeps nothing serves the next batch too.
+ * The producer encodes into its own queue and copies it to the ring at `flush`; bytes without room stay in the queue.
+ * The consumer copies all available bytes at once and frees the room immediately. The messages it passes on are views
+ * of that copy, which the receiver may keep. A copy of which it keeps nothing serves the next batch too.
  *
- * No wake-up is lost, because the four words are accessed only by Atomics, which have one total order. The consumer sets
- * `asleep`, checks `published` again, then sleeps; the producer stores `published`, then checks `asleep`. One of the two sees the
- * other's store. `starved` works the same in the other direction. A thread that waits for room sleeps on the `asleep` word of its
- * incoming ring (ring-port.ts), so it sleeps in one place per pair. The consumer may clear `starved` some time after it has made
- * room, when the ring is full again. It then clears a later request, and its wake-up may come before the producer sleeps. So a
- * producer sleeps only while `starved` is still set. If it is cleared, there was room since, and the producer tries again.
+ * No wake-up is lost, because the four words are accessed only by Atomics, which have one total order. The consumer
+ * sets `asleep`, checks `published` again, then sleeps; the producer stores `published`, then checks `asleep`. One of
+ * the two sees the other's store. `starved` works the same in the other direction. A thread that waits for room sleeps
+ * on the `asleep` word of its incoming ring (ring-port.ts), so it sleeps in one place per pair. The consumer may clear
+ * `starved` some time after it has made room, when the ring is full again. It then clears a later request, and its
+ * wake-up may come before the producer sleeps. So a producer sleeps only while `starved` is still set. If it is
+ * cleared, there was room since, and the producer tries again.
  */
 import { assert } from "../core/assert.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -105,8 +106,8 @@ export class RingProducer {
   }
 
   /**
-   * Copies as much of the queue to the ring as fits, and wakes the consumer if it sleeps. False if some bytes remain; the
-   * consumer then wakes this thread when it has made room.
+   * Copies as much of the queue to the ring as fits, and wakes the consumer if it sleeps. False if some bytes remain;
+   * the consumer then wakes this thread when it has made room.
    */
   flush(): boolean {
     assert(this.#opened < 0, "no message is half-written");
@@ -194,8 +195,8 @@ export class RingConsumer {
   }
 
   /**
-   * Reads all published bytes and passes each complete message to `receive`. Returns their number. `receive` may send and flush,
-   * but not drain, because later messages would overtake the rest of the batch.
+   * Reads all published bytes and passes each complete message to `receive`. Returns their number. `receive` may send
+   * and flush, but not drain, because later messages would overtake the rest of the batch.
    */
   drain(receive: Receive): number {
     assert(!this.#draining, "a drain is not entered twice");
@@ -287,7 +288,10 @@ export class RingConsumer {
     return messageCount;
   }
 
-  /** Adds bytes of `batch` to an incomplete message, first its length and then its content. Returns the offset after them. */
+  /**
+   * Adds bytes of `batch` to an incomplete message, first its length and then its content. Returns the offset after
+   * them.
+   */
   #assemble(batch: Uint8Array, start: number): number {
     let offset = start;
     if (this.#assembly === null) {

@@ -3,12 +3,12 @@
  *
  *   shard u16 · type u8 · the fields in the order of their declaration
  *
- * Indexes, terms and request numbers are u64, because they are never reused. Ids and counts are u32 (node ids u16), flags u8.
- * Byte strings and texts follow their u32 length, lists their u32 count. Little-endian. A message that cannot be decoded is a
- * defect: the reader throws.
+ * Indexes, terms and request numbers are u64, because they are never reused. Ids and counts are u32 (node ids u16),
+ * flags u8. Byte strings and texts follow their u32 length, lists their u32 count. Little-endian. A message that cannot
+ * be decoded is a defect: the reader throws.
  *
- * Here are the frequent messages; the others follow from the tables in shard-messages.ts. Byte fields of a decoded message are
- * views of the reader's bytes.
+ * Here are the frequent messages; the others follow from the tables in shard-messages.ts. Byte fields of a decoded
+ * message are views of the reader's bytes.
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";

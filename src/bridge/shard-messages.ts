@@ -1,7 +1,7 @@
 /**
- * The rare messages between main and a shard, each declared once (core/bytes/message-fields.ts). The frequent ones are in
- * shard-protocol.ts, and encoded by hand in shard-codec.ts. Both ends are threads of one process, so numbers may change between
- * builds.
+ * The rare messages between main and a shard, each declared once (core/bytes/message-fields.ts). The frequent ones are
+ * in shard-protocol.ts, and encoded by hand in shard-codec.ts. Both ends are threads of one process, so numbers may
+ * change between builds.
  */
 import { isErrorCode, type ErrorCode } from "../core/errors.ts";
 import {
@@ -76,8 +76,8 @@ export const BOOT = record({
   stampHigh: u32,
   stampLow: u32,
   /**
-   * Ascending: the configuration in force where the tables end, unless it is the initial one, and those in the log after it,
-   * applied or not.
+   * Ascending: the configuration in force where the tables end, unless it is the initial one, and those in the log
+   * after it, applied or not.
    */
   configurations: list(CONFIGURATION, 12),
   /** Not null if entries that this member may have acknowledged are missing from its log. */
@@ -118,7 +118,7 @@ export const STATS = record({
   /** Files that are known to be damaged. */
   quarantinedTables: u64,
   quarantinedSegments: u64,
-  /** For all shards of the thread together. */
+  /** The block cache is shared by all shards of the thread. */
   blockCacheBytes: u64,
   blockCacheHits: u64,
   blockCacheMisses: u64,
@@ -129,7 +129,7 @@ export const STATS = record({
   valueFileCount: u64,
   valueFileBytes: u64,
   valueBytesLive: u64,
-  /** Those of them that are known to be damaged, including segments of the log. */
+  /** The value files that are known to be damaged, including segments of the log. */
   quarantinedValueFiles: u64,
   /** Keys whose places are in memory, the reserved memory, and the look-ups that they have answered. */
   hotKeyCount: u64,
@@ -146,8 +146,8 @@ export const RARE_REQUESTS = variants(
     /** Old entries for a follower that is behind: from `from`, at least one, and otherwise at most `bytesMax` bytes. */
     readEntries: [10, { from: indexField, bytesMax: u32 }],
     /**
-     * No member needs entries below this index any more. For members that may still need other entries that are in tables, only
-     * this many bytes of log are kept.
+     * No member needs entries below this index any more. For members that may still need other entries that are in
+     * tables, only this many bytes of log are kept.
      */
     release: [11, { index: indexField, retainedBytes: u64 }],
     /** Flushes the memtable; `done` afterwards. */
@@ -169,41 +169,44 @@ export const RARE_REQUESTS = variants(
     /** Flushes, and creates hard links to the tables; `snapshotMade` when they can be read, or `done` with an error. */
     snapshot: [20, { requestId: u64 }],
     /**
-     * Reads a file of the snapshot, given by its position in the description. Returns fewer bytes only at the end of the file or
-     * beyond 1 MiB: `snapshotPiece`, or `done` with an error.
+     * Reads a file of the snapshot, given by its position in the description. Returns fewer bytes only at the end of
+     * the file or beyond 1 MiB: `snapshotPiece`, or `done` with an error.
      */
     snapshotRead: [21, { requestId: u64, id: u32, file: u32, offset: u64, byteCount: u32 }],
     /** The snapshot is not needed any more. */
     snapshotDrop: [22, { id: u32 }],
 
     /**
-     * Begins to replace the shard's data by a snapshot of another member, given by its description: `installBegun`, or `done` with
-     * an error. Refused if the snapshot is not ahead of the applied index, or if the log has its last entry. The same description
-     * again continues the installation, even after a restart; another one abandons it.
+     * Begins to replace the shard's data by a snapshot of another member, given by its description: `installBegun`, or
+     * `done` with an error. Refused if the snapshot is not ahead of the applied index, or if the log has its last
+     * entry. The same description again continues the installation, even after a restart; another one abandons it.
      */
     installBegin: [30, { requestId: u64, description: blob }],
     /**
-     * The next bytes of a file, given by its position in the description: `done`. After an error the file may have to be sent again
-     * from its start: `installBegin` tells.
+     * The next bytes of a file, given by its position in the description: `done`. After an error the file may have to
+     * be sent again from its start: `installBegin` tells.
      */
     installPiece: [31, { requestId: u64, file: u32, offset: u64, bytes: blob }],
     /**
-     * All files have been sent: `installed`, or `done` with an error. Entries and commit indexes that are sent between this and
-     * `installed` may be dropped: their sender starts again with the content of `installed`.
+     * All files have been sent: `installed`, or `done` with an error. Entries and commit indexes that are sent between
+     * this and `installed` may be dropped: their sender starts again with the content of `installed`.
      */
     installEnd: [32, { requestId: u64 }],
     /**
-     * The shard deletes all its data, and does not vote until its log reaches `votesFrom`: `emptied`, or `done` with an error.
-     * Messages sent meanwhile may be dropped, as after `installEnd`.
+     * The shard deletes all its data, and does not vote until its log reaches `votesFrom`: `emptied`, or `done` with an
+     * error. Messages sent meanwhile may be dropped, as after `installEnd`.
      */
     empty: [33, { requestId: u64, votesFrom: indexField }],
 
     /**
-     * Asks what other members have to repair; answered by `repairWanted`. `attempt` selects one of several damages. With `holds`
-     * the shard applies nothing until the repair ends or is abandoned.
+     * Asks what other members have to repair; answered by `repairWanted`. `attempt` selects one of several damages.
+     * With `holds` the shard applies nothing until the repair ends or is abandoned.
      */
     repairBegin: [40, { requestId: u64, attempt: u32, holds: flag }],
-    /** Another member provides the ranges as of this entry: `done`, with an error if the shard has applied later entries. */
+    /**
+     * Another member provides the ranges as of this entry: `done`, with an error if the shard has applied later
+     * entries.
+     */
     repairAt: [41, { requestId: u64, index: indexField }],
     /** The next piece (record/range-piece-format.ts). Answered by `repairTaken`, or `done` with an error. */
     repairPiece: [42, { requestId: u64, bytes: blob }],
@@ -211,9 +214,15 @@ export const RARE_REQUESTS = variants(
     repairEnd: [43, { requestId: u64 }],
     /** Abandons the repair. */
     repairAbandon: [44, {}],
-    /** Another member has lost these ranges: `rangeOpened`, or `done` with an error, e.g. if `minIndex` is not applied yet. */
+    /**
+     * Another member has lost these ranges: `rangeOpened`, or `done` with an error, e.g. if `minIndex` is not applied
+     * yet.
+     */
     rangeOpen: [45, { requestId: u64, minIndex: indexField, ranges: TABLE_KEY_RANGES }],
-    /** Requests the next piece of an opened range, or the last one again. Answered by `rangePiece`, or `done` with an error. */
+    /**
+     * Requests the next piece of an opened range, or the last one again. Answered by `rangePiece`, or `done` with an
+     * error.
+     */
     rangeRead: [46, { requestId: u64, id: u32, ordinal: u32 }],
     /** Closes an opened range. */
     rangeClose: [47, { id: u32 }],
@@ -247,8 +256,8 @@ export const RARE_REPLIES = variants(
     swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
 
     /**
-     * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force there (empty:
-     * the initial one). `description` lists the files, for `installBegin` of the receiver's shard.
+     * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force
+     * there (empty: the initial one). `description` lists the files, for `installBegin` of the receiver's shard.
      */
     snapshotMade: [
       20,
@@ -259,8 +268,8 @@ export const RARE_REPLIES = variants(
     /** The files to send, in the order of the description, with the bytes that each already has. */
     installBegun: [30, { requestId: u64, files: list(INSTALL_FILE, 16) }],
     /**
-     * The snapshot has replaced all data of the shard. Raft's and the catalog's state start again with `boot`. The hard state is
-     * unchanged.
+     * The snapshot has replaced all data of the shard. Raft's and the catalog's state start again with `boot`. The hard
+     * state is unchanged.
      */
     installed: [31, { requestId: u64, boot: BOOT }],
     /** The shard has no data any more; the hard state is unchanged. */

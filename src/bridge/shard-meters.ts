@@ -1,11 +1,11 @@
 /**
- * The figures of a shard in shared memory. The shard writes them as it works, and main reads them without a request, so a shard
- * that hangs in a sync can still be observed.
+ * The figures of a shard in shared memory. The shard writes them as it works, and main reads them without a request, so
+ * a shard that hangs in a sync can still be observed.
  *
  *   STORAGE_FIGURES │ tables of each level │ bytes of each level │ write times │ sync times        all f64
  *
- * There are no locks and no Atomics: 64-bit processors store an aligned f64 whole, and no decision depends on these numbers. Two
- * of them may be from different moments.
+ * There are no locks and no Atomics: 64-bit processors store an aligned f64 whole, and no decision depends on these
+ * numbers. Two of them may be from different moments.
  */
 import { HISTOGRAM_NUMBERS, Histogram } from "../core/reports/histogram.ts";
 import { type ShardFigures, STORAGE_FIGURES, type StorageFigure } from "../core/reports/node-figures.ts";

@@ -1,6 +1,6 @@
 /**
- * The messages between main and a shard: two closed unions. The direct link passes them as objects, the ring link as bytes.
- * Requests take effect in the order in which they are sent.
+ * The messages between main and a shard: two closed unions. The direct link passes them as objects, the ring link as
+ * bytes. Requests take effect in the order in which they are sent.
  */
 import type { LogIndex, NodeId, Term } from "../core/ids.ts";
 import type { ValueOf } from "../core/bytes/message-fields.ts";
@@ -32,8 +32,8 @@ export type ReadRequest =
       readonly query?: Uint8Array | undefined;
     }
   /**
-   * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer instead
-   * of nil: the mark of the absent key (cluster/writes/watched-keys.ts).
+   * Result: stamped or nil, like `get` with the version's stamp. With `isWatched` the shard's leader answers an integer
+   * instead of nil: the mark of the absent key (cluster/writes/watched-keys.ts).
    */
   | {
       readonly type: "stamped";
@@ -43,8 +43,8 @@ export type ReadRequest =
       readonly isWatched: boolean;
     }
   /**
-   * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax` keys and
-   * returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
+   * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax`
+   * keys and returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
    */
   | {
       readonly type: "page";
@@ -64,8 +64,8 @@ export type ReadRequest =
   | ScanRequest;
 
 /**
- * Result: bytes, a page of the bucket's change feed (record/feed-format.ts) with the matching changes after a sequence (null: after
- * the last one). HISTORY_GONE if they are not kept; INVALID_ARGUMENT if the bucket has no feed.
+ * Result: bytes, a page of the bucket's change feed (record/feed-format.ts) with the matching changes after a sequence
+ * (null: after the last one). HISTORY_GONE if they are not kept; INVALID_ARGUMENT if the bucket has no feed.
  */
 export interface FeedRequest {
   readonly type: "feed";
@@ -83,10 +83,10 @@ export interface KeyBound {
 }
 
 /**
- * Result: entries, with the visible keys of a bucket that begin with `prefix` and are within both bounds (null: no bound), in key
- * order or reversed, with their values unless `keysOnly`. Returns at most `entriesMax` of them and about `bytesMax` bytes, but at
- * least one. The next page begins after (or before) the last key of this one. With `asOf` it reads the state at that stamp, or
- * fails with HISTORY_GONE if it is not kept any more.
+ * Result: entries, with the visible keys of a bucket that begin with `prefix` and are within both bounds (null: no
+ * bound), in key order or reversed, with their values unless `keysOnly`. Returns at most `entriesMax` of them and about
+ * `bytesMax` bytes, but at least one. The next page begins after (or before) the last key of this one. With `asOf` it
+ * reads the state at that stamp, or fails with HISTORY_GONE if it is not kept any more.
  */
 export interface ScanRequest {
   readonly type: "scan";
@@ -103,9 +103,9 @@ export interface ScanRequest {
 
 export type ShardRequest =
   /**
-   * Consecutive verified entries, to be written as one group and made durable. A lower index than the log's last supersedes
-   * existing entries. The shard may then apply entries up to `applyThrough` itself. With `wantResults` it sends the results of
-   * their commands when it applies them.
+   * Consecutive verified entries, to be written as one group and made durable. A lower index than the log's last
+   * supersedes existing entries. The shard may then apply entries up to `applyThrough` itself. With `wantResults` it
+   * sends the results of their commands when it applies them.
    */
   | {
       readonly type: "append";
@@ -117,8 +117,8 @@ export type ShardRequest =
   | { readonly type: "commit"; readonly commitIndex: LogIndex }
   | { readonly type: "saveHardState"; readonly term: Term; readonly vote: NodeId }
   /**
-   * Answered by `readResult` once the shard has applied `minIndex`, and before it applies anything that is sent later. Keys
-   * expire by `nowMs`, the cluster's time; without it by the clock of the shard's thread.
+   * Answered by `readResult` once the shard has applied `minIndex`, and before it applies anything that is sent later.
+   * Keys expire by `nowMs`, the cluster's time; without it by the clock of the shard's thread.
    */
   | {
       readonly type: "read";
@@ -166,7 +166,10 @@ export interface ShardLink {
   send(request: ShardRequest): void;
   /** Publishes all requests since the last flush. The direct link executes and writes them now. */
   flush(): void;
-  /** The direct link applies durable, committed entries now, after all replies that need not wait for them have been sent. */
+  /**
+   * The direct link applies durable, committed entries now, after all replies that need not wait for them have been
+   * sent.
+   */
   applyCommitted(): void;
   /** Whether the shard is further behind than the link can buffer: its clients must be paused. */
   readonly congested: boolean;

@@ -1,6 +1,6 @@
 /**
- * State of a shard that main reads without a request: one SharedArrayBuffer per shard. The shard writes all words except one. Any
- * thread may read them.
+ * State of a shard that main reads without a request: one SharedArrayBuffer per shard. The shard writes all words
+ * except one. Any thread may read them.
  *
  *     word
  *        0  applied index, low 32 bits
@@ -14,16 +14,16 @@
  *        8  number of times that the shard could not apply because no arena was free, modulo 2^32
  *        9  files of the shard that are quarantined
  *       10  number of the oldest arena that may still be read
- *       11  reasons why main may not read memtables itself, added up: 1 the state of some keys is unknown, and only the shard
- *           knows which; 2 a transaction is being written, and no reader may see a part of it
+ *       11  reasons why main may not read memtables itself, added up: 1 the state of some keys is unknown, and only the
+ *           shard knows which; 2 a transaction is being written, and no reader may see a part of it
  *       12  1: the disk's reserve is being used, and of a leader's entries only urgent ones are accepted
  *       13  1: the shard is catching up with flushes or compactions, and new long versions should wait
  *       14  changes of word 9
  *       15  number of the newest arena that has been nearly full
  *    16–31  the buffer of arena n, at n modulo 16
  *
- * Words 0 to 15 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The shard publishes in
- * this order, on which all of main's reads rely:
+ * Words 0 to 15 are stored and loaded by Atomics, which have one total order in JavaScript's memory model. The shard
+ * publishes in this order, on which all of main's reads rely:
  *
  *     versions into the arena · newest arena · tables · fence count · THEN the applied index
  *
@@ -66,8 +66,8 @@ export class SharedState {
   }
 
   /**
-   * Whether everything up to `index` is applied and visible here. Compares the low words, modulo 2^32. This is right if the two
-   * are less than 2^31 apart, as they are for any read, whose index comes from a log that is being applied.
+   * Whether everything up to `index` is applied and visible here. Compares the low words, modulo 2^32. This is right if
+   * the two are less than 2^31 apart, as they are for any read, whose index comes from a log that is being applied.
    */
   readable(index: number): boolean {
     const isApplied = ((Atomics.load(this.#words, APPLIED) - (index | 0)) | 0) >= 0;
@@ -89,9 +89,9 @@ export class SharedState {
   }
 
   /**
-   * Whether a key that is in no arena does not exist, because the shard has never had a table. Load this after searching the
-   * arenas. Frozen arenas need no special case: main searches each until it returns it, which it does only after the shard has
-   * retired it. Before that, the shard has counted its tables here (if any version survived).
+   * Whether a key that is in no arena does not exist, because the shard has never had a table. Load this after
+   * searching the arenas. Frozen arenas need no special case: main searches each until it returns it, which it does
+   * only after the shard has retired it. Before that, the shard has counted its tables here (if any version survived).
    */
   get missIsFinal(): boolean {
     return Atomics.load(this.#words, HAD_TABLES) === 0;
@@ -102,12 +102,16 @@ export class SharedState {
     return Atomics.load(this.#words, WRITABLE) === 1;
   }
 
-  /** Whether the disk's reserve is in use: a follower then accepts only entries that a new leader needs to answer reads. */
+  /**
+   * Whether the disk's reserve is in use: a follower then accepts only entries that a new leader needs to answer reads.
+   */
   get isTight(): boolean {
     return Atomics.load(this.#words, TIGHT) === 1;
   }
 
-  /** Whether new long versions should wait: the work that is due for earlier ones would delay everything behind them. */
+  /**
+   * Whether new long versions should wait: the work that is due for earlier ones would delay everything behind them.
+   */
   get isCatchingUp(): boolean {
     return Atomics.load(this.#words, CATCHING_UP) === 1;
   }
@@ -166,8 +170,8 @@ export class SharedState {
   }
 
   /**
-   * Call this when a table is added to the tree, before its arena is retired. The flag stays set until the process ends, even if
-   * all tables disappear: resetting it would need a more complicated proof.
+   * Call this when a table is added to the tree, before its arena is retired. The flag stays set until the process
+   * ends, even if all tables disappear: resetting it would need a more complicated proof.
    */
   noteTables(): void {
     Atomics.store(this.#words, HAD_TABLES, 1);
@@ -198,8 +202,8 @@ export class SharedState {
   }
 
   /**
-   * True before the first version of a transaction, false after the last. Main checks it before each look-up. So a reader that
-   * has seen one of the versions sees the others too, or is answered by the shard.
+   * True before the first version of a transaction, false after the last. Main checks it before each look-up. So a
+   * reader that has seen one of the versions sees the others too, or is answered by the shard.
    */
   setHalfWritten(isHalf: boolean): void {
     this.#hide(HIDDEN_HALF_WRITTEN, isHalf);

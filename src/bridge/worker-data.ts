@@ -1,6 +1,6 @@
 /**
- * The start data of a shard worker. It is passed by structured clone, so it contains only plain values and shared memory. The
- * options of a shard are known only to the composition and the shard.
+ * The start data of a shard worker. It is passed by structured clone, so it contains only plain values and shared
+ * memory. The options of a shard are known only to the composition and the shard.
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ShardId } from "../core/ids.ts";
@@ -20,7 +20,10 @@ export interface CompactorEnd {
   readonly state: SharedArrayBuffer;
 }
 
-/** How the node holds its directory if the kernel does not lock it (env/disk/directory-hold.ts): each thread checks this itself. */
+/**
+ * How the node holds its directory if the kernel does not lock it (env/disk/directory-hold.ts): each thread checks this
+ * itself.
+ */
 export interface HeldDirectory {
   readonly path: string;
   readonly id: string;

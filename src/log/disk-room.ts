@@ -1,9 +1,9 @@
 /**
- * Whether the disk has room for more log. A proposal is accepted only if the next segment exists or fits, and a reserve beyond it
- * is free. The reserve is for work that must continue while clients are refused: votes, flushes, the manifest, and the entries
- * without which a new leader cannot answer reads. A follower accepts all entries until part of the reserve is used. So on disks
- * of equal size the leader refuses first, and everything it has proposed finds room. Free bytes are a system call, so they are
- * read rarely. The shard's thread only.
+ * Whether the disk has room for more log. A proposal is accepted only if the next segment exists or fits, and a reserve
+ * beyond it is free. The reserve is for work that must continue while clients are refused: votes, flushes, the
+ * manifest, and the entries without which a new leader cannot answer reads. A follower accepts all entries until part
+ * of the reserve is used. So on disks of equal size the leader refuses first, and everything it has proposed finds
+ * room. Free bytes are a system call, so they are read rarely. The shard's thread only.
  */
 import type { Disk } from "../env/disk.ts";
 
@@ -39,7 +39,7 @@ export class DiskRoom {
     this.look();
   }
 
-  /** As of the last system call. */
+  /** The free space that the last system call reported. */
   get freeBytes(): number {
     return this.#freeBytes;
   }

@@ -1,6 +1,6 @@
 /**
- * The group being filled. Entries are copied once, to the place from which they are written. The buffer is reused for each group.
- * Columns hold the fields of each entry for the index. The shard's thread only.
+ * The group being filled. Entries are copied once, to the place from which they are written. The buffer is reused for
+ * each group. Columns hold the fields of each entry for the index. The shard's thread only.
  */
 import { assert } from "../core/assert.ts";
 import { crc32, crc32Range } from "../core/bytes/crc32.ts";
@@ -31,7 +31,9 @@ export class GroupBuffer {
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #end = GROUP_HEADER_BYTES;
-  /** CRC-32 of the body so far. It starts from the first entry's own checksum, so that a single entry is read only once. */
+  /**
+   * CRC-32 of the body so far. It starts from the first entry's own checksum, so that a single entry is read only once.
+   */
   #bodyChecksum = 0;
 
   /** Bytes of the entries. */

@@ -1,8 +1,8 @@
 /**
- * Term, vote and the condition of the next vote on disk. There are two copies, written and synced one after the other before any
- * message depends on them, so a crash or a bad block destroys at most one. If one copy is bad, it is written again from the
- * other. If both are bad, the node does not start, because it must not guess its vote. An existing shard without a hard state is
- * also an error, never an empty state. The shard's thread only.
+ * Term, vote and the condition of the next vote on disk. There are two copies, written and synced one after the other
+ * before any message depends on them, so a crash or a bad block destroys at most one. If one copy is bad, it is written
+ * again from the other. If both are bad, the node does not start, because it must not guess its vote. An existing shard
+ * without a hard state is also an error, never an empty state. The shard's thread only.
  */
 import { assert, at } from "../core/assert.ts";
 import { corruption, EnvelopeError, isDiskFull } from "../core/errors.ts";
@@ -68,8 +68,8 @@ export class HardStateFile {
   }
 
   /**
-   * Makes term and vote durable in both copies. Throws DISKFULL if overwriting needs space, and may then be called again. Throws
-   * IO, and then every later save throws.
+   * Makes term and vote durable in both copies. Throws DISKFULL if overwriting needs space, and may then be called
+   * again. Throws IO, and then every later save throws.
    */
   save(newTerm: Term, vote: NodeId): void {
     this.#write({ ...this.#state, generation: this.#state.generation + 1, term: newTerm, vote });
@@ -115,7 +115,9 @@ export class HardStateFile {
   }
 }
 
-/** Reads both copies: the newest good state (null if both files are missing) and the paths of copies to be rewritten. */
+/**
+ * Reads both copies: the newest good state (null if both files are missing) and the paths of copies to be rewritten.
+ */
 export function readHardState(
   disk: Disk,
   directory: string,

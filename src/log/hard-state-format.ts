@@ -1,5 +1,6 @@
 /**
- * One copy of a shard's hard state (`hard-state.0.meta`, `hard-state.1.meta`): the durable state of Raft besides the log.
+ * One copy of a shard's hard state (`hard-state.0.meta`, `hard-state.1.meta`): the durable state of Raft besides the
+ * log.
  *
  *   offset  bytes
  *        0      4  magic "EVPM"
@@ -51,8 +52,8 @@ export function encodeHardState(state: HardState, identity: LogIdentity): Uint8A
 }
 
 /**
- * CORRUPTION if damaged, FOREIGN_DIRECTORY if it belongs to another shard or cluster (not checked with a null identity),
- * NEWER_FORMAT.
+ * CORRUPTION if damaged, FOREIGN_DIRECTORY if it belongs to another shard or cluster (not checked with a null
+ * identity), NEWER_FORMAT.
  */
 export function decodeHardState(
   bytes: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * The entries that the log holds now: index → segment and place in it, and the terms of the whole retained log. An appended entry
- * replaces all entries from its index on, in whichever segments they are. The shard's thread only.
+ * The entries that the log holds now: index → segment and place in it, and the terms of the whole retained log. An
+ * appended entry replaces all entries from its index on, in whichever segments they are. The shard's thread only.
  */
 import { assert, at } from "../core/assert.ts";
 import { type LogIndex, logIndex, type Term, term } from "../core/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * The names of the log's files in a shard's directory. Other parts of the shard store files there with other extensions. A name
- * that ends in `.next` belongs to an incomplete file, which is ignored and removed at the start.
+ * The names of the log's files in a shard's directory. Other parts of the shard store files there with other
+ * extensions. A name that ends in `.next` belongs to an incomplete file, which is ignored and removed at the start.
  */
 const SEGMENT_NAME = /^(\d{8,})\.evp$/;
 const HINT_NAME = /^(\d{8,})\.hint$/;

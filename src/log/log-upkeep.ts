@@ -1,7 +1,7 @@
 /**
- * Background work of the log, in bounded steps between the shard's turns: releasing segments, making the next segment in advance
- * (from a released one if there is one), writing the hints of sealed ones. The log works without it: `takeNext` makes a missing
- * segment at once. The shard's thread only.
+ * Background work of the log, in bounded steps between the shard's turns: releasing segments, making the next segment
+ * in advance (from a released one if there is one), writing the hints of sealed ones. The log works without it:
+ * `takeNext` makes a missing segment at once. The shard's thread only.
  */
 import { isDiskFull } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
@@ -23,7 +23,9 @@ import {
 import type { SegmentReader } from "./segments/segment-reader.ts";
 import { SpareSegments } from "./segments/spare-segments.ts";
 
-/** The next segment is made when this part of the active one is used. So a log that is hardly used does not make one. */
+/**
+ * The next segment is made when this part of the active one is used. So a log that is hardly used does not make one.
+ */
 const PREPARE_AT_FRACTION = 1 / 16;
 
 /** Limit of sealed segments without a hint while the shard is busy. The next start would have to read them whole. */
@@ -105,8 +107,8 @@ export class LogUpkeep {
   }
 
   /**
-   * Does one bounded piece of work. True if there is more. Everything before `syncedPosition` is durable. While the shard is
-   * busy, hints wait: they only shorten the next start, and a segment may be released before it needs one.
+   * Does one bounded piece of work. True if there is more. Everything before `syncedPosition` is durable. While the
+   * shard is busy, hints wait: they only shorten the next start, and a segment may be released before it needs one.
    */
   step(active: Segment, syncedPosition: number, isBusy: boolean): boolean {
     this.#room.lookSeldom(this.#hasNext);
@@ -137,7 +139,10 @@ export class LogUpkeep {
     return behind !== undefined && !behind.hasHint && !behind.isDamaged;
   }
 
-  /** A segment that follows `active` and has room for a group of `groupBytes`. Throws DISKFULL, and may then be called again. */
+  /**
+   * A segment that follows `active` and has room for a group of `groupBytes`. Throws DISKFULL, and may then be called
+   * again.
+   */
   takeNext(active: Segment, groupBytes: number): MadeSegment {
     const ready = this.#next;
     if (ready !== null && ready.header.segmentBytes >= SEGMENT_HEADER_BYTES + groupBytes) {
@@ -293,8 +298,8 @@ export class LogUpkeep {
   }
 
   /**
-   * A hint contains only the live entries of its segment. A later segment without a hint, up to the superseding one, would then
-   * follow a gap. So those segments get their hints first.
+   * A hint contains only the live entries of its segment. A later segment without a hint, up to the superseding one,
+   * would then follow a gap. So those segments get their hints first.
    */
   #isReplayable(segment: Segment): boolean {
     const { supersededBy } = segment.entries;
@@ -347,7 +352,9 @@ export class LogUpkeep {
     }
   }
 
-  /** Drops a half-made segment for good, even if its file cannot be removed now: its synced parts may not be on disk. */
+  /**
+   * Drops a half-made segment for good, even if its file cannot be removed now: its synced parts may not be on disk.
+   */
   #abandonPreparation(): void {
     const preparation = this.#preparation;
     this.#preparation = null;

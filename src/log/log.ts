@@ -6,11 +6,12 @@
  *   read     old entries, verified by their checksums
  *   release  segments that are not needed any more are deleted in the background
  *
- * Invariants: bytes in a segment are written once. A group lies within one segment. A group's header names only positions whose
- * sync has been reported. Segments are deleted one at a time from the oldest on, and never the one with the newest entry. After a
- * failed write or sync the content of the disk is unknown, so every later call throws, and only a new `open` can continue. A
- * write that finds no room is no such failure. Copy-on-write file systems (btrfs, ZFS, one with a snapshot) need space to
- * overwrite a segment's zeros. The write is repeated at the same place. The shard's thread only.
+ * Invariants: bytes in a segment are written once. A group lies within one segment. A group's header names only
+ * positions whose sync has been reported. Segments are deleted one at a time from the oldest on, and never the one with
+ * the newest entry. After a failed write or sync the content of the disk is unknown, so every later call throws, and
+ * only a new `open` can continue. A write that finds no room is no such failure. Copy-on-write file systems (btrfs,
+ * ZFS, one with a snapshot) need space to overwrite a segment's zeros. The write is repeated at the same place. The
+ * shard's thread only.
  *
  * Length: reading, upkeep, syncs and recovery have their own files; this one contains the path of a group to the disk.
  */
@@ -111,9 +112,9 @@ export class Log {
   }
 
   /**
-   * Recovers the log in `directory`, or creates one in a directory without data. `options.segmentBytes` is rounded up to whole
-   * blocks. `claims` tells to which segments tables point. With `mayCut` the log ends before its first damage. Throws CORRUPTION,
-   * MISSING_FILE, FOREIGN_DIRECTORY, NEWER_FORMAT, DISKFULL, IO.
+   * Recovers the log in `directory`, or creates one in a directory without data. `options.segmentBytes` is rounded up
+   * to whole blocks. `claims` tells to which segments tables point. With `mayCut` the log ends before its first damage.
+   * Throws CORRUPTION, MISSING_FILE, FOREIGN_DIRECTORY, NEWER_FORMAT, DISKFULL, IO.
    */
   static open(
     disk: Disk,
@@ -179,7 +180,10 @@ export class Log {
     return this.#isInsecure;
   }
 
-  /** Makes entries durable that were written without a sync, unless a later sync has done so. Throws IO, which ends this log. */
+  /**
+   * Makes entries durable that were written without a sync, unless a later sync has done so. Throws IO, which ends this
+   * log.
+   */
   secure(): void {
     if (this.#weakPosition <= this.#syncedPosition) return;
     this.#syncFile();
@@ -189,7 +193,9 @@ export class Log {
     if (this.#syncs.length === 0) this.#syncedPosition = this.#writePosition;
   }
 
-  /** Whether durable entries are not yet proven by a later group header. A `write` without staged entries proves them. */
+  /**
+   * Whether durable entries are not yet proven by a later group header. A `write` without staged entries proves them.
+   */
   get idleProofDue(): boolean {
     return (
       this.#provenPosition < this.#entriesEnd &&
@@ -216,18 +222,21 @@ export class Log {
     return this.writable || oldest === undefined || oldest === this.#active ? 0 : oldest.entries.lastIndex;
   }
 
-  /** Copies complete, verified, consecutive entries into the next group. An index that the log already has is superseded. */
+  /**
+   * Copies complete, verified, consecutive entries into the next group. An index that the log already has is
+   * superseded.
+   */
   stage(entries: readonly Uint8Array[]): void {
     this.#check();
     for (const entry of entries) this.#stage(entry);
   }
 
   /**
-   * Writes all staged entries as one group (an empty one if there are none) and begins its sync. `synced` is called once, in this
-   * call or later, in the order of the writes: with null when the entries up to `lastIndex` are durable, or with the failure that
-   * has ended this log. Throws DISKFULL if there is no room for the group or its segment; the entries then stay staged, and it
-   * may be called again. With `isSync` false, `synced` is called when the operating system has the group; a later group, or
-   * `secure`, makes it durable.
+   * Writes all staged entries as one group (an empty one if there are none) and begins its sync. `synced` is called
+   * once, in this call or later, in the order of the writes: with null when the entries up to `lastIndex` are durable,
+   * or with the failure that has ended this log. Throws DISKFULL if there is no room for the group or its segment; the
+   * entries then stay staged, and it may be called again. With `isSync` false, `synced` is called when the operating
+   * system has the group; a later group, or `secure`, makes it durable.
    */
   write(commitIndex: LogIndex, synced: SyncedCallback, isSync = true): void {
     this.#check();
@@ -276,8 +285,8 @@ export class Log {
   }
 
   /**
-   * Written entries from index `from`: at least one, and otherwise at most `bytesMax` bytes. Empty if the log does not contain
-   * `from`. Throws CORRUPTION if an entry does not match its checksum.
+   * Written entries from index `from`: at least one, and otherwise at most `bytesMax` bytes. Empty if the log does not
+   * contain `from`. Throws CORRUPTION if an entry does not match its checksum.
    */
   read(from: LogIndex, bytesMax: number): Uint8Array[] {
     this.#check();
@@ -315,8 +324,8 @@ export class Log {
   }
 
   /**
-   * Entries below `unneeded` are not needed any more: `backgroundStep` deletes segments that lie completely below it. Entries
-   * below `dispensable` may help other members; they are deleted while the log has more than `retainedBytes`.
+   * Entries below `unneeded` are not needed any more: `backgroundStep` deletes segments that lie completely below it.
+   * Entries below `dispensable` may help other members; they are deleted while the log has more than `retainedBytes`.
    */
   release(unneeded: LogIndex, dispensable = unneeded, retainedBytes = Number.POSITIVE_INFINITY): void {
     this.#check();

@@ -1,6 +1,7 @@
 /**
- * Replaces small files as a whole: writes a new file under another name, syncs and renames it. So the name never refers to a
- * partial file, and after a crash it refers to the old or the new one. An unfinished file is ignored. Shard thread, and tools.
+ * Replaces small files as a whole: writes a new file under another name, syncs and renames it. So the name never refers
+ * to a partial file, and after a crash it refers to the old or the new one. An unfinished file is ignored. Shard
+ * thread, and tools.
  */
 import type { Disk } from "../env/disk.ts";
 import { unfinishedPath } from "./log-files.ts";
@@ -24,7 +25,9 @@ export function writeAside(disk: Disk, path: string, bytes: Uint8Array): void {
   }
 }
 
-/** Renames the temporary file, durably. After an error it is unknown whether the rename is durable. Throws DISKFULL, IO. */
+/**
+ * Renames the temporary file, durably. After an error it is unknown whether the rename is durable. Throws DISKFULL, IO.
+ */
 export function takeName(disk: Disk, directory: string, path: string): void {
   disk.rename(unfinishedPath(path), path);
   disk.syncDirectory(directory);

@@ -1,7 +1,7 @@
 /**
- * Syncs in progress. They may end in any order but are reported in the order of the writes, because a group is durable only when
- * everything before it is too, and earlier groups may be in another file. The first failure fails all syncs that wait or come
- * later. The shard's thread only.
+ * Syncs in progress. They may end in any order but are reported in the order of the writes, because a group is durable
+ * only when everything before it is too, and earlier groups may be in another file. The first failure fails all syncs
+ * that wait or come later. The shard's thread only.
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, LogPosition, Term } from "../core/ids.ts";

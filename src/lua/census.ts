@@ -1,6 +1,6 @@
 /**
- * Measures the memory that a program can still reach, so that its garbage does not count against its limit. Strings have no
- * identity in the host, so each reference to one counts.
+ * Measures the memory that a program can still reach, so that its garbage does not count against its limit. Strings
+ * have no identity in the host, so each reference to one counts.
  */
 import { type Frame, LuaFrame, NO_VALUES } from "./functions.ts";
 import { OBJECT_BYTES, SLOT_BYTES, STRING_BYTES, spend, spendOnBytes } from "./meter.ts";

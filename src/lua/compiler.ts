@@ -1,4 +1,7 @@
-/** Compiles Lua source to instructions for machine.ts. The result is data: no part of a script ever becomes code of the host. */
+/**
+ * Compiles Lua source to instructions for machine.ts. The result is data: no part of a script ever becomes code of the
+ * host.
+ */
 import { unreachable } from "../core/assert.ts";
 import { ExpressionCompiler, isMultiple } from "./expression-compiler.ts";
 import { ALL, type Instruction, Op, type Prototype, Source } from "./instructions.ts";

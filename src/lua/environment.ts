@@ -1,4 +1,7 @@
-/** The sandbox: every global that a program can reach. All its tables are read-only, so programs share nothing that can change. */
+/**
+ * The sandbox: every global that a program can reach. All its tables are read-only, so programs share nothing that can
+ * change.
+ */
 import { LuaError } from "./errors.ts";
 import type { Environment } from "./functions.ts";
 import { type Library, libraryTable, stringAt } from "./library/arguments.ts";

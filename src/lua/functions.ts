@@ -1,6 +1,7 @@
 /**
- * Functions, and the frames of their calls. Frames are a linked list in the heap, so a program can pause anywhere and its recursion
- * never uses the host's stack. A library function that may take long, or that calls Lua, returns a generator: a *task*.
+ * Functions, and the frames of their calls. Frames are a linked list in the heap, so a program can pause anywhere and
+ * its recursion never uses the host's stack. A library function that may take long, or that calls Lua, returns a
+ * generator: a *task*.
  */
 import { LuaError } from "./errors.ts";
 import { ALL, type Instruction, type Prototype } from "./instructions.ts";
@@ -14,7 +15,9 @@ export const NO_VALUES: readonly Value[] = [];
 /** One value, or any number of them. */
 export type Results = Value | readonly Value[];
 
-/** What a task asks of the machine. It gets the results of a call or a switch. `undefined` only allows a pause. */
+/**
+ * A request of a task to the machine. The task gets the results of a call or a switch. `undefined` only allows a pause.
+ */
 export type Request =
   | undefined
   | { readonly kind: "call"; readonly callee: Value; readonly args: readonly Value[] }
@@ -160,7 +163,7 @@ export class TaskFrame {
   readonly args: readonly Value[] | null;
   /** A census cannot look into a task, so all that it has allocated counts as alive. */
   heldBytes = OBJECT_BYTES;
-  /** What the task continues with. */
+  /** The values, or the error, with which the task continues. */
   input: readonly Value[] | LuaError = NO_VALUES;
 
   constructor(task: Task, args: readonly Value[] | null, caller: Frame | undefined) {

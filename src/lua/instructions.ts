@@ -72,10 +72,10 @@ export interface Instruction {
   list: readonly number[];
   /** The results of the instruction before follow the list. */
   isOpen: boolean;
-  /** Of `get`: where its key was in the last table. */
+  /** For `get`: the place at which it found its key in the last table. */
   place: number;
   readonly line: number;
-  /** What b and c are in the source, for messages: `local 'x'`. */
+  /** The names of b and c in the source, for messages: `local 'x'`. */
   names: readonly (string | null)[];
 }
 

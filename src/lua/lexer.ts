@@ -1,4 +1,6 @@
-/** Splits Lua 5.1 into tokens (reference manual, §2.1). Compiling cannot pause, so the size of a chunk is limited here. */
+/**
+ * Splits Lua 5.1 into tokens (reference manual, §2.1). Compiling cannot pause, so the size of a chunk is limited here.
+ */
 import { LuaError } from "./errors.ts";
 import { parseNumber } from "./numbers.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Runs one Lua program in slices. At checkpoints, a few thousand steps apart, it asks its owner whether to pause, and compares the
- * program's memory with its limit. It has no clock and does no I/O. Any thread; machines of one thread must not run inside each other.
+ * Runs one Lua program in slices. At checkpoints, a few thousand steps apart, it asks its owner whether to pause, and
+ * compares the program's memory with its limit. It has no clock and does no I/O. Any thread; machines of one thread
+ * must not run inside each other.
  */
 import { unreachable } from "../core/assert.ts";
 import { census, Stack } from "./census.ts";
@@ -35,7 +36,7 @@ export type Stop = "done" | "paused" | "waiting" | Halt;
 export abstract class Machine implements Program, Control {
   readonly environment: Environment;
   readonly seed: number;
-  /** At least the memory of the program when it last stopped. */
+  /** An upper bound of the program's memory when it last stopped. */
   bytes = 0;
   readonly #bytesMax: number;
   #frame: Frame | undefined = undefined;

@@ -1,8 +1,9 @@
 /**
- * Counts the work and the memory of the program that runs now. One meter serves the thread: a machine loads its own figures into it
- * for each slice.
+ * Counts the work and the memory of the program that runs now. One meter serves the thread: a machine loads its own
+ * figures into it for each slice.
  *
- * Steps only decide when the machine next looks at its clock, so charging too many is harmless. Charging too few delays a pause.
+ * Steps only decide when the machine next looks at its clock, so charging too many is harmless. Charging too few delays
+ * a pause.
  */
 import { Halt } from "./errors.ts";
 
@@ -14,7 +15,7 @@ export const OBJECT_BYTES = 160;
 export const meter = {
   /** Until the next checkpoint. */
   steps: 0,
-  /** What the last census found alive, and all that was allocated since. */
+  /** The bytes that the last census found alive, plus all that were allocated since. */
   bytes: 0,
   bytesMax: Number.POSITIVE_INFINITY,
 };
@@ -30,7 +31,9 @@ export function spendOnBytes(byteCount: number): boolean {
   return spend(1 + (byteCount >>> 5));
 }
 
-/** Call it before the allocation. Garbage counts until the next census, so only a multiple of the limit is refused here. */
+/**
+ * Call it before the allocation. Garbage counts until the next census, so only a multiple of the limit is refused here.
+ */
 export function allocate(byteCount: number): void {
   meter.bytes += byteCount;
   meter.steps -= byteCount >>> 5;

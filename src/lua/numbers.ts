@@ -1,4 +1,7 @@
-/** Numbers as text, in the forms of C's `strtod` and `printf`. Ties round to even, which JavaScript's `toFixed` does not do. */
+/**
+ * Numbers as text, in the forms of C's `strtod` and `printf`. Ties round to even, which JavaScript's `toFixed` does not
+ * do.
+ */
 import { spend } from "./meter.ts";
 import type { Value } from "./values.ts";
 

@@ -1,6 +1,7 @@
 /**
- * A Lua table: an array for the keys 1 to n, and the other entries in the order of their insertion. A removed entry keeps its place
- * until a new key is added, so that `next` continues behind it. The key n + 1 is never among the entries.
+ * A Lua table: an array for the keys 1 to n, and the other entries in the order of their insertion. A removed entry
+ * keeps its place until a new key is added, so that `next` continues behind it. The key n + 1 is never among the
+ * entries.
  */
 import { LuaError } from "./errors.ts";
 import { allocate, OBJECT_BYTES, SLOT_BYTES, spend, spendOnBytes } from "./meter.ts";

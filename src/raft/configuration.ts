@@ -1,10 +1,10 @@
 /**
  * The members of the group. Voters elect leaders and commit entries. Learners receive every entry and do not vote. A
- * configuration takes effect when its entry is appended, committed or not, and ends if that entry is truncated (Raft §6; thesis
- * §4.1). Voters change one at a time, so that the majorities before and after have a voter in common.
+ * configuration takes effect when its entry is appended, committed or not, and ends if that entry is truncated (Raft
+ * §6; thesis §4.1). Voters change one at a time, so that the majorities before and after have a voter in common.
  *
- * A node in no configuration, because it is new, has an empty one: it accepts entries and vote requests from every node, and never
- * campaigns.
+ * A node in no configuration, because it is new, has an empty one: it accepts entries and vote requests from every
+ * node, and never campaigns.
  */
 import { assert } from "../core/assert.ts";
 import type { LogIndex, NodeId } from "../core/ids.ts";
@@ -26,7 +26,10 @@ export function isMember({ voters, learners }: Configuration, id: NodeId): boole
   return voters.includes(id) || learners.includes(id);
 }
 
-/** Whether `to` may follow `from`: at most one voter is added or removed, at least one remains, and no member occurs twice. */
+/**
+ * Whether `to` may follow `from`: at most one voter is added or removed, at least one remains, and no member occurs
+ * twice.
+ */
 export function isSingleChange(from: Configuration, to: Configuration): boolean {
   const members = [...to.voters, ...to.learners];
   if (to.voters.length === 0 || new Set(members).size < members.length) return false;

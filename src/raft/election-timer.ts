@@ -1,6 +1,6 @@
 /**
- * Decides when a member campaigns and when it must not vote. Time is counted in ticks. Each round draws a new timeout from
- * [least, 2 × least), so that two candidates do not collide for ever (Raft §5.2).
+ * Decides when a member campaigns and when it must not vote. Time is counted in ticks. Each round draws a new timeout
+ * from [least, 2 × least), so that two candidates do not collide for ever (Raft §5.2).
  */
 import type { Random } from "../core/random.ts";
 

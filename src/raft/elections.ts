@@ -1,10 +1,11 @@
 /**
- * The role of this member, the leader it knows, and elections: votes (Raft §5.2, §5.4.1) with pre-votes before them (thesis
- * §9.6). A voter that hears a leader promises not to help in replacing it for the least election timeout (thesis §4.2.3, §6.4.1).
- * The promise outlives its term, because the leader's lease may. Only a leader that transfers its leadership releases voters from
- * it, by a flag in the vote request.
+ * The role of this member, the leader it knows, and elections: votes (Raft §5.2, §5.4.1) with pre-votes before them
+ * (thesis §9.6). A voter that hears a leader promises not to help in replacing it for the least election timeout
+ * (thesis §4.2.3, §6.4.1). The promise outlives its term, because the leader's lease may. Only a leader that transfers
+ * its leadership releases voters from it, by a flag in the vote request.
  *
- * The work of a leader is in `leadership.ts`. Calls of this class that may make the member a leader return true if they do.
+ * The work of a leader is in `leadership.ts`. Calls of this class that may make the member a leader return true if they
+ * do.
  */
 import { assert } from "../core/assert.ts";
 import { NO_NODE, type NodeId, type Term } from "../core/ids.ts";
@@ -81,11 +82,12 @@ export class Elections {
   // ---- roles
 
   /**
-   * Whether this member may become leader. One that a change has removed may do so until it knows that the change is committed:
-   * it can be the only one whose log contains it (thesis §4.2.2).
+   * Whether this member may become leader. One that a change has removed may do so until it knows that the change is
+   * committed: it can be the only one whose log contains it (thesis §4.2.2).
    *
-   * So may a learner that blocks an election: a candidate whose log promotes it needs its vote, but the learner has entries of a
-   * later leader, which is gone. It needs a majority of the voters without itself, and leads only until they have its log.
+   * So may a learner that blocks an election: a candidate whose log promotes it needs its vote, but the learner has
+   * entries of a later leader, which is gone. It needs a majority of the voters without itself, and leads only until
+   * they have its log.
    */
   get isElectable(): boolean {
     const { mayCampaign, mayVote } = this.#restraint;

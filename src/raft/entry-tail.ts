@@ -1,6 +1,7 @@
 /**
- * The newest entries of the log in memory: a ring of references addressed by log index. Adding and removing at both ends is
- * cheap. Indexes are consecutive; `firstIndex` is that of the oldest entry, or of the next one if the ring is empty.
+ * The newest entries of the log in memory: a ring of references addressed by log index. Adding and removing at both
+ * ends is cheap. Indexes are consecutive; `firstIndex` is that of the oldest entry, or of the next one if the ring is
+ * empty.
  */
 import { assert } from "../core/assert.ts";
 import type { RaftEntry } from "./messages.ts";
@@ -40,7 +41,10 @@ export class EntryTail {
     this.firstIndex += 1;
   }
 
-  /** Removes the entries from `index` on. If all entries are above it, the tail becomes empty and the next entry is `index`. */
+  /**
+   * Removes the entries from `index` on. If all entries are above it, the tail becomes empty and the next entry is
+   * `index`.
+   */
   truncateFrom(index: number): void {
     while (this.#count > 0 && this.firstIndex + this.#count > index) {
       const slot = (this.#head + this.#count - 1) & (this.#slots.length - 1);

@@ -1,11 +1,11 @@
 /**
- * A follower: accepts a leader's entries and acknowledges them. Up to `verifiedIndex` this log is known to equal that of the
- * leader of the current term. It starts at the commit index (a leader has everything committed, Raft §5.4.3), grows with every
- * accepted append, and is never truncated within the term. An acknowledgement covers what is verified *and* on disk. It is sent
- * when the disk reports, or at once when the leader asks.
+ * A follower: accepts a leader's entries and acknowledges them. Up to `verifiedIndex` this log is known to equal that
+ * of the leader of the current term. It starts at the commit index (a leader has everything committed, Raft §5.4.3),
+ * grows with every accepted append, and is never truncated within the term. An acknowledgement covers what is verified
+ * *and* on disk. It is sent when the disk reports, or at once when the leader asks.
  *
- * A snapshot replaces the whole log. It is installed only if this log does not contain the snapshot's last entry. Everything else
- * in the log is then either in the snapshot or was never committed, so no committed entry is lost.
+ * A snapshot replaces the whole log. It is installed only if this log does not contain the snapshot's last entry.
+ * Everything else in the log is then either in the snapshot or was never committed, so no committed entry is lost.
  */
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";
 import { isMember } from "./configuration.ts";
@@ -77,8 +77,9 @@ export class Following {
   }
 
   /**
-   * Whether a majority waits for this member: the entries after its last one were sent again and are still not committed. Reads
-   * after such an entry wait for it too. The leader keeps uncommitted entries within the reserve of the disks.
+   * Whether a majority waits for this member: the entries after its last one were sent again and are still not
+   * committed. Reads after such an entry wait for it too. The leader keeps uncommitted entries within the reserve of
+   * the disks.
    */
   #isAwaited({ previousIndex, entries, commitIndex }: Append): boolean {
     if (entries.length === 0 || previousIndex !== this.#verified()) return false;
@@ -115,8 +116,8 @@ export class Following {
   }
 
   /**
-   * The leader of this member's term reports that the configuration at `index` is committed and does not contain this member.
-   * False if its own log may have a later configuration, or if it is installing a snapshot.
+   * The leader of this member's term reports that the configuration at `index` is committed and does not contain this
+   * member. False if its own log may have a later configuration, or if it is installing a snapshot.
    */
   startGivingUp(index: LogIndex, term: Term): boolean {
     const { current, currentIndex } = this.#log.configurations;
@@ -188,7 +189,10 @@ export class Following {
     return previousIndex <= this.#verified() || this.#log.termAt(previousIndex) === message.previousTerm;
   }
 
-  /** Verified entries are final for the term: a message that conflicts with them cannot be from a leader, and is ignored. */
+  /**
+   * Verified entries are final for the term: a message that conflicts with them cannot be from a leader, and is
+   * ignored.
+   */
   #contradicts({ previousIndex, previousTerm, entries }: Append): boolean {
     const verified = this.#verified();
     if (previousIndex > verified) return false;
@@ -243,9 +247,9 @@ export class Following {
   }
 }
 
-// The entries of an append that a member accepts while its disk is full. A new leader cannot answer reads before its first entry
-// is committed (Ongaro's thesis §6.4), so that entry and all before it are accepted. So are changes of the configuration, which
-// may replace a full member. All later entries wait until there is room.
+// The entries of an append that a member accepts while its disk is full. A new leader cannot answer reads before its
+// first entry is committed (Ongaro's thesis §6.4), so that entry and all before it are accepted. So are changes of the
+// configuration, which may replace a full member. All later entries wait until there is room.
 
 /** The entries of the append up to the last one that is needed. */
 function neededEntries({ term, previousTerm, entries }: Append): readonly RaftEntry[] {

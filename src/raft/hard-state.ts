@@ -1,7 +1,7 @@
 /**
- * Term and vote, which a voter must never forget. A change takes effect in memory at once. Until the disk has reported it
- * (`isSaved`), no message that depends on it may leave the node. Term and vote only move forward, (term, none) → (term,
- * candidate) → (higher term, …), so a report identifies one state.
+ * Term and vote, which a voter must never forget. A change takes effect in memory at once. Until the disk has reported
+ * it (`isSaved`), no message that depends on it may leave the node. Term and vote only move forward, (term, none) →
+ * (term, candidate) → (higher term, …), so a report identifies one state.
  */
 import { assert } from "../core/assert.ts";
 import { NO_NODE, type NodeId, type Term } from "../core/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * The unacknowledged appends to one follower: a ring of (last index, entry bytes), limited in count and bytes. A larger append
- * may be sent when no other is in flight.
+ * The unacknowledged appends to one follower: a ring of (last index, entry bytes), limited in count and bytes. A larger
+ * append may be sent when no other is in flight.
  */
 import { assert } from "../core/assert.ts";
 

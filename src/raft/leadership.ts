@@ -1,12 +1,14 @@
 /**
- * One leadership, from the won election to the step-down. It is created for each term, so it holds no state of an older one. It
- * replicates (first probing, then pipelined), counts which members have an entry on disk, commits, and confirms to readers that
- * it still leads. It never truncates its log, and counts its own entries only when its own disk has reported them.
+ * One leadership, from the won election to the step-down. It is created for each term, so it holds no state of an older
+ * one. It replicates (first probing, then pipelined), counts which members have an entry on disk, commits, and confirms
+ * to readers that it still leads. It never truncates its log, and counts its own entries only when its own disk has
+ * reported them.
  *
- * Proposals only append to the log. `prepare`, called once per Ready, creates the messages, so everything of one turn is sent
- * together.
+ * Proposals only append to the log. `prepare`, called once per Ready, creates the messages, so everything of one turn
+ * is sent together.
  *
- * Length: these methods share the same few counters. Independent parts are in roster, progress, read-rounds and transfer.
+ * Length: these methods share the same few counters. Independent parts are in roster, progress, read-rounds and
+ * transfer.
  */
 import { assert } from "../core/assert.ts";
 import { type LogIndex, NO_NODE, type NodeId, type Term } from "../core/ids.ts";
@@ -89,7 +91,9 @@ export class Leadership {
     return index;
   }
 
-  /** Whether this leader is no voter, and its configuration and first entry are committed. Then it steps down (Raft §6). */
+  /**
+   * Whether this leader is no voter, and its configuration and first entry are committed. Then it steps down (Raft §6).
+   */
   get isRemoved(): boolean {
     return (
       !this.#roster.isVoter && Math.max(this.#log.configurations.currentIndex, this.startIndex) <= this.#log.commitIndex
@@ -231,8 +235,8 @@ export class Leadership {
   }
 
   /**
-   * Commits entries of this term that a majority has on disk (Raft §5.4.2); older entries are committed with them, never by
-   * themselves. Also commits what this node appended as the only voter and has on disk.
+   * Commits entries of this term that a majority has on disk (Raft §5.4.2); older entries are committed with them,
+   * never by themselves. Also commits what this node appended as the only voter and has on disk.
    */
   advanceCommit(): void {
     const { persistedIndex, decidedAlone, commitIndex: committed } = this.#log;
@@ -246,8 +250,9 @@ export class Leadership {
   }
 
   /**
-   * A learner that was a member before may have given up its log since (`Raft.startGivingUp`), and then refuses entries that it
-   * had acknowledged. A delayed refusal looks the same, and then asking again is harmless, because learners do not count.
+   * A learner that was a member before may have given up its log since (`Raft.startGivingUp`), and then refuses entries
+   * that it had acknowledged. A delayed refusal looks the same, and then asking again is harmless, because learners do
+   * not count.
    */
   #hasGivenUp(peer: Progress, refusedIndex: number): boolean {
     return peer.state !== "snapshot" && refusedIndex <= peer.matchIndex && !this.#roster.isOtherVoter(peer.id);
@@ -284,7 +289,10 @@ export class Leadership {
     return this.#log.commitIndex === this.#log.lastIndex && !this.#rounds.hasReaders;
   }
 
-  /** Tells the successor to campaign once it has all entries: an election that it would lose only costs time (thesis §3.10). */
+  /**
+   * Tells the successor to campaign once it has all entries: an election that it would lose only costs time (thesis
+   * §3.10).
+   */
   #handOver(to: NodeId): void {
     const isReady = this.#roster.find(to)?.matchIndex === this.#log.lastIndex;
     if (!isReady || !this.#transfer.tell(this.#heartbeatDue)) return;

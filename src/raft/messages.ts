@@ -1,6 +1,7 @@
 /**
- * The messages between members of a group: a closed union. The network may lose, repeat, delay and reorder them. `term` is the
- * sender's term, except in `preVote` (the term of the intended campaign) and in a granted `preVoteReply` (the same term, echoed).
+ * The messages between members of a group: a closed union. The network may lose, repeat, delay and reorder them. `term`
+ * is the sender's term, except in `preVote` (the term of the intended campaign) and in a granted `preVoteReply` (the
+ * same term, echoed).
  */
 import type { LogIndex, NodeId, Term } from "../core/ids.ts";
 import type { Configuration } from "./configuration.ts";
@@ -43,7 +44,9 @@ export interface Append extends Envelope {
   readonly type: "append";
   readonly previousIndex: LogIndex;
   readonly previousTerm: Term;
-  /** Consecutive from previousIndex + 1. Empty: the sender asks whether the log matches there. It is always answered. */
+  /**
+   * Consecutive from previousIndex + 1. Empty: the sender asks whether the log matches there. It is always answered.
+   */
   readonly entries: readonly RaftEntry[];
   readonly commitIndex: LogIndex;
   readonly readRound: number;
@@ -53,7 +56,9 @@ export interface Append extends Envelope {
 export interface AppendReply extends Envelope {
   readonly type: "appendReply";
   readonly rejected: boolean;
-  /** Accepted: the last index known to match the leader's log and to be on disk. Rejected: the previousIndex refused. */
+  /**
+   * Accepted: the last index known to match the leader's log and to be on disk. Rejected: the previousIndex refused.
+   */
   readonly matchIndex: LogIndex;
   /** Accepted: the last index known to match, on disk or not. Rejected: where the follower suggests to look next. */
   readonly hintIndex: LogIndex;
@@ -64,7 +69,7 @@ export interface AppendReply extends Envelope {
 
 export interface Heartbeat extends Envelope {
   readonly type: "heartbeat";
-  /** At most what the leader knows to be in the receiver's log. */
+  /** The commit index, but not beyond the entries that the leader knows to be in the receiver's log. */
   readonly commitIndex: LogIndex;
   /** 0: informs about the commit index only, and needs no reply. */
   readonly readRound: number;
@@ -116,8 +121,8 @@ export function isReply({ type }: RaftMessage): boolean {
 }
 
 /**
- * The largest accepted distance to a higher term: more elections than a group can hold while a member is away. Without it, a
- * single wrong message could set the highest possible term, after which no campaign is possible.
+ * The largest accepted distance to a higher term: more elections than a group can hold while a member is away. Without
+ * it, a single wrong message could set the highest possible term, after which no campaign is possible.
  */
 const TERMS_AHEAD_MAX = 2 ** 32;
 

@@ -1,6 +1,6 @@
 /**
- * Collects the content of the next Ready. Messages that depend on a term or vote that is not yet on disk wait in `held`. Only
- * pre-votes do not wait, because they promise nothing.
+ * Collects the content of the next Ready. Messages that depend on a term or vote that is not yet on disk wait in
+ * `held`. Only pre-votes do not wait, because they promise nothing.
  */
 import type { LogIndex, NodeId } from "../core/ids.ts";
 import type { HardState } from "./hard-state.ts";

@@ -3,11 +3,12 @@
  *
  *   probe      the matching part of the logs is unknown: one append, then wait for its answer or another message
  *   replicate  the logs match up to matchIndex: appends are pipelined, and nextIndex is ahead of the acknowledgements
- *   snapshot   the next entry has been released from all logs: the leader offers a snapshot once it has one, and sends no entries
+ *   snapshot   the next entry has been released from all logs: the leader offers a snapshot once it has one, and sends
+ *              no entries
  *
- * Replies may be repeated and out of order. So matchIndex only rises, and a refusal counts only if it answers a question of the
- * present state. Heartbeats detect lost messages: a follower that answers them but has acknowledged nothing during an interval,
- * although appends were in flight, is `stalled`.
+ * Replies may be repeated and out of order. So matchIndex only rises, and a refusal counts only if it answers a
+ * question of the present state. Heartbeats detect lost messages: a follower that answers them but has acknowledged
+ * nothing during an interval, although appends were in flight, is `stalled`.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Inflight } from "./inflight.ts";
@@ -129,7 +130,8 @@ export class Progress {
 
   /** Called once a heartbeat interval. */
   beat(): void {
-    // In-flight appends do not show this: they are reset when sending restarts, and an acknowledgement may be lost after that.
+    // In-flight appends do not show this: they are reset when sending restarts, and an acknowledgement may be lost
+    // after that.
     const waiting = this.state === "replicate" && this.matchIndex < this.nextIndex - 1;
     this.stalled = waiting && this.#waitingAtBeat && this.#matchAtBeat === this.matchIndex;
     this.#waitingAtBeat = waiting;

@@ -1,6 +1,6 @@
 /**
- * The arithmetic of majorities. A group without voters agrees to everything, which makes the empty half of a joint configuration
- * neutral.
+ * The arithmetic of majorities. A group without voters agrees to everything, which makes the empty half of a joint
+ * configuration neutral.
  */
 import type { NodeId } from "../core/ids.ts";
 
@@ -11,8 +11,8 @@ export function majorityOf(voterCount: number): number {
 }
 
 /**
- * The largest value that a majority of voters has reached. `reached` holds one value per voter and is sorted in place. Infinity
- * without voters. Hot path: groups are small, so an insertion sort is fastest.
+ * The largest value that a majority of voters has reached. `reached` holds one value per voter and is sorted in place.
+ * Infinity without voters. Hot path: groups are small, so an insertion sort is fastest.
  */
 export function majorityReached(reached: Float64Array): number {
   const voterCount = reached.length;
@@ -35,8 +35,8 @@ export function voteOutcome(voterCount: number, granted: number, refused: number
 }
 
 /**
- * The votes of one campaign. Only the first answer of a voter counts. Answers of other members are ignored, and the candidate
- * itself need not be a voter.
+ * The votes of one campaign. Only the first answer of a voter counts. Answers of other members are ignored, and the
+ * candidate itself need not be a voter.
  */
 export class VoteTally {
   #voters: readonly NodeId[] = [];

@@ -4,12 +4,13 @@
  *     firstIndex          tail.firstIndex      persistedIndex   handedIndex    lastIndex
  *     |  terms only, entries on disk  |  in memory, on disk  |  being written  |  not yet handed out  |
  *
- * commitIndex is between firstIndex − 1 and lastIndex. Invariants: commitIndex never falls; entries up to it are never truncated;
- * entries beyond min(commitIndex, persistedIndex) are never evicted from memory.
+ * commitIndex is between firstIndex − 1 and lastIndex. Invariants: commitIndex never falls; entries up to it are never
+ * truncated; entries beyond min(commitIndex, persistedIndex) are never evicted from memory.
  *
- * The disk reports what it has written by (index, term) alone. This is unambiguous only while no two writes in progress conflict.
- * A leader of term 3 may restore an entry of term 1 that a leader of term 2 had superseded, and a late report of the first write
- * would then be taken for the third. So entries that supersede ones still being written wait until the disk has reported those.
+ * The disk reports what it has written by (index, term) alone. This is unambiguous only while no two writes in progress
+ * conflict. A leader of term 3 may restore an entry of term 1 that a leader of term 2 had superseded, and a late report
+ * of the first write would then be taken for the third. So entries that supersede ones still being written wait until
+ * the disk has reported those.
  */
 import { assert } from "../core/assert.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
@@ -73,7 +74,10 @@ export class RaftLog {
     this.restart(boot);
   }
 
-  /** Whether the log has everything that this member has ever acknowledged, so that it may be compared with a candidate's. */
+  /**
+   * Whether the log has everything that this member has ever acknowledged, so that it may be compared with a
+   * candidate's.
+   */
   get isWhole(): boolean {
     return this.lastIndex >= this.#votesFrom;
   }
@@ -86,8 +90,9 @@ export class RaftLog {
     return Math.min(this.commitIndex, this.#handedIndex) as LogIndex;
   }
   /**
-   * What this node appended while it was the only voter is committed by its own disk, even if there are other voters and another
-   * leader now: none of them was elected without this node's vote. The driver may have applied it already.
+   * Entries that this node appended as the only voter are committed by its own disk. That holds even if there are other
+   * voters and another leader now, because none of them was elected without this node's vote. The driver may have
+   * applied these entries already.
    */
   decideAlone(through: number): void {
     this.#aloneThrough = through;
@@ -142,8 +147,8 @@ export class RaftLog {
   }
 
   /**
-   * Accepts a leader's entries after a matching index; all up to `matching` are known to match. Existing entries stay, including
-   * later ones: a delayed append must not remove what a newer one added. Only a conflicting term truncates.
+   * Accepts a leader's entries after a matching index; all up to `matching` are known to match. Existing entries stay,
+   * including later ones: a delayed append must not remove what a newer one added. Only a conflicting term truncates.
    */
   merge(entries: readonly RaftEntry[], matching: number): void {
     for (const entry of entries) {

@@ -1,18 +1,19 @@
 /**
- * The core of one member of a Raft group (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014;
- * Ongaro's thesis for pre-vote, check-quorum and transfer; the event-driven form of etcd-io/raft). It uses no socket, file or
- * clock. Its input is ticks, messages and reports of the disk; `ready` returns the work to do. `ready` gets the time for leases
- * only. The same calls in the same order return the same work.
+ * The core of one member of a Raft group (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm",
+ * 2014; Ongaro's thesis for pre-vote, check-quorum and transfer; the event-driven form of etcd-io/raft). It uses no
+ * socket, file or clock. Its input is ticks, messages and reports of the disk; `ready` returns the work to do. `ready`
+ * gets the time for leases only. The same calls in the same order return the same work.
  *
  *   tick · step · propose · readIndex ──► state in memory ──► ready() ──► save, append, send, answer
  *                                              ▲                              │
  *                                              └── hardStateSaved · persisted ┘
  *
- * Messages that depend on the disk wait for it: a vote and all messages of a new term for the hard state; an acknowledgement, and
- * the leader's own part of a majority, for the entries. So a driver may send all messages of a Ready at once.
+ * Messages that depend on the disk wait for it: a vote and all messages of a new term for the hard state; an
+ * acknowledgement, and the leader's own part of a majority, for the entries. So a driver may send all messages of a
+ * Ready at once.
  *
- * This class filters messages and delegates: elections to `elections.ts`, the work of a leader to `leadership.ts`, that of a
- * follower to `following.ts`.
+ * This class filters messages and delegates: elections to `elections.ts`, the work of a leader to `leadership.ts`, that
+ * of a follower to `following.ts`.
  *
  * Length: one method for each call of the driver; they delegate.
  */
@@ -136,7 +137,9 @@ export class Raft {
   accepts(appliedIndex: number): boolean {
     return this.leads(appliedIndex) && this.#leadership?.isTransferring === false;
   }
-  /** All entries below this index were on the disk of each member at that time. At most commitIndex + 1, never falls. */
+  /**
+   * All entries below this index were on the disk of each member at that time. At most commitIndex + 1, never falls.
+   */
   get releaseIndex(): LogIndex {
     return this.#leadership?.releaseIndex ?? this.#following.releaseIndex;
   }
@@ -166,14 +169,17 @@ export class Raft {
     return true;
   }
 
-  /** Leader only: sends heartbeats with the next Ready, and then at the usual interval. False if they have just been sent. */
+  /**
+   * Leader only: sends heartbeats with the next Ready, and then at the usual interval. False if they have just been
+   * sent.
+   */
   beat(): boolean {
     return this.#leadership?.beat() ?? false;
   }
 
   /**
-   * Starts an election now, if this member may be elected. If leases rely on promises of voters, it waits until a promise to a
-   * leader has ended.
+   * Starts an election now, if this member may be elected. If leases rely on promises of voters, it waits until a
+   * promise to a leader has ended.
    */
   campaign(): void {
     const isBound = this.#options.leaseMs > 0 && this.#elections.isLoyal;
@@ -183,8 +189,8 @@ export class Raft {
   // ---- requests
 
   /**
-   * Leader only: appends an entry of `byteCount` bytes; `seal` encodes it for its index and term. Refused while too many bytes
-   * are uncommitted, and during a transfer: the caller waits.
+   * Leader only: appends an entry of `byteCount` bytes; `seal` encodes it for its index and term. Refused while too
+   * many bytes are uncommitted, and during a transfer: the caller waits.
    */
   propose(
     byteCount: number,
@@ -196,8 +202,8 @@ export class Raft {
   }
 
   /**
-   * Leader only: appends an entry, encoded by `seal`, that changes the group to `configuration`. It may add or remove at most one
-   * voter. The previous change and an entry of this term must be committed.
+   * Leader only: appends an entry, encoded by `seal`, that changes the group to `configuration`. It may add or remove
+   * at most one voter. The previous change and an entry of this term must be committed.
    */
   proposeConfiguration(
     configuration: Configuration,
@@ -209,8 +215,8 @@ export class Raft {
   }
 
   /**
-   * Leader only: transfers the leadership to another voter as soon as that one has all entries. Proposals are refused meanwhile.
-   * The attempt ends after the least election timeout.
+   * Leader only: transfers the leadership to another voter as soon as that one has all entries. Proposals are refused
+   * meanwhile. The attempt ends after the least election timeout.
    */
   transferLeadership(to: NodeId): true | "notLeader" | "notVoter" {
     if (this.#leadership === null) return "notLeader";
@@ -232,26 +238,27 @@ export class Raft {
   }
 
   /**
-   * Leader only: requests the index for which a linearizable read must wait. Ready.readStates (or readFailures) returns it under
-   * `context`. Refused until an entry of this term is committed, because before that the commit index is unknown.
+   * Leader only: requests the index for which a linearizable read must wait. Ready.readStates (or readFailures) returns
+   * it under `context`. Refused until an entry of this term is committed, because before that the commit index is
+   * unknown.
    */
   readIndex(context: number): true | ReadRefusal {
     return this.#leadership === null ? "notLeader" : this.#leadership.readIndex(context);
   }
 
   /**
-   * Leader only: the index for which a linearizable read must wait, without a round while a lease holds; otherwise null. Call it
-   * again after the read, with the time read after it, before the result is returned.
+   * Leader only: the index for which a linearizable read must wait, without a round while a lease holds; otherwise
+   * null. Call it again after the read, with the time read after it, before the result is returned.
    */
   leaseIndex(nowMs: number): LogIndex | null {
     return this.#leadership?.leaseIndex(nowMs) ?? null;
   }
 
   /**
-   * Leader only: whether a read forwarded by `asker`, a voter that follows this leader, needs no round. If the two are a
-   * majority, the request itself proves what a round would: a later leader would have needed the vote of one of the two, and that
-   * one would be in its term, where the asker follows another node and this node does not lead. So everything acknowledged before
-   * the request is committed here.
+   * Leader only: whether a read forwarded by `asker`, a voter that follows this leader, needs no round. If the two are
+   * a majority, the request itself proves what a round would: a later leader would have needed the vote of one of the
+   * two, and that one would be in its term, where the asker follows another node and this node does not lead. So
+   * everything acknowledged before the request is committed here.
    */
   isConfirmedBy(asker: NodeId): boolean {
     const { id } = this.#options;
@@ -296,15 +303,18 @@ export class Raft {
     return this.#leadership?.offerSnapshot(to, snapshot) ?? false;
   }
 
-  /** Leader only: there is no snapshot, or the member could not fetch it. It is wanted again after the member's next message. */
+  /**
+   * Leader only: there is no snapshot, or the member could not fetch it. It is wanted again after the member's next
+   * message.
+   */
   snapshotFailed(to: NodeId): void {
     this.#leadership?.snapshotFailed(to);
   }
 
   /**
-   * The snapshot of the last Ready.install has been received completely: may it replace the log? False if it is not needed any
-   * more, or if the next Ready has another one. After true the driver replaces the log. No entries are accepted or written until
-   * it calls snapshotInstalled or installAbandoned.
+   * The snapshot of the last Ready.install has been received completely: may it replace the log? False if it is not
+   * needed any more, or if the next Ready has another one. After true the driver replaces the log. No entries are
+   * accepted or written until it calls snapshotInstalled or installAbandoned.
    */
   startInstall(): boolean {
     if (this.#leadership !== null || !this.#following.startInstall()) return false;
@@ -328,13 +338,13 @@ export class Raft {
   // ---- the end of a membership
 
   /**
-   * The leader of `term` reports that the configuration at `index` is committed and does not contain this member: may it delete
-   * its log? After true the driver saves the hard state of the next Ready, then deletes the log for good and durably stores
-   * RaftBoot.votesFrom. No entries are accepted or written until it calls gaveUp or installAbandoned.
-   * This is safe, because the log does not count for any majority any more. Each leader from that term on has that configuration
-   * and does not ask this member for its vote. A candidate without that configuration does not get its vote (`RaftLog.isWhole`).
-   * A leader may have added this member again by an entry that is not here yet, and may rely on older acknowledgements. All of
-   * those entries were committed without this member.
+   * The leader of `term` reports that the configuration at `index` is committed and does not contain this member: may
+   * it delete its log? After true the driver saves the hard state of the next Ready, then deletes the log for good and
+   * durably stores RaftBoot.votesFrom. No entries are accepted or written until it calls gaveUp or installAbandoned.
+   * This is safe, because the log does not count for any majority any more. Each leader from that term on has that
+   * configuration and does not ask this member for its vote. A candidate without that configuration does not get its
+   * vote (`RaftLog.isWhole`). A leader may have added this member again by an entry that is not here yet, and may rely
+   * on older acknowledgements. All of those entries were committed without this member.
    */
   startGivingUp(index: LogIndex, term: Term): boolean {
     const isBetterLed = this.#leadership !== null ? term <= this.term : this.isLed;
@@ -351,7 +361,10 @@ export class Raft {
     this.#reportedCommit = -1;
   }
 
-  /** The work gathered since the last call, or null if there is none. `nowMs`: the monotonic clock, read before the call. */
+  /**
+   * The work gathered since the last call, or null if there is none. `nowMs`: the monotonic clock, read before the
+   * call.
+   */
   ready(nowMs: number): Ready | null {
     this.#leadership?.prepare(nowMs);
     if (this.#leadership?.isRemoved === true) this.#follow(this.term, NO_NODE);
@@ -386,9 +399,9 @@ export class Raft {
   }
 
   /**
-   * A message of another member. The leader or candidate may be unknown here if this configuration is old, but replies count only
-   * from members. Misaddressed and malformed messages are ignored. With `isDiskFull` it accepts only entries that a new leader
-   * needs (following.ts).
+   * A message of another member. The leader or candidate may be unknown here if this configuration is old, but replies
+   * count only from members. Misaddressed and malformed messages are ignored. With `isDiskFull` it accepts only entries
+   * that a new leader needs (following.ts).
    */
   step(message: RaftMessage, isDiskFull = false): void {
     if (message.to !== this.#options.id || message.from === message.to) return;

@@ -1,8 +1,8 @@
 /**
- * Linearizable reads without a log entry (Raft §8; etcd-io/raft `read_only.go`). The leader notes its commit index, then confirms
- * by a round of messages that a quorum still follows it, and only then allows the read. The reads of one turn share a round.
- * Rounds are numbered from 1 within a term; appends and heartbeats carry the number. An answer to round n answers all earlier
- * rounds.
+ * Linearizable reads without a log entry (Raft §8; etcd-io/raft `read_only.go`). The leader notes its commit index,
+ * then confirms by a round of messages that a quorum still follows it, and only then allows the read. The reads of one
+ * turn share a round. Rounds are numbered from 1 within a term; appends and heartbeats carry the number. An answer to
+ * round n answers all earlier rounds.
  *
  * A lease also relies on rounds: a member that answers one has heard the leader after it was sent.
  */
@@ -36,9 +36,9 @@ export class ReadRounds {
   }
 
   /**
-   * Starts a round for the waiting reads. False if there are none, or if the last round is still in progress: under load the next
-   * round then serves all reads that have arrived meanwhile. `again`: the last round may have been lost. `always`: start a round
-   * even without reads. `nowMs`: a time before any message of the round is sent.
+   * Starts a round for the waiting reads. False if there are none, or if the last round is still in progress: under
+   * load the next round then serves all reads that have arrived meanwhile. `again`: the last round may have been lost.
+   * `always`: start a round even without reads. `nowMs`: a time before any message of the round is sent.
    */
   begin(commitIndex: LogIndex, nowMs: number, again: boolean, always: boolean): boolean {
     if ((this.#gathering.length === 0 && !always) || (this.waiting && !again)) return false;
@@ -48,7 +48,10 @@ export class ReadRounds {
     return true;
   }
 
-  /** A quorum has answered this round. Returns when the newest round that this confirms was sent, −∞ if it confirms none. */
+  /**
+   * A quorum has answered this round. Returns when the newest round that this confirms was sent, −∞ if it confirms
+   * none.
+   */
   confirm(round: number, outbox: Outbox): number {
     let confirmed = 0;
     let newestMs = Number.NEGATIVE_INFINITY;

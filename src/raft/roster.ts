@@ -1,6 +1,6 @@
 /**
- * The leader's list of the other members, and majorities over the voters. The leader itself counts only if it is a voter: after
- * the append of its own removal it does not.
+ * The leader's list of the other members, and majorities over the voters. The leader itself counts only if it is a
+ * voter: after the append of its own removal it does not.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Configuration } from "./configuration.ts";

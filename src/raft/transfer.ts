@@ -1,10 +1,10 @@
 /**
- * One leader's attempts to transfer its leadership (thesis §3.10). One attempt at a time; it ends after the least election
- * timeout. Meanwhile the leader accepts no proposals. It tells the successor to campaign when that one has all entries and all
- * open writes and reads are answered, or when half of the time has passed.
+ * One leader's attempts to transfer its leadership (thesis §3.10). One attempt at a time; it ends after the least
+ * election timeout. Meanwhile the leader accepts no proposals. It tells the successor to campaign when that one has all
+ * entries and all open writes and reads are answered, or when half of the time has passed.
  *
- * A successor may campaign whenever the message reaches it, even after the attempt has ended, and its vote requests override the
- * promises of voters. So after an attempt this leader never relies on those promises again.
+ * A successor may campaign whenever the message reaches it, even after the attempt has ended, and its vote requests
+ * override the promises of voters. So after an attempt this leader never relies on those promises again.
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 
@@ -47,7 +47,10 @@ export class Transfer {
     if (this.#elapsedTicks >= this.#ticksMax) this.to = NO_NODE;
   }
 
-  /** The successor has all entries. True if it must be told now: once, and with `again` once more, in case that was lost. */
+  /**
+   * The successor has all entries. True if it must be told now: once, and with `again` once more, in case that was
+   * lost.
+   */
   tell(again: boolean): boolean {
     if (this.#isTold && !again) return false;
     this.#isTold = true;

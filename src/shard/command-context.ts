@@ -1,10 +1,10 @@
 /**
- * The inputs and outputs of a command while it is applied. Its stamp is the clock, and the store is the only other input, so
- * applying is deterministic.
+ * The inputs and outputs of a command while it is applied. Its stamp is the clock, and the store is the only other
+ * input, so applying is deterministic.
  *
- * Writes return false if the arena is full. Then nothing was written, and the command runs again after a rotation. A command
- * that writes more than once checks `hasRoom` first. A command must not read what it has written, because its writes may be
- * staged (companion-writes.ts). Shard thread.
+ * Writes return false if the arena is full. Then nothing was written, and the command runs again after a rotation. A
+ * command that writes more than once checks `hasRoom` first. A command must not read what it has written, because its
+ * writes may be staged (companion-writes.ts). Shard thread.
  */
 import { assert } from "../core/assert.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
@@ -125,7 +125,10 @@ export class CommandContext implements KeyContext {
     return this.valueAt(SYSTEM_BUCKET, key);
   }
 
-  /** A copy of a value that the shard keeps for itself, as of the command's stamp, or null; `store.expiryMs` is its expiry. */
+  /**
+   * A copy of a value that the shard keeps for itself, as of the command's stamp, or null; `store.expiryMs` is its
+   * expiry.
+   */
   valueAt(bucket: BucketId, key: Uint8Array): Uint8Array | null {
     return this.#find(bucket, key, 0, key.length) ? this.presentValue() : null;
   }
@@ -182,8 +185,8 @@ export class CommandContext implements KeyContext {
 }
 
 /**
- * An upper bound of the open sessions in a shard, so that opening one need not count them. The exact number decides, as on every
- * replica. So they are counted when the bound reaches the limit, and at the first opening after a start.
+ * An upper bound of the open sessions in a shard, so that opening one need not count them. The exact number decides, as
+ * on every replica. So they are counted when the bound reaches the limit, and at the first opening after a start.
  */
 class SessionCount {
   /** At least the number of open sessions; those that expired since the last count are included. */

@@ -29,8 +29,8 @@ export interface Companion {
   /** The lowest key of a space, and one above all its keys. */
   readonly bounds: readonly [Uint8Array, Uint8Array];
   /**
-   * Writes the space of a bucket by `CompanionWrites.writeAhead`. `versions` are the command's own in this bucket, which
-   * the store does not show yet; there may be none. Throws CORRUPTION.
+   * Writes the space of a bucket by `CompanionWrites.writeAhead`. `versions` are the command's own in this bucket,
+   * which the store does not show yet; there may be none. Throws CORRUPTION.
    */
   follow(bucket: number, versions: readonly ShardVersion[]): CompanionSteps;
   /** A repair will replace the space, so what is kept of it in memory is outdated. */
@@ -67,7 +67,9 @@ export class CompanionWrites {
     return false;
   }
 
-  /** Runs the command by `execute`, and writes its companions. False if the memtable is full: the next call continues. */
+  /**
+   * Runs the command by `execute`, and writes its companions. False if the memtable is full: the next call continues.
+   */
   apply(execute: () => boolean): boolean {
     if (this.#steps === null) {
       const staged = this.#context.store.stage(execute);
@@ -88,8 +90,8 @@ export class CompanionWrites {
   }
 
   /**
-   * This replica cannot tell what a command has changed in the bucket. Reads of its spaces fail until another replica has
-   * repaired them. Throws the cause, which ends the shard, if it is no damage or cannot be recorded.
+   * This replica cannot tell what a command has changed in the bucket. Reads of its spaces fail until another replica
+   * has repaired them. Throws the cause, which ends the shard, if it is no damage or cannot be recorded.
    */
   damaged(bucket: number, cause: unknown): void {
     if (!(cause instanceof EnvelopeError)) throw cause;

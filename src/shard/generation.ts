@@ -1,7 +1,7 @@
 /**
- * One generation of a shard's data at work: connects its log, state machine, flushes, scrubber and quarantine, decides which
- * segments the log may release, and publishes room and damage to main. An installed snapshot replaces the whole object
- * (storage/shard-directories.ts). Shard thread.
+ * One generation of a shard's data at work: connects its log, state machine, flushes, scrubber and quarantine, decides
+ * which segments the log may release, and publishes room and damage to main. An installed snapshot replaces the whole
+ * object (storage/shard-directories.ts). Shard thread.
  */
 import { at } from "../core/assert.ts";
 import type { EnvelopeError } from "../core/errors.ts";
@@ -25,7 +25,9 @@ import type { ReadRequests } from "./reads/read-requests.ts";
 
 /** Time without a write after which a burst of writes has ended. */
 const PAUSE_MS = 1000;
-/** Each request may wait for a step, so steps are short while requests arrive. The pace adds what their writes require. */
+/**
+ * Each request may wait for a step, so steps are short while requests arrive. The pace adds what their writes require.
+ */
 const BUSY_STEP_BYTES = 32 * 1024;
 
 /** The parts of a shard that outlive its generations. */
@@ -159,7 +161,10 @@ export class Generation {
     return this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
   }
 
-  /** Call this after background steps too: main sends no writes to a shard without room, so no turn would clear the flag. */
+  /**
+   * Call this after background steps too: main sends no writes to a shard without room, so no turn would clear the
+   * flag.
+   */
   publishRoom(): void {
     const { state, log } = this.parts;
     const canFlush = !this.maintenance.isFlushStuck;
@@ -224,8 +229,8 @@ export class Generation {
   }
 
   /**
-   * Entries stay in the log until they are in tables. A damaged segment and those before it are released as soon as their entries
-   * are in valid tables; a member that needs them gets a snapshot.
+   * Entries stay in the log until they are in tables. A damaged segment and those before it are released as soon as
+   * their entries are in valid tables; a member that needs them gets a snapshot.
    */
   #releaseLog(): void {
     const { log, tree } = this.parts;

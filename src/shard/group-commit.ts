@@ -1,8 +1,8 @@
 /**
- * Makes entries durable. The entries of all gathered requests are staged and written to the log as one group. The group is synced
- * if any answer requires that. Otherwise it is synced in time, and after a quiet period an empty group proves that the last one
- * is durable. An object belongs to one log. When a snapshot replaces the log, there is a new object, and the old one's syncs are
- * not reported any more. Shard thread.
+ * Makes entries durable. The entries of all gathered requests are staged and written to the log as one group. The group
+ * is synced if any answer requires that. Otherwise it is synced in time, and after a quiet period an empty group proves
+ * that the last one is durable. An object belongs to one log. When a snapshot replaces the log, there is a new object,
+ * and the old one's syncs are not reported any more. Shard thread.
  */
 import { at } from "../core/assert.ts";
 import { type EnvelopeError, isDiskFull } from "../core/errors.ts";
@@ -146,8 +146,8 @@ export class GroupCommit {
   }
 
   /**
-   * Before the end: syncs everything, and writes a proof of it, which tells the next start that nothing was torn. False while a
-   * sync is under way; call it again when that has ended. Throws IO.
+   * Before the end: syncs everything, and writes a proof of it, which tells the next start that nothing was torn. False
+   * while a sync is under way; call it again when that has ended. Throws IO.
    */
   finish(): boolean {
     const log = this.#log;
@@ -176,8 +176,8 @@ export class GroupCommit {
   }
 }
 
-// The last durable entry of the present log. A group in flight may contain entries that a later append has superseded; then its
-// sync proves only what lies before them. Syncs end in the order of their starts.
+// The last durable entry of the present log. A group in flight may contain entries that a later append has superseded;
+// then its sync proves only what lies before them. Syncs end in the order of their starts.
 
 /** A group between its write and its sync. */
 export interface GroupInFlight {

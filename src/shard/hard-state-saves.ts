@@ -1,6 +1,7 @@
 /**
- * Saves term and vote, and repeats that while the disk is full. (Copy-on-write file systems need space even to overwrite.) Only
- * the newest state matters: main waits for it, and meanwhile sends nothing that depends on it. Shard thread.
+ * Saves term and vote, and repeats that while the disk is full. (Copy-on-write file systems need space even to
+ * overwrite.) Only the newest state matters: main waits for it, and meanwhile sends nothing that depends on it. Shard
+ * thread.
  */
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { isDiskFull } from "../core/errors.ts";

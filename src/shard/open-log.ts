@@ -1,7 +1,8 @@
 /**
- * Opens the log after a shard's tables. If the log is damaged and no other member has its content, the start is refused.
- * Otherwise the shard continues with the entries before the damage, or, if these end before the tables do, with a new log after
- * the tables. It is not a full member until the loss has been replaced (log/recovery/log-loss.ts). Shard thread.
+ * Opens the log after a shard's tables. If the log is damaged and no other member has its content, the start is
+ * refused. Otherwise the shard continues with the entries before the damage, or, if these end before the tables do,
+ * with a new log after the tables. It is not a full member until the loss has been replaced (log/recovery/log-loss.ts).
+ * Shard thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { Log } from "../log/log.ts";
@@ -68,8 +69,8 @@ function isOnlyVoter({ configuration }: FlushedPosition): boolean {
 }
 
 /**
- * Checks that tables and log belong to one history. A log that ends before the tables, or has another term at their last entry,
- * has lost entries or was restored from elsewhere.
+ * Checks that tables and log belong to one history. A log that ends before the tables, or has another term at their
+ * last entry, has lost entries or was restored from elsewhere.
  */
 function checkContinuity(log: Log, { index, term }: FlushedPosition, directory: string): void {
   if (log.lastIndex < index) {

@@ -1,6 +1,6 @@
 /**
- * Opens a shard. Hard state, log and tables verify themselves; this file checks them against each other. It replays the entries
- * after the flushed position, up to the last index that the log proves committed. Later entries wait for Raft.
+ * Opens a shard. Hard state, log and tables verify themselves; this file checks them against each other. It replays the
+ * entries after the flushed position, up to the last index that the log proves committed. Later entries wait for Raft.
  *
  * Main reads nothing before `opened`, so a memtable that fills during the replay is flushed in place. Shard thread.
  */
@@ -90,8 +90,8 @@ export function lookAtTables(
 type FoundGeneration = Pick<PreparedGeneration, "generation" | "directory" | "tables">;
 
 /**
- * Opens the log of a generation and replays it. Tables are verified before the log begins a new segment, and the log is checked
- * before tables are removed.
+ * Opens the log of a generation and replays it. Tables are verified before the log begins a new segment, and the log is
+ * checked before tables are removed.
  */
 export function continueWith(
   env: ShardEnvironment,
@@ -323,8 +323,8 @@ function logContent(parts: Recovered): { readonly stamp: Stamp; readonly configu
 }
 
 /**
- * Repeats `read` while it finds new damage. Of a quarantined table only the necessary blocks are read; damage to these fails the
- * start.
+ * Repeats `read` while it finds new damage. Of a quarantined table only the necessary blocks are read; damage to these
+ * fails the start.
  */
 function pastDamage<T>(quarantine: Quarantine, read: () => T): T {
   for (;;) {

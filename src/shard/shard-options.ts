@@ -49,7 +49,7 @@ export interface ShardEnvironment {
   readonly clock: Clock;
   readonly log: Logger;
   readonly garbage?: YoungGarbage;
-  /** Of all shards of this thread. */
+  /** All shards of this thread share it. */
   readonly blockCache: BlockCache;
   /** Without any, flushes and compactions run on the shard's own thread, in steps. */
   readonly compactors?: Compactors;

@@ -5,12 +5,12 @@
  *   2  the staged entries are written as one group, and its sync begins (group-commit.ts)
  *   3  after the sync: `persisted`; committed entries are applied; `applied` with the results (state-machine.ts)
  *
- * `takeAndWrite` is steps 1 and 2 and `applyCommitted` is step 3, so that the thread can send `persisted` in between. A sync may
- * end in the same call or later. Replies are sent in the order in which they became true.
+ * `takeAndWrite` is steps 1 and 2 and `applyCommitted` is step 3, so that the thread can send `persisted` in between. A
+ * sync may end in the same call or later. Replies are sent in the order in which they became true.
  *
- * A failure of the disk ends the shard: it replies `failed` and acknowledges nothing more. A damaged table or sealed segment is
- * only quarantined (quarantine.ts). An installed snapshot (member-exchange.ts) replaces log, tables and memtables at once
- * (generation.ts); the hard state stays.
+ * A failure of the disk ends the shard: it replies `failed` and acknowledges nothing more. A damaged table or sealed
+ * segment is only quarantined (quarantine.ts). An installed snapshot (member-exchange.ts) replaces log, tables and
+ * memtables at once (generation.ts); the hard state stays.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
@@ -298,7 +298,10 @@ export class Shard {
     return true;
   }
 
-  /** The rename makes the snapshot the data of the shard. A later error ends the shard, and a restart opens the snapshot. */
+  /**
+   * The rename makes the snapshot the data of the shard. A later error ends the shard, and a restart opens the
+   * snapshot.
+   */
   #switchTo(prepared: PreparedGeneration): void {
     const { env, options, clearing, reads } = this.#host;
     const root = options.directory;

@@ -1,7 +1,7 @@
 /**
- * The loop of a shard worker: takes main's requests, lets every shard process them, sends the replies, uses the remaining time
- * for background steps, and sleeps when there is nothing to do. It blocks the thread, so nothing else can run there. It returns
- * when all shards have stopped or failed.
+ * The loop of a shard worker: takes main's requests, lets every shard process them, sends the replies, uses the
+ * remaining time for background steps, and sleeps when there is nothing to do. It blocks the thread, so nothing else
+ * can run there. It returns when all shards have stopped or failed.
  */
 import { WorkerRingPort } from "../bridge/ring-port.ts";
 import { decodeRequest, decodeShard, encodeReply } from "../bridge/shard-codec.ts";
@@ -15,7 +15,10 @@ import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { Shard } from "./shard.ts";
 
-/** Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves garbage. */
+/**
+ * Values are copied without an object for each, so a reply `values` counts as at most this much work that leaves
+ * garbage.
+ */
 const VALUES_WORK_BYTES = 1024;
 
 export function runWorker(env: ShardEnvironment, data: WorkerData<ShardOptions>): void {
@@ -77,8 +80,8 @@ function sendRest(port: WorkerRingPort): void {
   }
 }
 
-// Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later errors, and an
-// inert shard takes its place.
+// Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later
+// errors, and an inert shard takes its place.
 
 /** A shard, as used by the worker's loop. */
 export interface HostedShard {

@@ -1,6 +1,6 @@
 /**
- * Writes tables of versions that another member sends, in order and a few at a time. The tables are invisible until their records
- * are published; before that, a start removes their files. One thread.
+ * Writes tables of versions that another member sends, in order and a few at a time. The tables are invisible until
+ * their records are published; before that, a start removes their files. One thread.
  */
 import { assert } from "../core/assert.ts";
 import type { GivenVersion } from "../record/range-piece-format.ts";

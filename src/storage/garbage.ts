@@ -1,7 +1,7 @@
 /**
- * Replaced files that are waiting to be deleted. Unmapping and removing a file takes a millisecond for every 16 MiB, and a
- * compaction replaces dozens at once. So large files wait here, and each background step closes or removes one. After a crash the
- * next start removes those that are left. One thread.
+ * Replaced files that are waiting to be deleted. Unmapping and removing a file takes a millisecond for every 16 MiB,
+ * and a compaction replaces dozens at once. So large files wait here, and each background step closes or removes one.
+ * After a crash the next start removes those that are left. One thread.
  */
 import type { Disk } from "../env/disk.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -59,8 +59,8 @@ export class Garbage {
   }
 }
 
-// Removes a file that does not belong to any state. A copy-on-write file system may be too full to remove a name. The file then
-// stays until the next start, which removes all files that are not live. A missing file is no error.
+// Removes a file that does not belong to any state. A copy-on-write file system may be too full to remove a name. The
+// file then stays until the next start, which removes all files that are not live. A missing file is no error.
 
 /** Throws IO. */
 export function removeGarbage(disk: Disk, path: string): void {

@@ -1,6 +1,6 @@
 /**
- * The pointer to a shard's data (`generation.meta`): it names the directory that holds them. It is replaced by a rename, which is
- * the moment when an installed snapshot replaces the former data.
+ * The pointer to a shard's data (`generation.meta`): it names the directory that holds them. It is replaced by a
+ * rename, which is the moment when an installed snapshot replaces the former data.
  *
  *   offset  bytes
  *        0      4  magic "EVPP"
@@ -43,8 +43,8 @@ export function encodeGenerationPointer({ shard, clusterId, generation }: Genera
 }
 
 /**
- * Throws CORRUPTION if damaged, NEWER_FORMAT, and FOREIGN_DIRECTORY if it belongs to another cluster or shard (not checked with a
- * null identity).
+ * Throws CORRUPTION if damaged, NEWER_FORMAT, and FOREIGN_DIRECTORY if it belongs to another cluster or shard (not
+ * checked with a null identity).
  */
 export function decodeGenerationPointer(
   bytes: Uint8Array,

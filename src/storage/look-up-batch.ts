@@ -1,10 +1,11 @@
 /**
- * Looks up the newest versions of many keys in tables at once. A single look-up waits for memory several times: for a line of the
- * filter, the index, the end of a block, its restarts, its entries. The waits of different keys are independent. So all keys pass
- * one stage before the next begins, and short loops in between touch the memory that the next stage needs.
+ * Looks up the newest versions of many keys in tables at once. A single look-up waits for memory several times: for a
+ * line of the filter, the index, the end of a block, its restarts, its entries. The waits of different keys are
+ * independent. So all keys pass one stage before the next begins, and short loops in between touch the memory that the
+ * next stage needs.
  *
- * Only mapped, uncompressed blocks can be held for all keys at no cost. A key that needs any other block is left to a single
- * look-up. After its largest keys a batch allocates nothing. One thread.
+ * Only mapped, uncompressed blocks can be held for all keys at no cost. A key that needs any other block is left to a
+ * single look-up. After its largest keys a batch allocates nothing. One thread.
  */
 import { MAX_STAMP } from "../core/stamp.ts";
 import { findFromRestart, lastRestartBefore, warmRestart } from "./table/block-cursor.ts";
@@ -25,7 +26,10 @@ export class BatchedKey {
 }
 
 export class LookUpBatch {
-  /** Blocks are probably not in the page cache. The disk then gets all reads of a run at once, not one page fault after another. */
+  /**
+   * Blocks are probably not in the page cache. The disk then gets all reads of a run at once, not one page fault after
+   * another.
+   */
   isCold = false;
   count = 0;
   readonly #keys: BatchedKey[] = [];

@@ -1,6 +1,6 @@
 /**
- * Looks up one key in the tables of a layout: searches the runs in order, and skips tables that cannot have a newer version.
- * Allocates nothing. One thread.
+ * Looks up one key in the tables of a layout: searches the runs in order, and skips tables that cannot have a newer
+ * version. Allocates nothing. One thread.
  */
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 import type { FoundVersion } from "../record/version.ts";

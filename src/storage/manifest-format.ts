@@ -1,6 +1,6 @@
 /**
- * A manifest (`.manifest`): the log of changes to the set of live tables, and of the value files to which they point. A file
- * begins with a snapshot of the whole state, followed by edits. Little-endian; frames begin at multiples of 8.
+ * A manifest (`.manifest`): the log of changes to the set of live tables, and of the value files to which they point. A
+ * file begins with a snapshot of the whole state, followed by edits. Little-endian; frames begin at multiples of 8.
  *
  *   frame:  0   4   CRC-32 of the frame behind it, padding included, begun with the CRC of the file number (u64)
  *           4   4   body bytes
@@ -31,10 +31,10 @@
  *           4   reference count, then that many references of the added tables:
  *                  8  table number      8  value file id   8  bytes of the commands pointed to
  *
- * A *proof* records that everything before it had been synced when it was written. It is written after every edit, without a
- * sync, so that a damaged newest edit can be distinguished from an edit that was being written at a crash. New manifests always
- * have version 3; older ones have no value files (1) or no configuration (1, 2). Numbers here are persisted: never reuse one. Any
- * thread.
+ * A *proof* records that everything before it had been synced when it was written. It is written after every edit,
+ * without a sync, so that a damaged newest edit can be distinguished from an edit that was being written at a crash.
+ * New manifests always have version 3; older ones have no value files (1) or no configuration (1, 2). Numbers here are
+ * persisted: never reuse one. Any thread.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -176,8 +176,8 @@ export function encodeSnapshot(identity: TreeIdentity, edit: ManifestEdit): Uint
 }
 
 /**
- * Throws CORRUPTION, NEWER_FORMAT, or FOREIGN_DIRECTORY if it belongs to another cluster or shard (not checked with a null
- * identity).
+ * Throws CORRUPTION, NEWER_FORMAT, or FOREIGN_DIRECTORY if it belongs to another cluster or shard (not checked with a
+ * null identity).
  */
 export function decodeSnapshot(
   body: Uint8Array,

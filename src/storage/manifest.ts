@@ -4,14 +4,14 @@
  *   1 write and sync the table files     2 sync the directory     3 append the edit     4 sync the manifest
  *   5 write a proof, not synced, that the edit was synced
  *
- * Recovery reads the newest manifest up to the first incomplete frame. If a later frame proves that this place had been synced,
- * it is corruption; otherwise it was being written at a crash and is dropped. The bytes read may come from a page cache whose
- * sync failed, so they may not be on disk. Therefore nothing is appended after them: `start` writes the state to a new manifest,
- * which is synced under another name and then renamed. So a file called `.manifest` always begins with a complete snapshot. A
- * manifest that has grown large is replaced alike.
+ * Recovery reads the newest manifest up to the first incomplete frame. If a later frame proves that this place had been
+ * synced, it is corruption; otherwise it was being written at a crash and is dropped. The bytes read may come from a
+ * page cache whose sync failed, so they may not be on disk. Therefore nothing is appended after them: `start` writes
+ * the state to a new manifest, which is synced under another name and then renamed. So a file called `.manifest` always
+ * begins with a complete snapshot. A manifest that has grown large is replaced alike.
  *
- * After a failed write or sync (except on a full disk) the state on disk is unknown, and every call fails until the directory is
- * opened again. One thread.
+ * After a failed write or sync (except on a full disk) the state on disk is unknown, and every call fails until the
+ * directory is opened again. One thread.
  */
 import { assert } from "../core/assert.ts";
 import { corruption, EnvelopeError, isDiskFull } from "../core/errors.ts";
@@ -82,8 +82,8 @@ export class Manifest {
   }
 
   /**
-   * Reads the state of a directory and changes nothing. A directory without tables and manifests is new. Throws MISSING_FILE if
-   * there are tables but no manifest, CORRUPTION, NEWER_FORMAT or FOREIGN_DIRECTORY.
+   * Reads the state of a directory and changes nothing. A directory without tables and manifests is new. Throws
+   * MISSING_FILE if there are tables but no manifest, CORRUPTION, NEWER_FORMAT or FOREIGN_DIRECTORY.
    */
   static open(disk: Disk, directory: string, identity: TreeIdentity): Manifest {
     const manifest = new Manifest(disk, directory, identity);
@@ -112,7 +112,10 @@ export class Manifest {
     return this.#failure !== null;
   }
 
-  /** Opens files that the manifest names. A MISSING_FILE names both causes: a lost file, or an incomplete or old manifest. */
+  /**
+   * Opens files that the manifest names. A MISSING_FILE names both causes: a lost file, or an incomplete or old
+   * manifest.
+   */
   opening(open: () => void): void {
     try {
       open();
@@ -154,7 +157,9 @@ export class Manifest {
     this.#writeProof();
   }
 
-  /** Writes the present state as the manifest of a directory with the same files. Returns its name. Does not sync it. */
+  /**
+   * Writes the present state as the manifest of a directory with the same files. Returns its name. Does not sync it.
+   */
   copyInto(directory: string): string {
     const name = manifestName(this.#number);
     const file = this.#disk.open(`${directory}/${name}`, "create");
@@ -221,7 +226,9 @@ export class Manifest {
     }
   }
 
-  /** Begins a new manifest with a snapshot of the present state. Nothing changes before its rename. Throws DISKFULL, IO. */
+  /**
+   * Begins a new manifest with a snapshot of the present state. Nothing changes before its rename. Throws DISKFULL, IO.
+   */
   #rollOver(): void {
     const number = this.takeFileNumber();
     const frame = this.#snapshotFrame(number);
@@ -310,7 +317,8 @@ export class Manifest {
   }
 
   /**
-   * Makes every later call fail. Returns the error to throw now. It never has the code DISKFULL, because a retry cannot succeed.
+   * Makes every later call fail. Returns the error to throw now. It never has the code DISKFULL, because a retry cannot
+   * succeed.
    */
   #fail(cause: unknown): unknown {
     const isLasting = cause instanceof EnvelopeError && cause.code !== "DISKFULL";

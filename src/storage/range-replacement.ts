@@ -6,8 +6,9 @@
  *   damaged tables partly within the ranges  stay, and still make look-ups fail
  *   the new tables                           become a new run of level 0
  *
- * No older data remains below the new tables, so they need no tombstones. The caller has flushed everything that is applied, and
- * the same edit records that position, so a restart applies nothing again that the new tables contain. One thread.
+ * No older data remains below the new tables, so they need no tombstones. The caller has flushed everything that is
+ * applied, and the same edit records that position, so a restart applies nothing again that the new tables contain. One
+ * thread.
  */
 import { assert } from "../core/assert.ts";
 import type { DropRule, Job } from "./compaction/job.ts";
@@ -46,7 +47,10 @@ export class RangeReplacement implements Job {
   #workedBytes = 0;
   #state: "rewriting" | "publishing" | "ended" = "rewriting";
 
-  /** The job holds `layout`, the present one, until it ends. The caller owns the files of `arrived` until they are published. */
+  /**
+   * The job holds `layout`, the present one, until it ends. The caller owns the files of `arrived` until they are
+   * published.
+   */
   constructor(
     home: JobHome,
     layout: Layout,

@@ -1,6 +1,7 @@
 /**
- * Finds the table of a run that may contain a key. Numbers made from the tables' first and last keys are in one array, so that a
- * look-up does not touch the tables or their keys before it has found the table. Created with the run's layout; one thread.
+ * Finds the table of a run that may contain a key. Numbers made from the tables' first and last keys are in one array,
+ * so that a look-up does not touch the tables or their keys before it has found the table. Created with the run's
+ * layout; one thread.
  */
 import { at } from "../core/assert.ts";
 import { compareToTarget } from "./table/block-cursor.ts";
@@ -20,7 +21,8 @@ export class RunSearch {
   /** `run` has at least one table. */
   constructor(run: readonly Table[]) {
     this.#run = run;
-    // The first and the last table often hold a few keys of the shard's own buckets, which would leave no common prefix.
+    // The first and the last table often hold a few keys of the shard's own buckets, which would leave no common
+    // prefix.
     const [low, high] = [at(run, 0).footer, at(run, run.length - 1).footer];
     const first = run.length > 2 && spansBuckets(low) ? low.largest : low.smallest;
     const last = run.length > 2 && spansBuckets(high) ? high.smallest : high.largest;

@@ -6,8 +6,8 @@
  *     generation-00000001/        the data since the installation of a snapshot, or one that is still being received
  *     snapshot-0001/              hard links for other members; removed by the next start
  *
- * Generation 0 is the shard's directory itself. A switch renames a pointer that has been synced before. After a crash the old or
- * the new one applies, and the data of both stay unchanged until the rename is durable. Any thread.
+ * Generation 0 is the shard's directory itself. A switch renames a pointer that has been synced before. After a crash
+ * the old or the new one applies, and the data of both stay unchanged until the rename is durable. Any thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
@@ -54,8 +54,8 @@ export function rootDataFiles(disk: Disk, root: string): string[] {
 }
 
 /**
- * The generation that holds the data. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, and MISSING_FILE if that generation is
- * missing. It is never guessed, and a missing one is never taken for an empty one.
+ * The generation that holds the data. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, and MISSING_FILE if that
+ * generation is missing. It is never guessed, and a missing one is never taken for an empty one.
  */
 export function currentGeneration(disk: Disk, root: string, identity: TreeIdentity | null): number {
   const path = pointerPath(root);
@@ -79,7 +79,9 @@ export function prepareSwitch(disk: Disk, root: string, identity: TreeIdentity, 
   writeAside(disk, pointerPath(root), encodeGenerationPointer({ shard, clusterId, generation }));
 }
 
-/** Makes the prepared pointer valid, durably. After an error it is unknown which pointer applies. Throws DISKFULL, IO. */
+/**
+ * Makes the prepared pointer valid, durably. After an error it is unknown which pointer applies. Throws DISKFULL, IO.
+ */
 export function switchGeneration(disk: Disk, root: string): void {
   takeName(disk, root, pointerPath(root));
 }

@@ -1,7 +1,7 @@
 /**
- * The description of a snapshot (`snapshot.meta`), for a member that copies it. A snapshot is a directory with hard links to a
- * shard's tables and to the files to which they point, and with its own manifest, so that a tree can be opened there. The
- * description also tells where the log continues.
+ * The description of a snapshot (`snapshot.meta`), for a member that copies it. A snapshot is a directory with hard
+ * links to a shard's tables and to the files to which they point, and with its own manifest, so that a tree can be
+ * opened there. The description also tells where the log continues.
  *
  *   offset  bytes
  *        0      4  magic "EVPD"
@@ -19,8 +19,8 @@
  *       72         bytes of its body, u32, and the body
  *                  files: bytes of the name, u32, and the name; file bytes, u64; CRC-32 of the whole file, u32
  *
- * Names are those of tables, of one manifest, and of value files outside the log. Other names are refused, because the receiver
- * creates files with these names. Any thread.
+ * Names are those of tables, of one manifest, and of value files outside the log. Other names are refused, because the
+ * receiver creates files with these names. Any thread.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -77,8 +77,8 @@ export function encodeSnapshotDescription({ shard, clusterId, position, files }:
 }
 
 /**
- * Throws CORRUPTION if damaged, NEWER_FORMAT, and FOREIGN_DIRECTORY if it belongs to another cluster or shard (not checked with a
- * null identity).
+ * Throws CORRUPTION if damaged, NEWER_FORMAT, and FOREIGN_DIRECTORY if it belongs to another cluster or shard (not
+ * checked with a null identity).
  */
 export function decodeSnapshotDescription(
   bytes: Uint8Array,

@@ -1,8 +1,8 @@
 /**
-/**
- * Iterates over all tables of a layout and over newer sources, which it takes over. It holds the tables until it is disposed.
- * Separate values are read on demand; pointers stay internal to the storage. At a quarantined table the iteration fails
- * (DamagedRunCursor). A version whose value is in a quarantined file can be skipped but not read. One thread.
+ * /** Iterates over all tables of a layout and over newer sources, which it takes over. It holds the tables until it is
+ * disposed. Separate values are read on demand; pointers stay internal to the storage. At a quarantined table the
+ * iteration fails (DamagedRunCursor). A version whose value is in a quarantined file can be skipped but not read. One
+ * thread.
  */
 import { type TwoWayCursor, VersionKind } from "../record/version.ts";
 import { DamagedRunCursor } from "./cursors/damaged-run-cursor.ts";

@@ -20,7 +20,10 @@ export interface TreeOptions {
   readonly blockChecks: BlockChecks;
   /** Tables are mapped, or read past the page cache; then only the block cache keeps blocks in memory. */
   readonly tableIo: "mmap" | "direct";
-  /** Largest size of the level into which level 0 is compacted. Each deeper level is ten times as large as the one above. */
+  /**
+   * Largest size of the level into which level 0 is compacted. Each deeper level is ten times as large as the one
+   * above.
+   */
   readonly levelBytesBase: number;
   /** Number of runs in level 0 at which a compaction becomes due; tiered: twice as many in the whole tree. */
   readonly level0Tables: number;
@@ -47,9 +50,10 @@ export interface TreeIdentity {
 }
 
 /**
- * Value separation (Lu et al., "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016): which values stay in
- * the log, when their files are collected, and how much memory hot keys get. Threshold 0 with hot keys is the Bitcask profile:
- * every plain put stays in the log, the tables are the key directory, and its hot part is in memory.
+ * Value separation (Lu et al., "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016): which
+ * values stay in the log, when their files are collected, and how much memory hot keys get. Threshold 0 with hot keys
+ * is the Bitcask profile: every plain put stays in the log, the tables are the key directory, and its hot part is in
+ * memory.
  */
 export interface ValueOptions {
   /** A put with at least this many value bytes stays in the log, and tables hold a pointer to it. */

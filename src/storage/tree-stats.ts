@@ -19,7 +19,9 @@ interface LayoutStats {
   readonly tableBytes: number;
   /** Runs that a look-up may have to search: read amplification. */
   readonly runCount: number;
-  /** Bytes of the oldest run. All other bytes are an upper bound of space amplification: newer runs may have new keys. */
+  /**
+   * Bytes of the oldest run. All other bytes are an upper bound of space amplification: newer runs may have new keys.
+   */
   readonly oldestRunBytes: number;
   /** Bytes of the tables that hold only companion spaces. In each run at most two further tables hold some. */
   readonly companionBytes: number;

@@ -1,7 +1,7 @@
 /**
- * The values of a tree outside its tables: their files and live bytes, which values a flush leaves in the log, due collections,
- * and the places of hot keys. Without the option, and without pointers from a time when it was set, all of this does nothing. One
- * thread.
+ * The values of a tree outside its tables: their files and live bytes, which values a flush leaves in the log, due
+ * collections, and the places of hot keys. Without the option, and without pointers from a time when it was set, all of
+ * this does nothing. One thread.
  */
 import type { FoundVersion, VersionCursor } from "../record/version.ts";
 import { type CollectionPick, pickCollection } from "./compaction/collection-job.ts";

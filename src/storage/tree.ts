@@ -1,11 +1,11 @@
 /**
- * The tables of one shard: look-ups, iteration, flushes and compactions. All changes to the set of tables use `#publish`: it
- * opens the new tables (which proves that they can be read), makes the edit durable, and then replaces the layout. Cursors and
- * jobs continue with the layout with which they began.
+ * The tables of one shard: look-ups, iteration, flushes and compactions. All changes to the set of tables use
+ * `#publish`: it opens the new tables (which proves that they can be read), makes the edit durable, and then replaces
+ * the layout. Cursors and jobs continue with the layout with which they began.
  *
  * One flush runs at a time, in the order of the memtables, and any number of compactions without conflicts
- * (compaction-claims.ts). Stamps grow with every flush, because they come from one log. So a flush during a compaction is newer
- * than all of its input. One thread.
+ * (compaction-claims.ts). Stamps grow with every flush, because they come from one log. So a flush during a compaction
+ * is newer than all of its input. One thread.
  *
  * Length: this class is the interface to the set of tables; the work is done in other files.
  */
@@ -109,9 +109,10 @@ export class Tree {
   }
 
   /**
-   * Opens the tables of a directory, which is created if it is missing. `start` makes the state durable again and removes other
-   * files; before that nothing on disk changes, and the caller may refuse the tables. With `isLenient` a table with a damaged
-   * header region is quarantined. Throws CORRUPTION, MISSING_FILE, FOREIGN_DIRECTORY, NEWER_FORMAT, IO or DISKFULL.
+   * Opens the tables of a directory, which is created if it is missing. `start` makes the state durable again and
+   * removes other files; before that nothing on disk changes, and the caller may refuse the tables. With `isLenient` a
+   * table with a damaged header region is quarantined. Throws CORRUPTION, MISSING_FILE, FOREIGN_DIRECTORY,
+   * NEWER_FORMAT, IO or DISKFULL.
    */
   static look(
     disk: Disk,
@@ -179,9 +180,10 @@ export class Tree {
   }
 
   /**
-   * The newest version of a key (`keyStart`–`keyEnd` of `key`) not above `asOf`, which may be a tombstone, or null. `keyHash` is
-   * the murmur3 of the key with the bucket as seed. The next call reuses the result, and its value is valid until the next step
-   * of a job. A separate value (SeparateValue) is read only on demand. Throws CORRUPTION at damage.
+   * The newest version of a key (`keyStart`–`keyEnd` of `key`) not above `asOf`, which may be a tombstone, or null.
+   * `keyHash` is the murmur3 of the key with the bucket as seed. The next call reuses the result, and its value is
+   * valid until the next step of a job. A separate value (SeparateValue) is read only on demand. Throws CORRUPTION at
+   * damage.
    */
   find(
     bucket: number,
@@ -222,8 +224,8 @@ export class Tree {
   }
 
   /**
-   * Makes every read that needs this table throw `damage`, and excludes it from compactions. The caller must abort jobs that read
-   * it.
+   * Makes every read that needs this table throw `damage`, and excludes it from compactions. The caller must abort jobs
+   * that read it.
    */
   quarantine(table: Table, damage: EnvelopeError): void {
     if (this.#claims.isWithheld(table) && table.damage !== null) return;
@@ -233,8 +235,8 @@ export class Tree {
   }
 
   /**
-   * Makes every read that needs this value file throw `damage`, and excludes tables that point to it from compactions: a pointer
-   * that has expired here may still be readable elsewhere. The caller must abort jobs.
+   * Makes every read that needs this value file throw `damage`, and excludes tables that point to it from compactions:
+   * a pointer that has expired here may still be readable elsewhere. The caller must abort jobs.
    */
   quarantineValues(file: ValueFile, damage: EnvelopeError): void {
     if (file.damage !== null) return;
@@ -259,8 +261,8 @@ export class Tree {
   }
 
   /**
-   * Replaces everything in these ranges by received tables (range-replacement.ts). Everything applied must be in tables;
-   * `position` is its end. No other job may run.
+   * Replaces everything in these ranges by received tables (range-replacement.ts). Everything applied must be in
+   * tables; `position` is its end. No other job may run.
    */
   beginReplacement(
     ranges: readonly KeyRange[],
@@ -322,8 +324,8 @@ export class Tree {
   }
 
   /**
-   * Iterates over all versions in the present tables and in `above`; invalid before its first `seek`. It holds the tables until
-   * it is disposed. With `within` it skips runs whose filters exclude the prefix.
+   * Iterates over all versions in the present tables and in `above`; invalid before its first `seek`. It holds the
+   * tables until it is disposed. With `within` it skips runs whose filters exclude the prefix.
    */
   cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TwoWayCursor & Disposable {
     this.#noteLookUps(SCAN_LOOK_UPS);
@@ -336,8 +338,8 @@ export class Tree {
   }
 
   /**
-   * Writes a frozen memtable to level 0. `source` is read from its start and must stay readable until the job has ended.
-   * `locator` finds its values in the log.
+   * Writes a frozen memtable to level 0. `source` is read from its start and must stay readable until the job has
+   * ended. `locator` finds its values in the log.
    */
   beginFlush(
     source: VersionCursor,
@@ -366,8 +368,8 @@ export class Tree {
   }
 
   /**
-   * The most urgent compaction that is due and has no conflict with running ones, or null. The rule must contain the fences that
-   * were reported to the tree.
+   * The most urgent compaction that is due and has no conflict with running ones, or null. The rule must contain the
+   * fences that were reported to the tree.
    */
   nextCompaction(drop: DropRule): RewriteJob | null {
     if (!this.#mayBeDue) return null;
@@ -387,7 +389,10 @@ export class Tree {
     return pick === null ? null : this.#beginCompaction(pick, drop);
   }
 
-  /** The next collection, or null if none is due, one is running, or its tables are in use. `drop` is called if there is one. */
+  /**
+   * The next collection, or null if none is due, one is running, or its tables are in use. `drop` is called if there is
+   * one.
+   */
   nextCollection(drop: () => DropRule): CollectionJob | null {
     if (this.#isCollecting) return null;
     const pick = this.#values.pickCollection(this.#layout, this.#claims);
@@ -427,8 +432,8 @@ export class Tree {
   }
 
   /**
-   * Creates hard links to all files of the present state in a directory, where the tree can then be opened. Log segments get the
-   * name that they have after they have left the log. Returns the names. Throws IO or DISKFULL.
+   * Creates hard links to all files of the present state in a directory, where the tree can then be opened. Log
+   * segments get the name that they have after they have left the log. Returns the names. Throws IO or DISKFULL.
    */
   linkInto(directory: string): string[] {
     const { disk } = this.#home;
@@ -463,7 +468,10 @@ export class Tree {
     return compactionJob(this.#home, this.#layout, pick, drop, ports);
   }
 
-  /** For a job with this claim. `inPlace`: it rewrites a table because of its tombstones, and need not do so again. */
+  /**
+   * The ports of a job with this claim. `inPlace`: it rewrites a table because of its tombstones, and need not do so
+   * again.
+   */
   #rewritePorts(claim: Claim, inPlace: boolean, ended: () => void): JobPorts {
     this.#claims.add(claim);
     const fenceCount = this.#remains.fenceCount;

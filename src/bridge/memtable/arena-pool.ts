@@ -1,6 +1,6 @@
 /**
- * The writing side of a shard's memtables: the active arena, and whether the next one may be used. Belongs to the shard's thread.
- * memtable-set.ts has the rules of rotation and their proof.
+ * The writing side of a shard's memtables: the active arena, and whether the next one may be used. Belongs to the
+ * shard's thread. memtable-set.ts has the rules of rotation and their proof.
  */
 import { assert } from "../../core/assert.ts";
 import { MemtableWriter } from "./memtable.ts";
@@ -18,8 +18,8 @@ export class ArenaPool {
   #isRecalled = false;
 
   /**
-   * The first arena becomes active at once. Its number is 1 for fresh memory, and greater if all arenas of a former pool have
-   * been recalled and returned.
+   * The first arena becomes active at once. Its number is 1 for fresh memory, and greater if all arenas of a former
+   * pool have been recalled and returned.
    */
   constructor(state: SharedState, arenas: readonly SharedArrayBuffer[], firstArena = 1) {
     this.#state = state;
@@ -64,8 +64,8 @@ export class ArenaPool {
   }
 
   /**
-   * Freezes the active arena and continues with the next one. Publishes its number before any applied index of its content. False
-   * if no buffer is free.
+   * Freezes the active arena and continues with the next one. Publishes its number before any applied index of its
+   * content. False if no buffer is free.
    */
   rotate(): boolean {
     if (!this.canRotate) return false;

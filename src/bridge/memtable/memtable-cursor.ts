@@ -1,6 +1,6 @@
 /**
- * Iterates over all versions of a memtable in internal-key order. It may run while the writer inserts: a new version is seen or
- * not, but never out of order. The key is valid until the next move. Any thread.
+ * Iterates over all versions of a memtable in internal-key order. It may run while the writer inserts: a new version is
+ * seen or not, but never out of order. The key is valid until the next move. Any thread.
  */
 import { assert } from "../../core/assert.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -29,9 +29,9 @@ import {
 } from "./memtable-format.ts";
 import type { Waypoints } from "./waypoints.ts";
 
-// Loads the nodes ahead of a long walk through a skip list. On the lowest level each node's address is known only from the one
-// before, so a walk waits for memory once for every node. But the towers make a tree of the nodes up to the next high one (a
-// *span*), and the nodes at one depth of that tree can be loaded together:
+// Loads the nodes ahead of a long walk through a skip list. On the lowest level each node's address is known only from
+// the one before, so a walk waits for memory once for every node. But the towers make a tree of the nodes up to the
+// next high one (a *span*), and the nodes at one depth of that tree can be loaded together:
 //
 //   level 2   a ───────────────────────▶ (next span)       waves: a; b d; c e g; f
 //   level 1   a ───────▶ d ───────▶ g
@@ -79,7 +79,7 @@ function addChildren(words: Int32Array, node: number, partEnd: number, oldCount:
   return count;
 }
 
-/** From this many nodes on, a walk will probably go on, as a flush does. */
+/** A walk that has passed this many nodes will probably continue, as a flush does. */
 const LONG_WALK_NODES = 256;
 /** Prevents the optimizer from removing the loads in advance. */
 const WARMTH = new Int32Array(1);

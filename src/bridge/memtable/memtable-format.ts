@@ -1,6 +1,6 @@
 /**
- * The memory of one memtable: an arena in a SharedArrayBuffer, written by one thread and read by any without a lock. Addresses
- * are word offsets (4 bytes) from the arena's start. Word 0 is never a target, so 0 means "none".
+ * The memory of one memtable: an arena in a SharedArrayBuffer, written by one thread and read by any without a lock.
+ * Addresses are word offsets (4 bytes) from the arena's start. Word 0 is never a target, so 0 means "none".
  *
  *     word  words
  *        0      1  unused
@@ -29,12 +29,12 @@
  *        7         the value, padded to a word
  *
  *   directory slot                                                                 atomic
- *        the low bits: half the word offset of a node; the bits above: those of the key's hash, so that a probe rarely reads
- *        another key's node. A key's probe starts at slot hash modulo D and continues to the next empty slot.
+ *        the low bits: half the word offset of a node; the bits above: those of the key's hash, so that a probe rarely
+ *        reads another key's node. A key's probe starts at slot hash modulo D and continues to the next empty slot.
  *
- * Only words marked atomic change after readers can reach them. A version or node is written completely and then published by one
- * Atomics.store of the word that leads to it. A reader that follows this word by Atomics.load sees all of it. Nothing is removed
- * before `reset`, and no reader may use the arena then (see memtable-set.ts).
+ * Only words marked atomic change after readers can reach them. A version or node is written completely and then
+ * published by one Atomics.store of the word that leads to it. A reader that follows this word by Atomics.load sees all
+ * of it. Nothing is removed before `reset`, and no reader may use the arena then (see memtable-set.ts).
  */
 import { assert } from "../../core/assert.ts";
 
@@ -64,8 +64,8 @@ const TWO_32 = 0x1_0000_0000;
 const ARENA_BYTES_MIN = 4096;
 const ARENA_BYTES_MAX = 2 ** 31;
 /**
- * Bytes of the arena per slot. A node and its version take 60 bytes besides key and value. The directory accepts keys for 7/8 of
- * its slots, so it is full before the arena only if keys and values have a few bytes.
+ * Bytes of the arena per slot. A node and its version take 60 bytes besides key and value. The directory accepts keys
+ * for 7/8 of its slots, so it is full before the arena only if keys and values have a few bytes.
  */
 const ARENA_BYTES_PER_SLOT = 64;
 
@@ -101,8 +101,8 @@ export function prefixWord(key: Uint8Array, start: number, end: number): number 
 }
 
 /**
- * Loads the four cache lines from a node on at once, instead of one after the other: its key, and usually its first version. Use
- * the meaningless result, so that the loads are not optimized away.
+ * Loads the four cache lines from a node on at once, instead of one after the other: its key, and usually its first
+ * version. Use the meaningless result, so that the loads are not optimized away.
  */
 export function warmNode(words: Int32Array, node: number): number {
   return node + 48 < words.length ? words[node]! ^ words[node + 16]! ^ words[node + 32]! ^ words[node + 48]! : 0;
@@ -173,8 +173,8 @@ export function isNodeOf(
 }
 
 /**
- * Compares a version with a stamp and origin. Positive if the version is newer, which places it earlier in its chain; zero if it
- * is the same write.
+ * Compares a version with a stamp and origin. Positive if the version is newer, which places it earlier in its chain;
+ * zero if it is the same write.
  */
 export function compareVersionAge(
   words: Int32Array,

@@ -1,6 +1,6 @@
 /**
- * The reading side of a memtable: one arena, for any thread, while another thread writes. memtable-format.ts describes the
- * guarantees for readers, and memtable-set.ts how long they hold.
+ * The reading side of a memtable: one arena, for any thread, while another thread writes. memtable-format.ts describes
+ * the guarantees for readers, and memtable-set.ts how long they hold.
  */
 import { type TwoWayCursor, VersionKind } from "../../record/version.ts";
 import { MemtableCursor } from "./memtable-cursor.ts";
@@ -93,8 +93,8 @@ export class MemtableReader {
   }
 
   /**
-   * Loads the memory that finds with the first `count` of these hashes will need; see MemtableWriter.warm. Moves the hashes that
-   * the arena does not have to the front, and returns their number. `nodes` has room for `count` numbers.
+   * Loads the memory that finds with the first `count` of these hashes will need; see MemtableWriter.warm. Moves the
+   * hashes that the arena does not have to the front, and returns their number. `nodes` has room for `count` numbers.
    */
   warm(hashes: Int32Array, count: number, nodes: Int32Array): number {
     const words = this.#words;

@@ -1,37 +1,39 @@
 /**
- * The memtables of a shard for one reading thread: the active arena and the frozen ones. Main and the shard have one set each.
+ * The memtables of a shard for one reading thread: the active arena and the frozen ones. Main and the shard have one
+ * set each.
  *
  * Arenas are numbered 1, 2, 3, … in the order of their use and share the buffers of a pool; the shared state says which
- * one each has. The shard rotates to the next arena (arena-pool.ts), flushes the frozen one, retires it in its own set and
- * sends `arenaRetired`. Main continues to read it until the next rotation needs a buffer, then retires it in its set and sends
- * `returnArena`. Only then may the buffer be written again. Arenas are retired oldest first, so a set is a range [oldest, newest]
- * of numbers.
+ * one each has. The shard rotates to the next arena (arena-pool.ts), flushes the frozen one, retires it in its own set
+ * and sends `arenaRetired`. Main continues to read it until the next rotation needs a buffer, then retires it in its
+ * set and sends `returnArena`. Only then may the buffer be written again. Arenas are retired oldest first, so a set is
+ * a range [oldest, newest] of numbers.
  *
  * Why main neither misses an arena nor reads a reused one:
  *
  *   1  Main loads the applied index A first, then the newest arena N. The shard has published N before any index whose
  *      versions lie in it. So every version at or below A is in an arena up to N, or already in tables.
- *   2  Main retires an arena below `oldest` after `arenaRetired`. The shard sends that after the versions worth keeping are in
- *      tables and `noteTables` has been called. The same call precedes the first applied index of a shard that opens with tables.
- *      So a failed search is final if there have never been tables. Otherwise the read is sent to the shard, which has both.
- *   3  The shard reuses a buffer only after main has returned the arena in it. `oldest` moves in the call that sends this
- *      answer, so every arena in [oldest, N] is still intact. N is loaded once per search; a rotation during the search adds only
- *      an arena that it does not need.
- *   4  `find` is synchronous, and main retires arenas on the same thread, so none is retired during a search. The result is a
- *      view of the arena: copy the value if it is needed after the current call of the event loop.
+ *   2  Main retires an arena below `oldest` after `arenaRetired`. The shard sends that after the versions worth keeping
+ *      are in tables and `noteTables` has been called. The same call precedes the first applied index of a shard that
+ *      opens with tables. So a failed search is final if there have never been tables. Otherwise the read is sent to
+ *      the shard, which has both.
+ *   3  The shard reuses a buffer only after main has returned the arena in it. `oldest` moves in the call that sends
+ *      this answer, so every arena in [oldest, N] is still intact. N is loaded once per search; a rotation during the
+ *      search adds only an arena that it does not need.
+ *   4  `find` is synchronous, and main retires arenas on the same thread, so none is retired during a search. The
+ *      result is a view of the arena: copy the value if it is needed after the current call of the event loop.
  *
- * If a table or value file is found damaged, commands that need it change nothing in this shard. A flushed arena that still has
- * such a key would answer without that fact. So before the shard applies anything after the discovery, it excludes flushed arenas
- * from reads (`oldestReadable`), and these reads are sent to the shard.
+ * If a table or value file is found damaged, commands that need it change nothing in this shard. A flushed arena that
+ * still has such a key would answer without that fact. So before the shard applies anything after the discovery, it
+ * excludes flushed arenas from reads (`oldestReadable`), and these reads are sent to the shard.
  *
- * A snapshot of another member may replace all data of a shard. Then no arena may be read any more, because the tables are newer,
- * and the buffers are cleared. So the shard stops applying, calls `noteTables` and sends `arenasRecalled`. Main retires and
- * returns all arenas, including the active one (`recall`). A read that arrives now finds nothing here and is sent to the shard,
- * by rule 2. When all arenas are back, the shard switches, clears the buffers, publishes the next number as the newest arena, and
- * then the snapshot's applied index. From there rule 1 holds as at the start.
+ * A snapshot of another member may replace all data of a shard. Then no arena may be read any more, because the tables
+ * are newer, and the buffers are cleared. So the shard stops applying, calls `noteTables` and sends `arenasRecalled`.
+ * Main retires and returns all arenas, including the active one (`recall`). A read that arrives now finds nothing here
+ * and is sent to the shard, by rule 2. When all arenas are back, the shard switches, clears the buffers, publishes the
+ * next number as the newest arena, and then the snapshot's applied index. From there rule 1 holds as at the start.
  *
- * After a hit the tables need not be searched. Within a shard stamps rise with the log (each leader's clock starts above its
- * log's last stamp), so a version in a later arena is newer than all earlier ones.
+ * After a hit the tables need not be searched. Within a shard stamps rise with the log (each leader's clock starts
+ * above its log's last stamp), so a version in a later arena is newer than all earlier ones.
  */
 import { commandBytesWithin } from "../../core/arena-bytes.ts";
 import { assert } from "../../core/assert.ts";
@@ -73,16 +75,16 @@ export class MemtableSet {
   }
 
   /**
-   * Rises when a key that is in no arena may get another answer than before: an arena is no longer read, or tables are found
-   * damaged or are repaired. Never 0.
+   * Rises when a key that is in no arena may get another answer than before: an arena is no longer read, or tables are
+   * found damaged or are repaired. Never 0.
    */
   get epoch(): number {
     return this.#oldest + this.#state.oldestReadable + this.#state.damageChanges;
   }
 
   /**
-   * The newest version of a key in any arena, in the reader's fields until the next `find`, or null. Main checks `state.readable`
-   * before, and after null `state.missIsFinal`.
+   * The newest version of a key in any arena, in the reader's fields until the next `find`, or null. Main checks
+   * `state.readable` before, and after null `state.missIsFinal`.
    */
   find(bucket: number, key: Uint8Array, keyStart: number, keyEnd: number, keyHash: number): MemtableReader | null {
     const oldest = Math.max(this.#oldest, this.#state.oldestReadable);
@@ -149,7 +151,8 @@ export class MemtableSet {
   }
 
   /**
-   * The shard asks for all arenas: this thread stops reading them. Returns their numbers, oldest first, the active one last.
+   * The shard asks for all arenas: this thread stops reading them. Returns their numbers, oldest first, the active one
+   * last.
    */
   recall(): number[] {
     const recalled: number[] = [];

@@ -1,14 +1,16 @@
 /**
  * The writing side of a memtable; memtable-reader.ts is the reading one. Keys are in a skip list (Pugh, "Skip Lists: A
- * Probabilistic Alternative to Balanced Trees", 1990) in internal-key order, each with a chain of its versions, newest first. A
- * hash directory finds a key without the list. So a look-up or an overwrite costs one probe, and only new keys have to be
- * inserted into the order, which is done later for several at once (node-list.ts). memtable-format.ts shows the bytes.
+ * Probabilistic Alternative to Balanced Trees", 1990) in internal-key order, each with a chain of its versions, newest
+ * first. A hash directory finds a key without the list. So a look-up or an overwrite costs one probe, and only new keys
+ * have to be inserted into the order, which is done later for several at once (node-list.ts). memtable-format.ts shows
+ * the bytes.
  *
- * One thread writes, and any thread reads without a lock. A reader sees a version completely or not at all. A key's newest
- * version never changes to an older one. A cursor is always in order, and sees every version that existed at the last `link`.
+ * One thread writes, and any thread reads without a lock. A reader sees a version completely or not at all. A key's
+ * newest version never changes to an older one. A cursor is always in order, and sees every version that existed at the
+ * last `link`.
  *
- * Heights come from a xorshift generator (Marsaglia, "Xorshift RNGs", 2003) with a fixed seed, so the same inserts give an
- * identical arena.
+ * Heights come from a xorshift generator (Marsaglia, "Xorshift RNGs", 2003) with a fixed seed, so the same inserts give
+ * an identical arena.
  */
 import { assert } from "../../core/assert.ts";
 import { copyBytes } from "../../core/bytes/bytes.ts";
@@ -116,8 +118,9 @@ export class MemtableWriter {
   }
 
   /**
-   * From now on, an overwritten version at or below the stamp is kept with all older ones, because a snapshot may read them; the
-   * zero stamp keeps none. Kept versions that are not needed any more are removed when their key is next overwritten.
+   * From now on, an overwritten version at or below the stamp is kept with all older ones, because a snapshot may read
+   * them; the zero stamp keeps none. Kept versions that are not needed any more are removed when their key is next
+   * overwritten.
    */
   keepThrough(stamp: Stamp): void {
     this.#keepHigh = stamp.high;
@@ -145,8 +148,8 @@ export class MemtableWriter {
   }
 
   /**
-   * Inserts one version and publishes it. A repeated stamp and origin changes nothing. False if the arena has no room; then
-   * nothing has changed.
+   * Inserts one version and publishes it. A repeated stamp and origin changes nothing. False if the arena has no room;
+   * then nothing has changed.
    */
   insert(added: NewVersion): boolean {
     const { bucket, keyBytes: key, keyStart, keyEnd, keyHash, valueStart, valueEnd } = added;
@@ -188,14 +191,17 @@ export class MemtableWriter {
     return true;
   }
 
-  /** Inserts waiting nodes into the list, all or about `nodeBudget`. True if none is left: only then a cursor sees all keys. */
+  /**
+   * Inserts waiting nodes into the list, all or about `nodeBudget`. True if none is left: only then a cursor sees all
+   * keys.
+   */
   link(nodeBudget = Number.POSITIVE_INFINITY): boolean {
     return this.#list.link(nodeBudget);
   }
 
   /**
-   * Loads the memory that the inserts of these keys will need. A single insert waits for memory several times; the waits of
-   * different keys are independent and pass at the same time.
+   * Loads the memory that the inserts of these keys will need. A single insert waits for memory several times; the
+   * waits of different keys are independent and pass at the same time.
    */
   warm(keys: KeysAhead): void {
     const words = this.#words;
@@ -233,7 +239,9 @@ export class MemtableWriter {
     return compareStamps(high, low, this.#keepHigh, this.#keepLow) <= 0;
   }
 
-  /** The word that must point to a version of this age, usually the first of the chain; −1 if the chain already has it. */
+  /**
+   * The word that must point to a version of this age, usually the first of the chain; −1 if the chain already has it.
+   */
   #placeInChain(node: number, { stampHigh, stampLow, origin }: NewVersion): number {
     const words = this.#words;
     let link = node + NODE_VERSIONS;

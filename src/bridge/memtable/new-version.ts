@@ -1,6 +1,6 @@
 /**
- * A version on its way into a memtable. A writer fills one object again for each write, so a write allocates nothing. Key and
- * value are ranges of the caller's bytes, which the memtable copies. The writer's thread only.
+ * A version on its way into a memtable. A writer fills one object again for each write, so a write allocates nothing.
+ * Key and value are ranges of the caller's bytes, which the memtable copies. The writer's thread only.
  */
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { slabBytes, slabCopy } from "../../core/bytes/slab-bytes.ts";

@@ -1,14 +1,16 @@
 /**
- * The writer's access to the skip list (Pugh, "Skip Lists: A Probabilistic Alternative to Balanced Trees", 1990). Only scans and
- * flushes need the order, and the search for one node's place waits for memory many times. So new nodes wait outside the list
- * until `link` is called. Then they are sorted (node-sort.ts), and each search continues from the previous node; an empty list
- * needs no search at all. A node is inserted level by level, the lowest first, each with one store, so that readers without a lock
- * find it or do not. The writer's thread only.
+ * The writer's access to the skip list (Pugh, "Skip Lists: A Probabilistic Alternative to Balanced Trees", 1990). Only
+ * scans and flushes need the order, and the search for one node's place waits for memory many times. So new nodes wait
+ * outside the list until `link` is called. Then they are sorted (node-sort.ts), and each search continues from the
+ * previous node; an empty list needs no search at all. A node is inserted level by level, the lowest first, each with
+ * one store, so that readers without a lock find it or do not. The writer's thread only.
  */
 import { compareNodes, HEAD, MAX_HEIGHT, NODE_SHAPE, NODE_TOWER } from "./memtable-format.ts";
 import { NodeSort } from "./node-sort.ts";
 
-/** With more waiting nodes, inserts link some of them. This limits the work of the next scan in a very large memtable. */
+/**
+ * With more waiting nodes, inserts link some of them. This limits the work of the next scan in a very large memtable.
+ */
 export const WAITING_NODES_MAX = 512 * 1024;
 /** Nodes whose memory is loaded together before they are linked. */
 const GROUP_NODES = 64;

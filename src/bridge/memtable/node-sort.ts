@@ -1,7 +1,7 @@
 /**
- * Sorts nodes of a memtable by key, in steps: a most-significant-digit radix sort. Four bytes of each key (a *word*) are kept
- * beside its node, so that most passes do not touch the arena. Bits that all keys of a range share are skipped. The lowest range
- * is always sorted first, so the sorted part grows from the start. The writer's thread only.
+ * Sorts nodes of a memtable by key, in steps: a most-significant-digit radix sort. Four bytes of each key (a *word*)
+ * are kept beside its node, so that most passes do not touch the arena. Bits that all keys of a range share are
+ * skipped. The lowest range is always sorted first, so the sorted part grows from the start. The writer's thread only.
  */
 import { compareNodes, NODE_BUCKET, nodeKeyBytes, nodeKeyStart, prefixWord, WARM_WORDS } from "./memtable-format.ts";
 
@@ -20,7 +20,7 @@ const WARMTH = new Int32Array(1);
 
 export class NodeSort {
   readonly nodes: Int32Array;
-  /** So many nodes at the start are in their final places. */
+  /** The number of nodes at the start that are in their final places. */
   sortedCount = 0;
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;

@@ -1,12 +1,12 @@
 /**
- * The memory of overwritten versions, until it is reused. Otherwise a memtable whose keys are overwritten often would fill with
- * versions that are never read.
+ * The memory of overwritten versions, until it is reused. Otherwise a memtable whose keys are overwritten often would
+ * fill with versions that are never read.
  *
- * A block may be reused only when no reader can be using it. Readers use no lock, but read only within one turn of main's loop,
- * and main increments a shared word at the start of each turn (SharedState.noteReaderTurn). So blocks pass two stages. A block
- * that was retired before one observation of the word, and still waits when a later observation finds it changed, has seen the
- * start of a turn since it was retired: all its readers have finished (quiescent-state reclamation, McKenney and Slingwine,
- * "Read-Copy Update", 1998).
+ * A block may be reused only when no reader can be using it. Readers use no lock, but read only within one turn of
+ * main's loop, and main increments a shared word at the start of each turn (SharedState.noteReaderTurn). So blocks pass
+ * two stages. A block that was retired before one observation of the word, and still waits when a later observation
+ * finds it changed, has seen the start of a turn since it was retired: all its readers have finished (quiescent-state
+ * reclamation, McKenney and Slingwine, "Read-Copy Update", 1998).
  *
  *   retire ──▶ retired ──observe──▶ waiting ──observe, turn has changed──▶ free, by size ──▶ take
  *
@@ -15,7 +15,9 @@
 
 /** Blocks up to this size, in words, have a list for each size. */
 const SMALL_WORDS_MAX = 1024;
-/** Free larger blocks that are kept. With them a long value that is changed again and again does not fill the memtable. */
+/**
+ * Free larger blocks that are kept. With them a long value that is changed again and again does not fill the memtable.
+ */
 const LARGE_BLOCKS_MAX = 64;
 /** Words of a cache line. */
 const LINE_WORDS = 16;
@@ -42,8 +44,8 @@ export class VersionBlocks {
   }
 
   /**
-   * Loads the memory that the next `count` calls of `take` return, each of `words` words: loading the cache lines of these old
-   * blocks together takes the time of one. Use the result, so that the loads are not optimized away.
+   * Loads the memory that the next `count` calls of `take` return, each of `words` words: loading the cache lines of
+   * these old blocks together takes the time of one. Use the result, so that the loads are not optimized away.
    */
   warm(arena: Int32Array, words: number, count: number): number {
     const list = this.#free[words];

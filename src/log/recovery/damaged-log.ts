@@ -7,8 +7,8 @@ import type { LogEnd } from "./log-loss-format.ts";
 import type { LogOptions } from "../log-options.ts";
 import { surveySegments } from "./recovery.ts";
 
-// Removes a damaged log from the directory's log, so that another one can begin. Segments to which tables point stay for their
-// values. The others are renamed and keep their bytes until their entries have been restored.
+// Removes a damaged log from the directory's log, so that another one can begin. Segments to which tables point stay
+// for their values. The others are renamed and keep their bytes until their entries have been restored.
 
 const LOST = /^\d{8,}\.evp\.lost$/;
 const EVER_A_SEGMENT = /^(\d{8,})\.(evp|kept\.evp|evp\.lost)$/;
@@ -18,7 +18,7 @@ export function setLogAside(disk: Disk, directory: string, claims: SegmentClaims
   const { segments, hints, unfinished } = sortLogFiles(disk.list(directory));
   for (const name of unfinished) disk.remove(`${directory}/${name}`);
   for (const id of hints) disk.remove(hintPath(directory, id));
-  // From the last one to the first: after a crash the remaining segments are still a log from its beginning.
+  // Segments are removed from last to first, so after a crash the rest is still a log from its beginning.
   for (const id of segments.toReversed()) {
     const path = segmentPath(directory, id);
     disk.rename(path, claims.holds(id) ? keptSegmentPath(directory, id) : `${path}.lost`);

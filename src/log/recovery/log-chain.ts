@@ -1,11 +1,12 @@
 /**
- * Decides which groups in the segments belong to the log, which bytes are a torn tail, and which are corruption. Pure functions.
+ * Decides which groups in the segments belong to the log, which bytes are a torn tail, and which are corruption. Pure
+ * functions.
  *
- * Groups are numbered without gaps from the first segment to the last. The chain ends where the next number is missing. The bytes
- * behind this end may be dropped only if nothing proves that they were durable. Proofs are: a group header with a later
- * `syncedThrough` (even if the bytes before that header are damaged), a segment header written by a recovery (the range that it
- * copied, and where it cut older segments), and a hint. If there is a proof for bytes behind the end, they are corruption,
- * because they may contain acknowledged data.
+ * Groups are numbered without gaps from the first segment to the last. The chain ends where the next number is missing.
+ * The bytes behind this end may be dropped only if nothing proves that they were durable. Proofs are: a group header
+ * with a later `syncedThrough` (even if the bytes before that header are damaged), a segment header written by a
+ * recovery (the range that it copied, and where it cut older segments), and a hint. If there is a proof for bytes
+ * behind the end, they are corruption, because they may contain acknowledged data.
  *
  * Bytes behind the cut position of a later recovery are void: the recovery copied or dropped them.
  */
@@ -49,8 +50,8 @@ interface ChainEnd {
 }
 
 /**
- * Follows the groups through consecutive segments, at least one. Throws CORRUPTION, unless `mayCut` allows the chain to end
- * before the damage.
+ * Follows the groups through consecutive segments, at least one. Throws CORRUPTION, unless `mayCut` allows the chain to
+ * end before the damage.
  */
 export function resolveChain(segments: readonly SegmentEvidence[], mayCut = false): LogChain {
   const cuts = voidOffsets(segments);

@@ -1,6 +1,7 @@
 /**
- * A record of lost log entries (`log-loss.meta`): this member's disk lacks entries that it may have acknowledged. Until it has
- * them again, or their replacements, it does not campaign, and votes only for members that are not behind its former log.
+ * A record of lost log entries (`log-loss.meta`): this member's disk lacks entries that it may have acknowledged. Until
+ * it has them again, or their replacements, it does not campaign, and votes only for members that are not behind its
+ * former log.
  *
  *   offset  bytes
  *        0      4  magic "EVPL"
@@ -9,7 +10,8 @@
  *       10      2  shard, u16
  *       12      4  zero
  *       16     16  cluster id
- *       32      8  term entered when the loss was found, u64: an entry of this or a later term makes the log complete again
+ *       32      8  term entered when the loss was found, u64: an entry of this or a later term makes the log complete
+ *                  again
  *       40      8  index of the last entry it had, u64; 0: unknown, and then it votes for no member
  *       48      8  term of that entry, u64
  *       56      4  bytes of the reason, u32

@@ -1,13 +1,13 @@
 /**
- * Tracks whether this member's disk has lost entries that it may have acknowledged, and when they have been replaced. If the log
- * is damaged and other members have the rest, a start continues with the entries before the damage. Before that it records the
- * loss here, with the last proven end of the log, and enters a new term:
+ * Tracks whether this member's disk has lost entries that it may have acknowledged, and when they have been replaced.
+ * If the log is damaged and other members have the rest, a start continues with the entries before the damage. Before
+ * that it records the loss here, with the last proven end of the log, and enters a new term:
  *
- *   - A leader that remembers this member's acknowledgements sees the new term and steps down. The next leader remembers none and
- *     sends all entries again.
- *   - A leader of that term or a later one was elected without this member's vote, or its log is not behind this member's former
- *     log. So it has everything that was committed with the help of this member (Raft §5.4). When this log has an entry of such a
- *     term, it is complete again: all entries before it equal the leader's (§5.3).
+ *   - A leader that remembers this member's acknowledgements sees the new term and steps down. The next leader
+ *     remembers none and sends all entries again.
+ *   - A leader of that term or a later one was elected without this member's vote, or its log is not behind this
+ *     member's former log. So it has everything that was committed with the help of this member (Raft §5.4). When this
+ *     log has an entry of such a term, it is complete again: all entries before it equal the leader's (§5.3).
  *
  * The shard's thread only.
  */
@@ -59,7 +59,10 @@ export class LogLoss {
     return this.#record?.end ?? null;
   }
 
-  /** Records a loss durably, before the entries are given up. Of several losses the furthest end counts. Throws IO, DISKFULL. */
+  /**
+   * Records a loss durably, before the entries are given up. Of several losses the furthest end counts. Throws IO,
+   * DISKFULL.
+   */
   note(end: LogEnd | null, reason: string): void {
     const before = this.#record;
     const furthest = before === null ? end : before.end !== null && end !== null ? later(before.end, end) : null;

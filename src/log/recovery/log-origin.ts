@@ -1,6 +1,6 @@
 /**
- * The beginning of a log after a snapshot: a short first segment without a group, whose header names the entry before the log's
- * first. Opening the log turns it into a segment of the usual length. The shard's thread only.
+ * The beginning of a log after a snapshot: a short first segment without a group, whose header names the entry before
+ * the log's first. Opening the log turns it into a segment of the usual length. The shard's thread only.
  */
 import type { LogIndex, Term } from "../../core/ids.ts";
 import type { Disk } from "../../env/disk.ts";
@@ -11,8 +11,8 @@ import type { LogIdentity } from "../log-options.ts";
 import { SegmentPreparation } from "../segments/segment-preparation.ts";
 
 /**
- * Creates a durable log whose first entry will follow `index` of term `term`; its first segment is `segmentId`. Does nothing if
- * that segment exists, because only a complete one has its name. Throws DISKFULL, IO.
+ * Creates a durable log whose first entry will follow `index` of term `term`; its first segment is `segmentId`. Does
+ * nothing if that segment exists, because only a complete one has its name. Throws DISKFULL, IO.
  */
 export function beginLogBehind(
   disk: Disk,

@@ -1,17 +1,17 @@
 /**
- * A quarantine record (`00000012.sst.quarantine`, `00000003.evp.quarantine`) marks the file of this name as damaged: its content
- * must not be used until it has been repaired. The record is a separate file instead of an edit of the manifest, because the
- * manifest does not list segments, a record must not wait for a manifest that is being rewritten, and an operator who restores
- * the file from a copy can simply delete the record. A segment that has left the log but holds values (`.kept.evp`) keeps the
- * record under its former name.
+ * A quarantine record (`00000012.sst.quarantine`, `00000003.evp.quarantine`) marks the file of this name as damaged:
+ * its content must not be used until it has been repaired. The record is a separate file instead of an edit of the
+ * manifest, because the manifest does not list segments, a record must not wait for a manifest that is being rewritten,
+ * and an operator who restores the file from a copy can simply delete the record. A segment that has left the log but
+ * holds values (`.kept.evp`) keeps the record under its former name.
  *
  *   offset  bytes
  *        0      4  magic "EVPQ"
  *        4      4  CRC-32 of everything behind it
  *        8      2  format version, u16: 1; 2 of kind 4, 3 of kind 5
- *       10      2  kind, u16: 1 table, 2 segment, 3 value segment (storage/values/value-segment-format.ts); from version 2 on:
- *                  4 sessions: no file, but the stored client sessions of the shard are incomplete (`sessions.quarantine`);
- *                  5 keys: no file, but the state of a bucket's keys between two of them is unknown (`keys-<id>.quarantine`)
+ *       10      2  kind, u16: 1 table, 2 segment, 3 value segment; from version 2 on, without a file:
+ *                  4 sessions: the stored client sessions of the shard are incomplete (`sessions.quarantine`);
+ *                  5 keys: the state of a bucket's keys between two of them is unknown (`keys-<id>.quarantine`)
  *       12      2  shard, u16
  *       14      2  zero
  *       16     16  cluster id
@@ -51,10 +51,10 @@ export interface QuarantineRecord {
   readonly reason: string;
   readonly foundMs: number;
   readonly fileChecksum: number;
-  /** Of a table, and of keys: the range of table keys whose state is unknown. */
+  /** In a record about a table or about keys: the range of table keys whose state is unknown. */
   readonly smallest: Uint8Array;
   readonly largest: Uint8Array;
-  /** Of a segment: the entries it holds. */
+  /** In a record about a segment: the entries that it holds. */
   readonly firstIndex: number;
   readonly lastIndex: number;
 }

@@ -1,12 +1,12 @@
 /**
- * The last step of a recovery: the new segment. Groups that are not proven durable are copied into it, because the page cache may
- * show bytes that never reached the disk (after a failed sync they count as clean). The new segment's header makes the old bytes
- * void. The file gets its name only when it is complete and synced, so a crash before that repeats the same recovery from the
- * same bytes.
+ * The last step of a recovery: the new segment. Groups that are not proven durable are copied into it, because the page
+ * cache may show bytes that never reached the disk (after a failed sync they count as clean). The new segment's header
+ * makes the old bytes void. The file gets its name only when it is complete and synced, so a crash before that repeats
+ * the same recovery from the same bytes.
  *
- * The new segment gets a new id, or replaces the last segment if nothing in that one counts any more. A last segment with little
- * content is copied completely for this purpose, so that many short runs do not leave many segments. A segment to which tables
- * point is never replaced. The shard's thread only.
+ * The new segment gets a new id, or replaces the last segment if nothing in that one counts any more. A last segment
+ * with little content is copied completely for this purpose, so that many short runs do not leave many segments. A
+ * segment to which tables point is never replaced. The shard's thread only.
  */
 import { at } from "../../core/assert.ts";
 import { viewOf } from "../../core/bytes/bytes.ts";
@@ -42,7 +42,7 @@ const SMALL_SEGMENT_SHARE = 1 / 4;
 const SPAN_BYTES_MAX = 1024 * 1024;
 
 export interface Plan {
-  /** Of the new segment. */
+  /** The id of the new segment. */
   readonly id: number;
   readonly basePosition: number;
   readonly cutPosition: number;
@@ -118,7 +118,10 @@ export function copiedGroups(plan: Plan): GroupSummary {
   };
 }
 
-/** Writes the new segment durably under its name. It is a short one if the disk has no room for another beside its reserve. */
+/**
+ * Writes the new segment durably under its name. It is a short one if the disk has no room for another beside its
+ * reserve.
+ */
 export function writeNewSegment(disk: Disk, directory: string, plan: Plan, options: LogOptions): MadeSegment {
   const copiedBytes = blockBehind(copiedGroups(plan).endOffset) - SEGMENT_HEADER_BYTES;
   const before = plan.kept.at(-1)?.evidence.header.segmentBytes ?? copiedBytes;
@@ -147,7 +150,9 @@ function spareOf(found: readonly SegmentEvidence[]): SegmentHeader | null {
   return last.header.firstGroup === 0 && groups.length === 0 && dirtyEnd === SEGMENT_HEADER_BYTES ? last.header : null;
 }
 
-/** The log position from which groups are copied: the start of the last segment if it has no more than `smallBytesMax`. */
+/**
+ * The log position from which groups are copied: the start of the last segment if it has no more than `smallBytesMax`.
+ */
 function firstToCopy(segments: readonly SegmentEvidence[], chain: LogChain, smallBytesMax: number): number {
   const lastGroups = at(chain.groups, segments.length - 1);
   const base = at(segments, segments.length - 1).header.basePosition;
@@ -231,7 +236,10 @@ function beginSegment(
   return SegmentPreparation.begin(disk, directory, id, segmentBytes);
 }
 
-/** Copies the groups under new headers, adjacent ones together. A group that has changed since it was scanned is corruption. */
+/**
+ * Copies the groups under new headers, adjacent ones together. A group that has changed since it was scanned is
+ * corruption.
+ */
 function copyGroups(disk: Disk, plan: Plan, into: SegmentPreparation, seed: number): void {
   const header = new GroupHeader();
   let offset = SEGMENT_HEADER_BYTES;

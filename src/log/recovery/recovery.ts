@@ -66,8 +66,8 @@ interface Survey {
 }
 
 /**
- * Recovers the log in `directory`, or creates one if there is none. With `mayCut` it ends before the first damage. Throws
- * CORRUPTION, MISSING_FILE, …
+ * Recovers the log in `directory`, or creates one if there is none. With `mayCut` it ends before the first damage.
+ * Throws CORRUPTION, MISSING_FILE, …
  */
 export function recoverLog(
   disk: Disk,
@@ -109,8 +109,8 @@ interface Findings {
 }
 
 /**
- * A hint omits entries that later segments supersede, as the hints of those tell. If one of those hints is bad, the entries of
- * its segment may not follow those of the hints before it. In that case all segments are read without hints.
+ * A hint omits entries that later segments supersede, as the hints of those tell. If one of those hints is bad, the
+ * entries of its segment may not follow those of the hints before it. In that case all segments are read without hints.
  */
 function look(disk: Disk, directory: string, files: LogFiles, options: LogOptions, claims: SegmentClaims): Findings {
   const refused: string[] = [];
@@ -236,7 +236,9 @@ export function readHeaderBlock(disk: Disk, path: string): Uint8Array {
   }
 }
 
-/** Reads and verifies the header of segment `id`: identity, length, and that it continues the previous segment. Throws. */
+/**
+ * Reads and verifies the header of segment `id`: identity, length, and that it continues the previous segment. Throws.
+ */
 export function checkHeader(
   block: Uint8Array,
   path: string,
@@ -287,7 +289,9 @@ function keptSegment(
   return new Segment(directory, header, checksum, summary, entries, false);
 }
 
-/** Adds an entry to the log. `previousTerm` is the one in its group's header, for the first entry of a group. Throws. */
+/**
+ * Adds an entry to the log. `previousTerm` is the one in its group's header, for the first entry of a group. Throws.
+ */
 export function addEntry(
   log: LogEntries,
   segment: SegmentEntries,
@@ -340,7 +344,9 @@ function hintedSegment(
   return segment;
 }
 
-/** The columns of a sealed segment, read from the segment itself because its hint has become unusable since the start. */
+/**
+ * The columns of a sealed segment, read from the segment itself because its hint has become unusable since the start.
+ */
 function rebuildEntries(disk: Disk, header: SegmentHeader, checksum: number, path: string, into: SegmentEntries): void {
   const scan = scanSegment(readSegment(disk, path, header.segmentBytes, null), header, checksum, path);
   const rebuilt = new SegmentEntries();

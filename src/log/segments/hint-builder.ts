@@ -1,6 +1,7 @@
 /**
- * Builds the hint of a segment in bounded steps: reads the entries back, which verifies them once more, and records their places,
- * terms and keys. The entries must be final. The shard's thread, or a tool that compares a hint with its segment.
+ * Builds the hint of a segment in bounded steps: reads the entries back, which verifies them once more, and records
+ * their places, terms and keys. The entries must be final. The shard's thread, or a tool that compares a hint with its
+ * segment.
  */
 import { assert } from "../../core/assert.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";

@@ -1,7 +1,7 @@
 /**
- * A hint (`.hint`): an index of a sealed segment, which a start reads instead of the values. It is written when every entry of
- * the segment is applied or superseded, so its content is final. It is redundant: a hint that is missing, damaged or of another
- * segment is ignored and built again from the log.
+ * A hint (`.hint`): an index of a sealed segment, which a start reads instead of the values. It is written when every
+ * entry of the segment is applied or superseded, so its content is final. It is redundant: a hint that is missing,
+ * damaged or of another segment is ignored and built again from the log.
  *
  *   offset  bytes
  *        0      4  magic "EVPH"
@@ -65,7 +65,7 @@ export interface HintHeader {
 /** A key that a command of the segment wrote. */
 export interface HintKey {
   readonly bucket: number;
-  /** Of the command, in the segment. */
+  /** The offset of the command in the segment. */
   readonly offset: number;
   readonly type: number;
   readonly key: Uint8Array;

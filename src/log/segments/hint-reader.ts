@@ -1,6 +1,6 @@
 /**
- * Reads hints. If a hint is doubtful, the result is an error value, and the caller reads the segment instead. A start reads only
- * the header and the term runs; the entries are read on first use. The shard's thread only.
+ * Reads hints. If a hint is doubtful, the result is an error value, and the caller reads the segment instead. A start
+ * reads only the header and the term runs; the entries are read on first use. The shard's thread only.
  */
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
@@ -41,7 +41,10 @@ export function readHintSummary(
   });
 }
 
-/** Fills the columns of a segment from its hint, which is verified completely. Returns the error if the hint cannot be used. */
+/**
+ * Fills the columns of a segment from its hint, which is verified completely. Returns the error if the hint cannot be
+ * used.
+ */
 export function loadHintEntries(
   disk: Disk,
   path: string,

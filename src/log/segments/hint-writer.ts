@@ -1,7 +1,7 @@
 /**
  * Writes the hint of a sealed segment whose entries are all applied, in bounded steps between the shard's other work.
- * `hint-builder.ts` builds the content. The file gets its name after it has been written and synced completely. The shard's
- * thread only.
+ * `hint-builder.ts` builds the content. The file gets its name after it has been written and synced completely. The
+ * shard's thread only.
  */
 import { concatBytes } from "../../core/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";

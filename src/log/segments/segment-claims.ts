@@ -1,6 +1,6 @@
 /**
- * Tells the log whether tables point to values in a segment that it wants to release. The log writes the bytes and reports when
- * it does not need them; the implementation decides about the file. The shard's thread only.
+ * Tells the log whether tables point to values in a segment that it wants to release. The log writes the bytes and
+ * reports when it does not need them; the implementation decides about the file. The shard's thread only.
  */
 
 export interface SegmentClaims {
@@ -12,5 +12,5 @@ export interface SegmentClaims {
   released(segmentId: number): void;
 }
 
-/** For a log without tables that point into it. */
+/** The claims of a log into which no table points. */
 export const NO_CLAIMS: SegmentClaims = { holds: () => false, everHeld: () => false, released: () => undefined };

@@ -1,7 +1,7 @@
 /**
- * The places of the live entries of one segment. Entries are appended in log order and superseded only from the end, so they
- * always have consecutive indexes and ascending offsets: three columns of u32, no object per entry. The columns of a sealed
- * segment may stay in its hint until the first read (`load`). The shard's thread only.
+ * The places of the live entries of one segment. Entries are appended in log order and superseded only from the end, so
+ * they always have consecutive indexes and ascending offsets: three columns of u32, no object per entry. The columns of
+ * a sealed segment may stay in its hint until the first read (`load`). The shard's thread only.
  */
 import { assert } from "../../core/assert.ts";
 

@@ -1,7 +1,8 @@
 /**
- * Makes a segment in advance and fills it with zeros, because a sync over blocks that already hold data costs half of one that
- * has to allocate them. The file grows under a temporary name, in bounded pieces, synced at intervals so that no sync takes long. Header
- * and name come last, so a segment is either complete or missing. A reused segment file needs no zeros. The shard's thread only.
+ * Makes a segment in advance and fills it with zeros, because a sync over blocks that already hold data costs half of
+ * one that has to allocate them. The file grows under a temporary name, in bounded pieces, synced at intervals so that
+ * no sync takes long. Header and name come last, so a segment is either complete or missing. A reused segment file
+ * needs no zeros. The shard's thread only.
  */
 import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
@@ -15,12 +16,14 @@ const ZERO_PIECE_BYTES = 128 * 1024;
 /** Bytes between two syncs. Writeback begins earlier, so a sync usually waits only for the last pieces. */
 const UNSYNCED_BYTES_MAX = 32 * ZERO_PIECE_BYTES;
 /**
- * Bytes of one write. Linux 6.18 gives ext4 page cache folios as large as the write, and visits all blocks of a folio at each
- * later write into it. After writes of 1 MiB a group of 320 bytes takes 2.1 µs, after these 0.9.
+ * Bytes of one write. Linux 6.18 gives ext4 page cache folios as large as the write, and visits all blocks of a folio
+ * at each later write into it. After writes of 1 MiB a group of 320 bytes takes 2.1 µs, after these 0.9.
  */
 const ZEROS = new Uint8Array(64 * 1024);
 
-/** The least room for new groups in a short segment, if that much is free. Otherwise it gets a share of the free space. */
+/**
+ * The least room for new groups in a short segment, if that much is free. Otherwise it gets a share of the free space.
+ */
 const LEAST_ROOM_BYTES = 8 * 1024;
 const SHORT_SHARE = 1 / 8;
 
@@ -69,7 +72,9 @@ export class SegmentPreparation {
     return new SegmentPreparation(disk, directory, path, file, 0, segmentBytes, false);
   }
 
-  /** Turns a segment that was made in advance and never used back into an incomplete one, which becomes segment `id`. */
+  /**
+   * Turns a segment that was made in advance and never used back into an incomplete one, which becomes segment `id`.
+   */
   static reuse(disk: Disk, directory: string, unused: SegmentHeader, id: number): SegmentPreparation {
     const { segmentId, segmentBytes, isRecycled } = unused;
     const path = segmentPath(directory, id);
@@ -116,7 +121,8 @@ export class SegmentPreparation {
   }
 
   /**
-   * Writes the header, makes the file durable and gives it its name. Throws DISKFULL only if the file does not have its name yet.
+   * Writes the header, makes the file durable and gives it its name. Throws DISKFULL only if the file does not have its
+   * name yet.
    */
   finish(header: SegmentHeader, isDirect: boolean): MadeSegment {
     const block = encodeSegmentHeader(header);
@@ -148,8 +154,9 @@ export class SegmentPreparation {
 }
 
 /**
- * Length of the segment after one of `previousBytes` (0: there is none). A log begins small and doubles its segments up to the
- * usual length, so that a directory grows with its data. The next segment is still made while the present one is filled.
+ * Length of the segment after one of `previousBytes` (0: there is none). A log begins small and doubles its segments up
+ * to the usual length, so that a directory grows with its data. The next segment is still made while the present one is
+ * filled.
  */
 export function grownSegmentBytes(previousBytes: number, segmentBytes: number): number {
   return Math.min(segmentBytes, Math.max(FIRST_SEGMENT_BYTES, 2 * previousBytes));
@@ -161,8 +168,8 @@ export function segmentBytesFor(groupBytes: number, segmentBytes: number): numbe
 }
 
 /**
- * Length of a segment on a disk without room for one of the usual length beside its reserve. It takes a small part of the free
- * space, because the node's other shards, their hard states and flushes need some too.
+ * Length of a segment on a disk without room for one of the usual length beside its reserve. It takes a small part of
+ * the free space, because the node's other shards, their hard states and flushes need some too.
  */
 export function shortSegmentBytes(contentBytes: number, freeBytes: number): number {
   const leastBytes = blockBehind(SEGMENT_HEADER_BYTES + contentBytes);

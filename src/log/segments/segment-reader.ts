@@ -1,7 +1,7 @@
 /**
- * Reads entries from segments, a span at a time, and verifies each by its checksum: a damaged entry is an error with file and
- * offset, never an answer. A failed read is repeated once; after a second failure the bytes count as damaged. One file stays
- * open. The shard's thread only.
+ * Reads entries from segments, a span at a time, and verifies each by its checksum: a damaged entry is an error with
+ * file and offset, never an answer. A failed read is repeated once; after a second failure the bytes count as damaged.
+ * One file stays open. The shard's thread only.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
@@ -21,8 +21,9 @@ export class SegmentReader {
   }
 
   /**
-   * Adds entries of `segment` to `into`, from live entry number `ordinal` (0: the first) on: at least one, and otherwise as many
-   * as lie within one span and `bytesMax`. Returns their number. The entries lie in `scratch` if they fit.
+   * Adds entries of `segment` to `into`, from live entry number `ordinal` (0: the first) on: at least one, and
+   * otherwise as many as lie within one span and `bytesMax`. Returns their number. The entries lie in `scratch` if they
+   * fit.
    */
   readSpan(
     segment: Segment,

@@ -1,8 +1,8 @@
 /**
- * Reads one segment from its first group to the first bytes that are not a group, and searches the rest for headers of later
- * groups. Their proofs of durability decide whether the break is a torn tail or corruption. `recovery.ts` makes that decision,
- * because it needs the other segments too; this file judges and changes nothing. Used at start and when a hint has to be
- * replaced. The shard's thread only.
+ * Reads one segment from its first group to the first bytes that are not a group, and searches the rest for headers of
+ * later groups. Their proofs of durability decide whether the break is a torn tail or corruption. `recovery.ts` makes
+ * that decision, because it needs the other segments too; this file judges and changes nothing. Used at start and when
+ * a hint has to be replaced. The shard's thread only.
  */
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { crc32Range } from "../../core/bytes/crc32.ts";
@@ -48,13 +48,15 @@ export interface SegmentScan {
   /** The largest position that a group header after `endOffset` proves durable; 0 if there is none. */
   readonly provenByLater: number;
   /**
-   * Offset after the last non-zero byte from `endOffset` on; `endOffset` if all are zero. In a reused segment file: the offset
-   * after the last group header of this segment.
+   * Offset after the last non-zero byte from `endOffset` on; `endOffset` if all are zero. In a reused segment file: the
+   * offset after the last group header of this segment.
    */
   readonly dirtyEnd: number;
 }
 
-/** Scans a segment whose header has been checked. Throws CORRUPTION if a sealed group does not consist of valid entries. */
+/**
+ * Scans a segment whose header has been checked. Throws CORRUPTION if a sealed group does not consist of valid entries.
+ */
 export function scanSegment(bytes: Uint8Array, segment: SegmentHeader, seed: number, path: string): SegmentScan {
   const { segmentId } = segment;
   const view = viewOf(bytes);
@@ -103,7 +105,9 @@ export function readSegment(disk: Disk, path: string, segmentBytes: number, buff
   return bytes;
 }
 
-/** Offset of the complete group number `expected` (0: any) after `end`, with its header in `into`; −1 if there is none. */
+/**
+ * Offset of the complete group number `expected` (0: any) after `end`, with its header in `into`; −1 if there is none.
+ */
 function startOfNext(
   bytes: Uint8Array,
   view: DataView,
@@ -154,7 +158,10 @@ function scanEntries(
   return entries;
 }
 
-/** The group headers after the last complete group: the largest position they prove, and where the last of their groups ends. */
+/**
+ * The group headers after the last complete group: the largest position they prove, and where the last of their groups
+ * ends.
+ */
 function groupsBehind(
   bytes: Uint8Array,
   view: DataView,

@@ -1,8 +1,9 @@
 /**
- * Visits the groups of one segment while holding only one of them in memory, and continues after damage at the next group of this
- * segment. For the offline tools and the scrubber. A start uses `segment-scan.ts`, which stops at the first break, because
- * nothing behind it can count. Every entry and command is verified. This file judges nothing: whether a break is a torn tail or
- * corruption depends on what was proven durable. Any thread; the caller owns the file.
+ * Visits the groups of one segment while holding only one of them in memory, and continues after damage at the next
+ * group of this segment. For the offline tools and the scrubber. A start uses `segment-scan.ts`, which stops at the
+ * first break, because nothing behind it can count. Every entry and command is verified. This file judges nothing:
+ * whether a break is a torn tail or corruption depends on what was proven durable. Any thread; the caller owns the
+ * file.
  */
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
@@ -31,7 +32,9 @@ const PIECE_BYTES = 1024 * 1024;
 export type SegmentPart =
   /** `bytes` is the complete group at `group.offset` of the file, to which the offsets of its entries refer. */
   | { readonly kind: "group"; readonly group: ScannedGroup; readonly bytes: Uint8Array }
-  /** There is no complete group at `offset`, but a group or its header at `end`; or the content of a group is invalid. */
+  /**
+   * There is no complete group at `offset`, but a group or its header at `end`; or the content of a group is invalid.
+   */
   | { readonly kind: "break"; readonly offset: number; readonly end: number; readonly why: string }
   /** No group begins at `offset` or later. `dirtyEnd` is the offset after the last non-zero byte. */
   | { readonly kind: "end"; readonly offset: number; readonly dirtyEnd: number; readonly why: string };

@@ -1,10 +1,10 @@
 /**
- * Released segments whose files are reused. Their blocks are allocated already, so no zeros have to be written and no blocks
- * freed and allocated again. A spare has a temporary name and is ignored and removed by the next start.
+ * Released segments whose files are reused. Their blocks are allocated already, so no zeros have to be written and no
+ * blocks freed and allocated again. A spare has a temporary name and is ignored and removed by the next start.
  *
- * Old bytes are never taken for new ones, because the segment's header is the seed of every checksum in it (group-format.ts).
- * Only segments of the usual length that this object itself made and filled are kept. One that a recovery read or made is
- * deleted. The shard's thread only.
+ * Old bytes are never taken for new ones, because the segment's header is the seed of every checksum in it
+ * (group-format.ts). Only segments of the usual length that this object itself made and filled are kept. One that a
+ * recovery read or made is deleted. The shard's thread only.
  */
 import { isDiskFull } from "../../core/errors.ts";
 import type { Disk } from "../../env/disk.ts";

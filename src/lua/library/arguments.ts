@@ -1,4 +1,4 @@
-/** What all libraries share: their table, and the checks of arguments. Indexes count from 0. */
+/** The parts that all libraries share: their table, and the checks of arguments. Indexes count from 0. */
 import { ArgumentError } from "../errors.ts";
 import { Native, type NativeBody } from "../functions.ts";
 import { spendOnBytes } from "../meter.ts";
@@ -9,7 +9,7 @@ import { typeOf, type Value } from "../values.ts";
 export type Args = readonly Value[];
 export type Library = Readonly<Record<string, NativeBody | Value>>;
 
-/** Of one library function, as in Lua. */
+/** The most results of one library function, as in Lua. */
 export const RESULTS_MAX = 8000;
 /** Long strings are processed in pieces of this size, with pauses between them. */
 export const PIECE_BYTES = 16 * 1024;

@@ -1,6 +1,6 @@
 /**
- * MessagePack, with the interface of Salvatore Sanfilippo's lua-cmsgpack. The client's codec is of no use here: it cannot pause, and
- * its strings are UTF-8.
+ * MessagePack, with the interface of Salvatore Sanfilippo's lua-cmsgpack. The client's codec is of no use here: it
+ * cannot pause, and its strings are UTF-8.
  */
 import { ArgumentError, LuaError } from "../errors.ts";
 import type { Task } from "../functions.ts";

@@ -1,4 +1,7 @@
-/** Coroutines (reference manual, §5.2). Resuming one links its frames onto those of the caller, and yielding unlinks them. */
+/**
+ * Coroutines (reference manual, §5.2). Resuming one links its frames onto those of the caller, and yielding unlinks
+ * them.
+ */
 import { Stack } from "../census.ts";
 import { ArgumentError, LuaError } from "../errors.ts";
 import { Closure, Native, type Program, SmallObject, type Task, TaskFrame } from "../functions.ts";

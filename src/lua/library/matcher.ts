@@ -1,6 +1,7 @@
 /**
- * Matches a pattern by backtracking, without recursion. That can take exponential time, so the search is a task and ends with the
- * program's time. Patterns have no alternatives, so a bound of a capture is always set again after a step back.
+ * Matches a pattern by backtracking, without recursion. That can take exponential time, so the search is a task and
+ * ends with the program's time. Patterns have no alternatives, so a bound of a capture is always set again after a step
+ * back.
  */
 import { unreachable } from "../../core/assert.ts";
 import { LuaError } from "../errors.ts";
@@ -20,7 +21,7 @@ interface Choice {
 
 export class Matcher {
   readonly pattern: Pattern;
-  /** Of the last match. */
+  /** The start of the last match. */
   start = 0;
   end = 0;
   readonly #text: string;

@@ -1,4 +1,7 @@
-/** Mathematical functions (reference manual, §5.6). `random` is POSIX's lrand48, so a seed gives the same numbers as in Redis. */
+/**
+ * Mathematical functions (reference manual, §5.6). `random` is POSIX's lrand48, so a seed gives the same numbers as in
+ * Redis.
+ */
 import { ArgumentError, LuaError } from "../errors.ts";
 import { NO_VALUES, type Program } from "../functions.ts";
 import { power } from "../operators.ts";

@@ -123,7 +123,7 @@ function setAt(text: string, start: number): [set: ByteSet, end: number] {
   return [isNegated ? set.map((member) => 1 - member) : set, at + 1];
 }
 
-/** Of a character, a dot, or a character after a percent sign. */
+/** The set that a character, a dot, or a character after a percent sign matches. */
 function simpleSet(name: string): ByteSet {
   let set = simpleSets.get(name);
   if (set === undefined) {

@@ -1,4 +1,7 @@
-/** C structures in strings, with the interface of Roberto Ierusalimschy's struct library on a 64-bit little-endian machine. */
+/**
+ * C structures in strings, with the interface of Roberto Ierusalimschy's struct library on a 64-bit little-endian
+ * machine.
+ */
 import { ArgumentError, LuaError } from "../errors.ts";
 import { spend } from "../meter.ts";
 import { toNumber } from "../numbers.ts";

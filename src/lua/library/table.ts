@@ -77,7 +77,9 @@ function* insertAt(table: LuaTable, place: number, value: Value): Task {
   return NO_VALUES;
 }
 
-/** Heapsort (Williams, 1964). It works in place, so a census sees every element, and it ends with any order function. */
+/**
+ * Heapsort (Williams, 1964). It works in place, so a census sees every element, and it ends with any order function.
+ */
 function* sort(args: Args): Task {
   const { array, length } = tableAt(args, 0);
   const order = args[1] === undefined ? undefined : functionAt(args, 1);

@@ -1,7 +1,7 @@
 /**
- * Users, roles, keys of tokens and revocations: a part of the catalog (record/system/access-format.ts), in the system bucket of shard
- * 0. A change names the revision that it replaces, so one of two concurrent changes is refused. The last user is never removed,
- * because a cluster without users requires no login.
+ * Users, roles, keys of tokens and revocations: a part of the catalog (record/system/access-format.ts), in the system
+ * bucket of shard 0. A change names the revision that it replaces, so one of two concurrent changes is refused. The
+ * last user is never removed, because a cluster without users requires no login.
  *
  * Every command checks the room for all its writes first, because it must not stop half-way. Shard thread.
  */

@@ -1,4 +1,6 @@
-/** Stores the report of a backup's run, and removes the oldest one (record/system/backup-runs-format.ts). Shard thread. */
+/**
+ * Stores the report of a backup's run, and removes the oldest one (record/system/backup-runs-format.ts). Shard thread.
+ */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { stampOf } from "../../core/stamp.ts";
 import {

@@ -1,7 +1,7 @@
 /**
- * Applies the steps of a two-phase commit (record/system/commit-format.ts). What a step writes depends only on the command and on the
- * records in the system bucket, never on a user's key. So damage on one replica cannot change an outcome. Conflicts between locks
- * are not checked here: the leader proposes none (cluster/locks/lock-gate.ts).
+ * Applies the steps of a two-phase commit (record/system/commit-format.ts). What a step writes depends only on the
+ * command and on the records in the system bucket, never on a user's key. So damage on one replica cannot change an
+ * outcome. Conflicts between locks are not checked here: the leader proposes none (cluster/locks/lock-gate.ts).
  *
  *   no record ──lockPart──► lock ──finishPart, resolveCommit──► no record
  *                            └──decideCommit──► decision ──forgetCommit, or the stream's next lockPart──►
@@ -57,7 +57,10 @@ export function applyCommitStep(context: CommandContext): Result | null {
   }
 }
 
-/** If the command's session has executed the transaction already, the result is the first outcome, as `written`, or its error. */
+/**
+ * If the command's session has executed the transaction already, the result is the first outcome, as `written`, or its
+ * error.
+ */
 function applyLockPart(context: CommandContext): Result | null {
   const { command } = context;
   const lock = decodeLock(command.value());
@@ -98,8 +101,8 @@ function applyFinishPart(context: CommandContext): Result | null {
 }
 
 /**
- * Tells the decision, or makes one impossible. Without a record the home's lock may still be on its way. Then the epoch rises, and
- * a coordinator does not decide an attempt during which that has happened.
+ * Tells the decision, or makes one impossible. Without a record the home's lock may still be on its way. Then the epoch
+ * rises, and a coordinator does not decide an attempt during which that has happened.
  */
 function applyResolveCommit(context: CommandContext): Result | null {
   const record = recordOf(context);
@@ -127,7 +130,8 @@ function writePart(
   const recordKey = context.command.key();
   const writes = (sent.length > 0 ? sent : lock.staged).filter(({ position }) => {
     const locked = lock.keys[position];
-    // A moment before the fence must see the whole transaction. Replicas may differ here, but only such a pin reads the bucket.
+    // A moment before the fence must see the whole transaction. Replicas may differ here, but only such a pin reads the
+    // bucket.
     return (
       locked !== undefined && (!context.fences.has(locked.bucket) || context.store.pins.holdsFenced(locked.bucket))
     );

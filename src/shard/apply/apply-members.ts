@@ -2,11 +2,12 @@
  * The members of the cluster: a part of the catalog, in the system bucket of shard 0.
  *
  *   member/<name>    MemberRecord        one for each member
- *   members          Census              changes so far, the first id never given out, how many are to stay, replicas of a shard
+ *   members          Census              changes so far, the first id never given out, how many are to stay, replicas
+ *                                        of a shard
  *
  * Every change counts the version up by one, so two lists of the same version are the same. An id is given once. A name
- * may be reused after its member is forgotten, so commands that retire or forget a member contain its id.
- * Every command asks for the room of all its writes first, because it may not stop half-way. Shard thread.
+ * may be reused after its member is forgotten, so commands that retire or forget a member contain its id. Every command
+ * asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
 import { text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Applies the commands that pin, renew and release moments. Replicas may differ in the pins that they have in memory, and so in
- * the results. Those pins never influence the keys of a live bucket. Shard thread.
+ * Applies the commands that pin, renew and release moments. Replicas may differ in the pins that they have in memory,
+ * and so in the results. Those pins never influence the keys of a live bucket. Shard thread.
  */
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";

@@ -1,9 +1,9 @@
 /**
- * Commands of client sessions, each executed once however often it is sent. A session is opened in every shard before its use,
- * and expires after its time to live without use, by the stamps of the log. Each command has a sequence number. Its result is
- * kept until the client uses the number SESSION_WINDOW higher, which confirms the receipt. So a client has at most that many
- * commands in flight, and retries none later than the time to live after its first attempt. A retry gets the first result.
- * FENCED is not kept, because the command is sent again with the new id.
+ * Commands of client sessions, each executed once however often it is sent. A session is opened in every shard before
+ * its use, and expires after its time to live without use, by the stamps of the log. Each command has a sequence
+ * number. Its result is kept until the client uses the number SESSION_WINDOW higher, which confirms the receipt. So a
+ * client has at most that many commands in flight, and retries none later than the time to live after its first
+ * attempt. A retry gets the first result. FENCED is not kept, because the command is sent again with the new id.
  *
  * Sessions are ordinary versions in a hidden bucket. Shard thread.
  */
@@ -67,8 +67,8 @@ export function applyCloseSession(context: CommandContext): Result | null {
 }
 
 /**
- * The result of a session's command that was carried out before; null: it was not. The result was kept under the stamp of
- * that first command, so it comes as `written`. A two-phase commit keeps its own stamp with the result.
+ * The result of a session's command that was carried out before; null: it was not. The result was kept under the stamp
+ * of that first command, so it comes as `written`. A two-phase commit keeps its own stamp with the result.
  */
 export function knownOutcome(context: CommandContext): Result | null {
   const { sessionId, sequence } = context.command;
@@ -83,7 +83,10 @@ export function knownOutcome(context: CommandContext): Result | null {
   return { kind: "written", stampHigh, stampLow, result: kept.result };
 }
 
-/** Whether there is room for any write of the command and its outcome. A transaction checks again when it knows its size. */
+/**
+ * Whether there is room for any write of the command and its outcome. A transaction checks again when it knows its
+ * size.
+ */
 export function hasRoomForOnce(context: CommandContext): boolean {
   const { command } = context;
   const byteCount = command.keyEnd - command.keyStart + longestValue(context) + OUTCOME_BYTES_MAX;

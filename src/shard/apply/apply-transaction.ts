@@ -26,7 +26,7 @@ interface PlainPuts {
   readonly commands: readonly ByteRange[];
   readonly hashes: readonly number[];
   readonly lastValueBytes: number;
-  /** As the limit of a transaction counts them. */
+  /** The bytes that count towards the limit of a transaction. */
   readonly byteCount: number;
 }
 

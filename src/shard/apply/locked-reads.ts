@@ -16,7 +16,7 @@ const LONG_RANGES = errorResult(
   `the scans of the transaction pass over more than ${RANGE_KEYS_MAX} keys in one shard, removed ones included; nothing was done`,
 );
 
-/** As `LockAnswer.found`. After an error nothing follows. */
+/** Returns the results for `LockAnswer.found`. The first error is the last result. */
 export function readLocked(context: CommandContext, { keys, ranges }: Lock): readonly Result[] {
   try {
     const found = readKeys(context, keys);

@@ -1,7 +1,7 @@
 /**
- * Entries in the log that are not applied yet. Their bytes are kept in memory up to a limit. Later ones (of a follower far ahead
- * of its known commit index, or of a log that was just recovered) are read back from the log when they are needed. Indexes are
- * consecutive from `nextIndex` to `lastIndex`. Shard thread.
+ * Entries in the log that are not applied yet. Their bytes are kept in memory up to a limit. Later ones (of a follower
+ * far ahead of its known commit index, or of a log that was just recovered) are read back from the log when they are
+ * needed. Indexes are consecutive from `nextIndex` to `lastIndex`. Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/ids.ts";
@@ -53,8 +53,8 @@ export class PendingEntries {
   }
 
   /**
-   * The entry at `nextIndex`, which the log has. Only entries up to `through` are read back: later ones may be superseded by
-   * entries that are staged but not written, because the disk is full.
+   * The entry at `nextIndex`, which the log has. Only entries up to `through` are read back: later ones may be
+   * superseded by entries that are staged but not written, because the disk is full.
    */
   peek(through: LogIndex): Uint8Array {
     assert(this.nextIndex <= through, "an entry is looked at when it may be applied");

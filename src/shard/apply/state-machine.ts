@@ -1,10 +1,10 @@
 /**
- * The replicated state machine of the shard: which entries may be applied, which are, and what that publishes. Entries of one
- * log are applied in their order to one store, a bounded amount at a time, and each read that waits for an index is answered
- * between the entry of that index and the next. Each generation has its own.
+ * The replicated state machine of the shard: which entries may be applied, which are, and what that publishes. Entries
+ * of one log are applied in their order to one store, a bounded amount at a time, and each read that waits for an index
+ * is answered between the entry of that index and the next. Each generation has its own.
  *
- * Invariants: nothing is applied that is not persisted, or that may still be superseded; fences are published before the
- * index that has applied them. Shard thread.
+ * Invariants: nothing is applied that is not persisted, or that may still be superseded; fences are published before
+ * the index that has applied them. Shard thread.
  */
 import { type LogIndex, logIndex, type Term } from "../../core/ids.ts";
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
@@ -15,7 +15,9 @@ import type { ReadRequests } from "../reads/read-requests.ts";
 
 /** Entries applied before requests and the log get their turn again. */
 const APPLY_BYTES_MAX = 8 * 1024 * 1024;
-/** The same for long versions, which are copied at the end. One of them is copied once, however many entries change it. */
+/**
+ * The same for long versions, which are copied at the end. One of them is copied once, however many entries change it.
+ */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 /** An entry of this length has a long value in it. */
 const LONG_ENTRY_BYTES_MIN = 1024 * 1024;

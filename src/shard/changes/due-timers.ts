@@ -1,6 +1,6 @@
 /**
- * Finds the keys of a feed that have expired, for which the leader then proposes `noteExpiry`. A timer is found again until that
- * command has been applied, so a change of leader loses none. Shard thread.
+ * Finds the keys of a feed that have expired, for which the leader then proposes `noteExpiry`. A timer is found again
+ * until that command has been applied, so a change of leader loses none. Shard thread.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";

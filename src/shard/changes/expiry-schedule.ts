@@ -1,7 +1,8 @@
 /**
- * Reports the expiry of keys to listeners. Expiry writes nothing, so the leader keeps the keys that expire next in memory. It
- * learns them from writes and from a walk over the shard. If there are too many, it keeps those before a *horizon*, and walks
- * again when that time has come. A key that a compaction drops before the walk reaches it is not reported. Shard thread.
+ * Reports the expiry of keys to listeners. Expiry writes nothing, so the leader keeps the keys that expire next in
+ * memory. It learns them from writes and from a walk over the shard. If there are too many, it keeps those before a
+ * *horizon*, and walks again when that time has come. A key that a compaction drops before the walk reaches it is not
+ * reported. Shard thread.
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";

@@ -1,11 +1,11 @@
 /**
  * Records what a command changes in the feeds of its buckets (record/feed-format.ts).
  *
- * For each bucket it writes the changes, then the head, then the timers. After a crash it writes the same changes again,
- * unless the head has the command's stamp. Writing timers is idempotent.
+ * For each bucket it writes the changes, then the head, then the timers. After a crash it writes the same changes
+ * again, unless the head has the command's stamp. Writing timers is idempotent.
  *
- * A compaction drops an expired value at different times on different replicas. A timer keeps it until its expiry is recorded: by
- * the next write of the key, or by the command `noteExpiry` (due-timers.ts). Shard thread.
+ * A compaction drops an expired value at different times on different replicas. A timer keeps it until its expiry is
+ * recorded: by the next write of the key, or by the command `noteExpiry` (due-timers.ts). Shard thread.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

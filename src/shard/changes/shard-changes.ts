@@ -1,4 +1,6 @@
-/** Joins the parts of a shard that report changes: the stored feeds, the tap for listeners, and expiry. Shard thread. */
+/**
+ * Joins the parts of a shard that report changes: the stored feeds, the tap for listeners, and expiry. Shard thread.
+ */
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";

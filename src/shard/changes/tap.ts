@@ -1,6 +1,6 @@
 /**
- * Collects the notices (record/notice-format.ts) that main has asked for. Only a leader with listeners has any. The tap never
- * influences what a command does. Shard thread.
+ * Collects the notices (record/notice-format.ts) that main has asked for. Only a leader with listeners has any. The tap
+ * never influences what a command does. Shard thread.
  */
 import type { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";

@@ -1,10 +1,12 @@
 /**
- * The running compactions of a shard. They begin when they are due, several at once if the tree permits it. With compactor
- * threads each of these has one. Otherwise at most two run here, the later one first: it was begun although another was running,
- * so it is more urgent. Collections of value files come last. A request to compact everything waits until nothing else runs.
+ * The running compactions of a shard. They begin when they are due, several at once if the tree permits it. With
+ * compactor threads each of these has one. Otherwise at most two run here, the later one first: it was begun although
+ * another was running, so it is more urgent. Collections of value files come last. A request to compact everything
+ * waits until nothing else runs.
  *
- * A compaction needs room for all of its output, which may be far more than the log and a flush need. So one that finds no room
- * stops neither of them. Each attempt fills the disk for a moment, so the pause before the next one doubles. Shard thread.
+ * A compaction needs room for all of its output, which may be far more than the log and a flush need. So one that finds
+ * no room stops neither of them. Each attempt fills the disk for a moment, so the pause before the next one doubles.
+ * Shard thread.
  */
 import { at } from "../../core/assert.ts";
 import { type EnvelopeError, isDiskFull } from "../../core/errors.ts";
@@ -27,7 +29,7 @@ export class Compactions {
   readonly #tree: Tree;
   readonly #compactors: Compactors | null;
   readonly #env: Pick<ShardEnvironment, "clock" | "log">;
-  /** In the order of their starts. */
+  /** The running jobs, oldest first. */
   readonly #running: RunningJob[] = [];
   /** Whether the running one compacts everything. */
   #isForAll = false;
@@ -54,8 +56,8 @@ export class Compactions {
   }
 
   /**
-   * Begins due compactions, or one of everything, and works. `rule` freezes what may be dropped. Returns whether there is more to
-   * do now, or the outcome of compacting everything.
+   * Begins due compactions, or one of everything, and works. `rule` freezes what may be dropped. Returns whether there
+   * is more to do now, or the outcome of compacting everything.
    */
   step(budgetBytes: number, rule: () => FrozenRule, wantsAll: boolean): boolean | Result {
     if (this.dueInMs === 0) this.resume();

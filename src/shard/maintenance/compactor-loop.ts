@@ -1,6 +1,7 @@
 /**
- * The loop of a compactor thread. It executes one order after another, each from start to end, and waits in the event loop in
- * between. Errors of disk or files fail the order and remove its output; a failed assertion ends the thread. Compactor thread.
+ * The loop of a compactor thread. It executes one order after another, each from start to end, and waits in the event
+ * loop in between. Errors of disk or files fail the order and remove its output; a failed assertion ends the thread.
+ * Compactor thread.
  */
 import type { MessagePort } from "node:worker_threads";
 import { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
@@ -59,7 +60,9 @@ function answer(disk: Disk, order: CompactorOrder, port: MessagePort, garbage: Y
 /** There are more tables than reserved numbers. */
 const OUTGROWN = Symbol("outgrown");
 
-/** Null if the job was cancelled. No files remain of a job that was cancelled, has failed, or has outgrown its numbers. */
+/**
+ * Null if the job was cancelled. No files remain of a job that was cancelled, has failed, or has outgrown its numbers.
+ */
 export function carryOut(disk: Disk, order: CompactorOrder, isCancelled: () => boolean): CompactorReply | null {
   const { jobId } = order;
   const tables: Table[] = [];

@@ -1,8 +1,8 @@
 /**
- * The messages between a shard's thread and a compactor: a few for each job, passed by structured clone. A job gets the records
- * of immutable files or a frozen memtable (shared memory), and everything that decides which versions survive. It writes new
- * files with reserved numbers, and returns their records. Only the shard's thread edits the manifest. Two words are shared in
- * addition, and changed only by Atomics:
+ * The messages between a shard's thread and a compactor: a few for each job, passed by structured clone. A job gets the
+ * records of immutable files or a frozen memtable (shared memory), and everything that decides which versions survive.
+ * It writes new files with reserved numbers, and returns their records. Only the shard's thread edits the manifest. Two
+ * words are shared in addition, and changed only by Atomics:
  *
  *   state of a compactor    idle → taken (by the first shard thread) → idle; dead when its thread has ended
  *   control of a job        running → ended; or running → cancelled → ended, when the shard does not need it any more

@@ -1,7 +1,7 @@
 /**
- * The compactors, as a shard's thread uses them. A job is given to an idle one or to none. The thread checks for the result when
- * it steps the job, and never waits for it, except to cancel it: then it waits for the end of the compactor's present step, so
- * that no file appears later. All shards of a thread share one set. Shard thread.
+ * The compactors, as a shard's thread uses them. A job is given to an idle one or to none. The thread checks for the
+ * result when it steps the job, and never waits for it, except to cancel it: then it waits for the end of the
+ * compactor's present step, so that no file appears later. All shards of a thread share one set. Shard thread.
  */
 import { receiveMessageOnPort } from "node:worker_threads";
 import type { CompactorEnd } from "../../bridge/worker-data.ts";

@@ -1,7 +1,7 @@
 /**
- * Removes unneeded files and directories, one file at a time between other work: dropped snapshots, and what an installation has
- * replaced or left. They may still be in use, so they lose their names and are never truncated. After a crash the next start
- * finds the rest. Shard thread.
+ * Removes unneeded files and directories, one file at a time between other work: dropped snapshots, and what an
+ * installation has replaced or left. They may still be in use, so they lose their names and are never truncated. After
+ * a crash the next start finds the rest. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Disk } from "../../env/disk.ts";

@@ -1,13 +1,13 @@
 /**
- * Schedules the flushes and compactions of a shard, in bounded steps between turns whose size follows the writes (pace.ts).
- * Flushes come first, because writers wait for their arenas. During a flush, compaction does only the work that its debt
- * requires.
+ * Schedules the flushes and compactions of a shard, in bounded steps between turns whose size follows the writes
+ * (pace.ts). Flushes come first, because writers wait for their arenas. During a flush, compaction does only the work
+ * that its debt requires.
  *
- * Jobs drop versions by the stamp and fences of the flushed position, not of the last applied entry. After a crash the log is
- * replayed from there, and each command must find the same state as the first time.
+ * Jobs drop versions by the stamp and fences of the flushed position, not of the last applied entry. After a crash the
+ * log is replayed from there, and each command must find the same state as the first time.
  *
- * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts the
- * compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
+ * A full disk aborts a job, which is tried again later. Only a flush without room stops writes. A damaged table aborts
+ * the compaction that reads it, and later ones skip it. Any other failure ends the shard. Shard thread.
  *
  * Length: the order of all jobs is decided in one place; the jobs have their own files.
  */
@@ -56,7 +56,7 @@ interface FrozenArena {
   /** Approximate bytes of its versions. */
   readonly byteCount: number;
   readonly position: FlushedPosition;
-  /** So many fences had been applied. */
+  /** The number of fences that had been applied when the memtable was frozen. */
   readonly fenceCount: number;
 }
 
@@ -89,7 +89,9 @@ export class Maintenance {
   /** Fenced buckets whose space cannot be freed before a pinned moment ends. */
   readonly #unnotedFences: number[] = [];
   readonly #compactions: Compactions;
-  /** How far the log has been written, and had been when the active memtable began: a restart reads what lies between. */
+  /**
+   * How far the log has been written, and had been when the active memtable began: a restart reads what lies between.
+   */
   #logPosition = 0;
   #activeFrom = 0;
   readonly #replayBytesMax: number;

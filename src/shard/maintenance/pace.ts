@@ -1,8 +1,8 @@
 /**
- * How fast flushes and compactions go, so that writers never have to wait for them, and how much writers are slowed when they
- * fall behind all the same. Work is paced by what is written: while a part of the remaining room is filled, the same part of the
- * remaining work is done. So both end together. The work due after a large write is done in instalments, and requests are
- * served between them. Bytes are approximate, and count keys and values.
+ * How fast flushes and compactions go, so that writers never have to wait for them, and how much writers are slowed
+ * when they fall behind all the same. Work is paced by what is written: while a part of the remaining room is filled,
+ * the same part of the remaining work is done. So both end together. The work due after a large write is done in
+ * instalments, and requests are served between them. Bytes are approximate, and count keys and values.
  */
 
 /** Part of an arena that is not planned with: main may return arenas late, and estimates are rough. */
@@ -41,8 +41,8 @@ export function flushRatio(
 }
 
 /**
- * Bytes of compaction that are due for each byte written: the debt is gone before there are so many runs that writers are
- * slowed. 0 while nothing is due.
+ * Bytes of compaction that are due for each byte written: the debt is gone before there are so many runs that writers
+ * are slowed. 0 while nothing is due.
  */
 export function compactionRatio(arenaBytes: number, pressure: Pressure): number {
   const runsLeft = Math.max(0.5, pressure.level0Tables - pressure.excessRuns);
@@ -54,7 +54,7 @@ export class Instalments {
   readonly #stepBytes: number;
   /** Written, and not yet followed by the work that is due for it. */
   #unpaidBytes = 0;
-  /** Those of them whose writers do not wait for the work. */
+  /** The part of these bytes whose writers do not wait for the work. */
   #urgentBytes = 0;
 
   constructor(stepBytes: number) {

@@ -1,6 +1,6 @@
 /**
- * Answers reads at a pinned moment or in the history of a bucket. Each read is one bounded step that first checks that its moment
- * is kept, and holds nothing afterwards. Keys expire by the time of the moment. Shard thread.
+ * Answers reads at a pinned moment or in the history of a bucket. Each read is one bounded step that first checks that
+ * its moment is kept, and holds nothing afterwards. Keys expire by the time of the moment. Shard thread.
  */
 import { PAST_PAGE, type PastEntry, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { unreachable } from "../../core/assert.ts";

@@ -1,6 +1,6 @@
 /**
- * Walks over the keys of a range in either direction, and within each key from the newest version to the oldest. It lives for one
- * step of the shard. Its methods throw CORRUPTION. Shard thread.
+ * Walks over the keys of a range in either direction, and within each key from the newest version to the oldest. It
+ * lives for one step of the shard. Its methods throw CORRUPTION. Shard thread.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -52,8 +52,8 @@ export class VersionWalk implements Disposable {
   }
 
   /**
-   * Moves on to the key's newest version that is not above the stamp; false if there is none. Throws HISTORY_GONE if versions on
-   * the way have been cut off, which never happens to those of a pinned moment.
+   * Moves on to the key's newest version that is not above the stamp; false if there is none. Throws HISTORY_GONE if
+   * versions on the way have been cut off, which never happens to those of a pinned moment.
    */
   descendTo(stamp: Stamp, isPinned: boolean): boolean {
     const { cursor } = this;

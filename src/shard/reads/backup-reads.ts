@@ -1,7 +1,7 @@
 /**
- * Answers the reads of backups and of the archive, one bounded page each. The archive gets the last version of a key in each
- * millisecond, which is all that a point in time can select. Of the system bucket only buckets, users and roles are read: the keys
- * that sign tokens never leave the cluster. Shard thread.
+ * Answers the reads of backups and of the archive, one bounded page each. The archive gets the last version of a key in
+ * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, users and roles
+ * are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { companionKindOf } from "../../core/companions.ts";

@@ -1,7 +1,7 @@
 /**
- * Synchronous reads for a program that shares its thread with the shards, without requests and replies. They are correct only for
- * a shard without other voters: there every acknowledged write is in the shard's own log. Nothing is held between two calls.
- * Shard thread.
+ * Synchronous reads for a program that shares its thread with the shards, without requests and replies. They are
+ * correct only for a shard without other voters: there every acknowledged write is in the shard's own log. Nothing is
+ * held between two calls. Shard thread.
  */
 import type { KeyBound } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

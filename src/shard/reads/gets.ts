@@ -1,7 +1,7 @@
 /**
- * Answers a request `gets`. Keys that no memtable has are looked up in the tables together (look-up-batch.ts). Every other case,
- * including damage, takes the path of a single look-up, so an error concerns only its own key. The answers leave in parts of
- * bounded size. Shard thread.
+ * Answers a request `gets`. Keys that no memtable has are looked up in the tables together (look-up-batch.ts). Every
+ * other case, including damage, takes the path of a single look-up, so an error concerns only its own key. The answers
+ * leave in parts of bounded size. Shard thread.
  */
 import { encodeOtherAnswer, encodeSameAnswer, encodeValue, GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";

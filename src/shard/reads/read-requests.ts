@@ -1,6 +1,6 @@
 /**
- * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry, so that it
- * sees no later write. Reads that need several steps take turns in the background. Shard thread.
+ * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
+ * so that it sees no later write. Reads that need several steps take turns in the background. Shard thread.
  */
 import type { ReadRequest, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * The reads of a shard: one key, a page of a bucket in key order, a random key. They see everything applied, in memtables and
- * tables, at the given wall-clock time. Results own their bytes, because main may keep them while a quorum confirms the read. A
- * read that meets many removed keys continues later as a scan-walk.ts. Shard thread.
+ * The reads of a shard: one key, a page of a bucket in key order, a random key. They see everything applied, in
+ * memtables and tables, at the given wall-clock time. Results own their bytes, because main may keep them while a
+ * quorum confirms the read. A read that meets many removed keys continues later as a scan-walk.ts. Shard thread.
  */
 import { assert, unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -126,7 +126,7 @@ function isInside(cursor: VersionCursor, bucket: number, prefix: Uint8Array): bo
   return cursor.valid && cursor.bucket === bucket && startsWith(cursor.key, prefix);
 }
 
-/** From the newest version of `key` to the first version of the next key. */
+/** Moves the cursor from the newest version of `key` to the first version of the next key. */
 export function skipKey(cursor: VersionCursor, bucket: number, key: Uint8Array): void {
   for (let i = 0; i < NEIGHBOURS_MAX; i++) {
     cursor.next();
@@ -144,8 +144,8 @@ function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
 }
 
 /**
- * A random key of a bucket. If one page holds all keys, all have the same probability. In a larger bucket it is a key of a page
- * that begins at a random place.
+ * A random key of a bucket. If one page holds all keys, all have the same probability. In a larger bucket it is a key
+ * of a page that begins at a random place.
  */
 function sample(store: VersionStore, bucket: number, random: Random, nowMs: number): Result | ScanWalk {
   const all = sampledPage(store, bucket, null, nowMs);
@@ -168,8 +168,8 @@ function chosen(keys: readonly Uint8Array[], random: Random): Result | null {
 }
 
 /**
- * Descends the tree of prefixes, each time to a random byte that occurs there. The first visible key from there on is the sample.
- * Every part of the key space has a chance, but not the same.
+ * Descends the tree of prefixes, each time to a random byte that occurs there. The first visible key from there on is
+ * the sample. Every part of the key space has a chance, but not the same.
  */
 function samplePlace(store: VersionStore, bucket: number, random: Random): Uint8Array {
   using cursor = store.cursor();

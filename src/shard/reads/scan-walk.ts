@@ -1,7 +1,7 @@
 /**
- * Collects a page of keys and values in bounded steps, because any number of removed keys may lie between two visible ones.
- * Nearly every page needs one step and is answered at once. Otherwise the work continues in the shard's background steps, as of
- * the moment at which it began, which a snapshot keeps. Shard thread.
+ * Collects a page of keys and values in bounded steps, because any number of removed keys may lie between two visible
+ * ones. Nearly every page needs one step and is answered at once. Otherwise the work continues in the shard's
+ * background steps, as of the moment at which it began, which a snapshot keeps. Shard thread.
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -81,7 +81,8 @@ export class ScanWalk {
   }
 
   /**
-   * One bounded step. Returns the answer, another walk that replaces this one, or null if there is more to do. Throws CORRUPTION.
+   * One bounded step. Returns the answer, another walk that replaces this one, or null if there is more to do. Throws
+   * CORRUPTION.
    */
   step(): Result | ScanWalk | null {
     const iterator = this.#iterator;

@@ -1,14 +1,15 @@
 /**
- * Iterates over the visible keys of one bucket in both directions, at one moment: the newest version of each key not above the
- * moment's stamp, unless it is a tombstone or had expired by then.
+ * Iterates over the visible keys of one bucket in both directions, at one moment: the newest version of each key not
+ * above the moment's stamp, unless it is a tombstone or had expired by then.
  *
- * The shard continues to work meanwhile. Between two moves new versions may arrive and memtables may become tables. The iterator
- * detects this (VersionStore.isAsOf) and begins anew at its current key. The result is the same, because its snapshot keeps
- * everything it needs. So it holds the tables that it reads (their layout), and nothing that a writer waits for. `dispose`
- * releases them.
+ * The shard continues to work meanwhile. Between two moves new versions may arrive and memtables may become tables. The
+ * iterator detects this (VersionStore.isAsOf) and begins anew at its current key. The result is the same, because its
+ * snapshot keeps everything it needs. So it holds the tables that it reads (their layout), and nothing that a writer
+ * waits for. `dispose` releases them.
  *
- * `key` is a view of the iterator's own memory, valid until its next move. `value` is a view into a table or memtable, valid
- * until the next move or until the shard does other work, whichever is first. A step forward allocates nothing. Shard thread.
+ * `key` is a view of the iterator's own memory, valid until its next move. `value` is a view into a table or memtable,
+ * valid until the next move or until the shard does other work, whichever is first. A step forward allocates nothing.
+ * Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -25,7 +26,10 @@ export class ShardIterator implements Disposable {
   /** Whether it is at a key. */
   valid = false;
   expiryMs = 0;
-  /** A move has passed the permitted number of keys without a visible one, and stopped between two keys; `resume` continues. */
+  /**
+   * A move has passed the permitted number of keys without a visible one, and stopped between two keys; `resume`
+   * continues.
+   */
   isPaused = false;
   readonly #store: VersionStore;
   readonly #range: KeyRange;
@@ -37,7 +41,10 @@ export class ShardIterator implements Disposable {
   #isDisposed = false;
   /** The current key, or the last one passed. */
   #key: Uint8Array = EMPTY_BYTES;
-  /** On the way back the cursor is already further, and this is the value it has left; null: the value is under the cursor. */
+  /**
+   * On the way back the cursor is already further, and this is the value it has left; null: the value is under the
+   * cursor.
+   */
   #value: Uint8Array | null = null;
 
   readonly #passedMax: number;
@@ -237,7 +244,9 @@ export class ShardIterator implements Disposable {
     }
   }
 
-  /** For a key with many versions, where each step back is a search. Returns whether it is visible, and moves before it. */
+  /**
+   * For a key with many versions, where each step back is a search. Returns whether it is visible, and moves before it.
+   */
   #takeFromNewest(): boolean {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;

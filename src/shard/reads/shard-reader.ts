@@ -1,6 +1,7 @@
 /**
- * Reads of a shard for callers on its own thread, without requests, replies and rings. They see everything applied now, or at a
- * moment of the past that is still kept. Between two calls the shard may do anything; results are copies. Shard thread.
+ * Reads of a shard for callers on its own thread, without requests, replies and rings. They see everything applied now,
+ * or at a moment of the past that is still kept. Between two calls the shard may do anything; results are copies. Shard
+ * thread.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { MAX_STAMP, type Stamp, stampMilliseconds } from "../../core/stamp.ts";
@@ -41,7 +42,10 @@ export class ShardReader {
     return this.#store.lastStamp;
   }
 
-  /** Keeps every moment from this stamp on readable, as far as it is after what was applied at the first call; null ends that. */
+  /**
+   * Keeps every moment from this stamp on readable, as far as it is after what was applied at the first call; null ends
+   * that.
+   */
   retainFrom(stamp: Stamp | null): void {
     this.#store.readPoints.retainFrom(stamp, this.#store.lastStamp);
   }
@@ -63,8 +67,8 @@ export class ShardReader {
   }
 
   /**
-   * An iterator over a range, which the caller positions and disposes. With null it takes its own snapshot of the present. Throws
-   * OVERLOADED, HISTORY_GONE, INVALID_ARGUMENT.
+   * An iterator over a range, which the caller positions and disposes. With null it takes its own snapshot of the
+   * present. Throws OVERLOADED, HISTORY_GONE, INVALID_ARGUMENT.
    */
   iterate(range: KeyRange, at: ReadPoint | null): ShardIterator {
     if (at !== null) return new ShardIterator(this.#store, range, this.#check(at), () => undefined);

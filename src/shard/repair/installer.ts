@@ -1,16 +1,16 @@
 /**
- * Prepares the generation that will replace the present data: a snapshot from another member, or an empty one. A snapshot arrives
- * file by file in a generation of its own:
+ * Prepares the generation that will replace the present data: a snapshot from another member, or an empty one. A
+ * snapshot arrives file by file in a generation of its own:
  *
  *   begin    stores the description, and keeps what an earlier process has received of the same snapshot
- *   write    adds a piece of a file. A complete file with the right checksum is synced and then gets its name, so the name proves
- *            that its bytes are valid and on disk
+ *   write    adds a piece of a file. A complete file with the right checksum is synced and then gets its name, so the
+ *            name proves that its bytes are valid and on disk
  *   end      reads the files of an earlier process again, in steps
- *   prepare  creates the log after the snapshot, opens everything as a start would, and writes the pointer to the new generation
- *            under a temporary name. The shard continues from there (shard.ts)
+ *   prepare  creates the log after the snapshot, opens everything as a start would, and writes the pointer to the new
+ *            generation under a temporary name. The shard continues from there (shard.ts)
  *
- * An empty generation needs only the last step. The present data stay untouched until then. A generation that will not be
- * continued is removed by a start, or when another snapshot begins. Shard thread.
+ * An empty generation needs only the last step. The present data stay untouched until then. A generation that will not
+ * be continued is removed by a start, or when another snapshot begins. Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
@@ -113,7 +113,10 @@ export class Installer {
     return this.#endRequest !== null;
   }
 
-  /** Begins or continues the snapshot of this description. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, DISKFULL, IO. */
+  /**
+   * Begins or continues the snapshot of this description. Throws CORRUPTION, FOREIGN_DIRECTORY, NEWER_FORMAT, DISKFULL,
+   * IO.
+   */
   begin(encoded: Uint8Array, refuse: (position: FlushedPosition) => void): readonly InstallFile[] {
     const description = decodeSnapshotDescription(encoded, this.#identity, "a snapshot that was offered");
     refuse(description.position);
@@ -164,8 +167,8 @@ export class Installer {
   }
 
   /**
-   * Reads a piece of a file that an earlier process has received. "proven": everything is as described. Throws CORRUPTION: then
-   * the file must be sent again.
+   * Reads a piece of a file that an earlier process has received. "proven": everything is as described. Throws
+   * CORRUPTION: then the file must be sent again.
    */
   step(): "working" | "proven" {
     if (this.#isEmptying) return "proven";
@@ -198,8 +201,8 @@ export class Installer {
   }
 
   /**
-   * Prepares the switch and returns the opened tables with their generation and its directory. Throws the errors that a start
-   * would find there. If the snapshot itself is invalid, it is abandoned.
+   * Prepares the switch and returns the opened tables with their generation and its directory. Throws the errors that a
+   * start would find there. If the snapshot itself is invalid, it is abandoned.
    */
   prepare(look: (directory: string) => UnstartedTree): PreparedGeneration {
     if (this.#isEmptying) return this.#prepareEmpty(look);
@@ -320,7 +323,7 @@ export class Installer {
     if (this.#disk.exists(part)) this.#disk.remove(part);
   }
 
-  /** What an earlier process has received of this snapshot, or null. Other snapshots are removed. */
+  /** The part of this snapshot that an earlier process has received, or null. Other snapshots are removed. */
   #found(encoded: Uint8Array, description: SnapshotDescription): Incoming | null {
     for (const generation of generationNumbers(this.#disk, this.#root)) {
       const directory = dataDirectory(this.#root, generation);

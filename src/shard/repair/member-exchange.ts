@@ -1,10 +1,11 @@
 /**
- * The shard's part in exchanges between members, except entries: snapshots that others fetch (shard/repair/transfer-snapshots.ts), one that
- * replaces the data here (installer.ts), ranges of keys for a damaged member (range-source.ts), and this member's own repair
- * (range-repair.ts). It outlives the data: after the installation of a snapshot it gets the new ones (`continueOn`).
+ * The shard's part in exchanges between members, except entries: snapshots that others fetch
+ * (shard/repair/transfer-snapshots.ts), one that replaces the data here (installer.ts), ranges of keys for a damaged
+ * member (range-source.ts), and this member's own repair (range-repair.ts). It outlives the data: after the
+ * installation of a snapshot it gets the new ones (`continueOn`).
  *
- * An invalid request gets an error as its answer; a failure of the disk ends the shard. Near the end of an installation nothing
- * else begins. Shard thread.
+ * An invalid request gets an error as its answer; a failure of the disk ends the shard. Near the end of an installation
+ * nothing else begins. Shard thread.
  */
 import { unreachable } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -206,8 +207,8 @@ export class MemberExchange {
   }
 
   /**
-   * Refuses a snapshot that is behind the applied index, or whose last entry is in the log. Its content is already here, and later
-   * entries of the log may have been acknowledged by this member and must not be lost.
+   * Refuses a snapshot that is behind the applied index, or whose last entry is in the log. Its content is already
+   * here, and later entries of the log may have been acknowledged by this member and must not be lost.
    */
   #refuseKnown({ index, term }: FlushedPosition): void {
     const { machine, parts } = this.#present;

@@ -1,31 +1,33 @@
 /**
- * The damage that is known in a shard: tables, sealed segments and value files with a wrong byte. It is recorded durably
- * (quarantine-format.ts) before any decision depends on it, and stays recorded until the file is gone or has been repaired. Only
- * records are ever deleted here.
+ * The damage that is known in a shard: tables, sealed segments and value files with a wrong byte. It is recorded
+ * durably (quarantine-format.ts) before any decision depends on it, and stays recorded until the file is gone or has
+ * been repaired. Only records are ever deleted here.
  *
- *   damaged                               found by                     consequence
- *   table, value file                     read, job, scrubber, start   quarantined; repaired by key ranges (range-repair.ts)
- *   sealed segment with its entries in    scrubber, read of old        quarantined; leaves the log as soon as all tables are
- *   tables                                entries                      valid; members that need more of the log get a snapshot
- *   sealed segment, entries not yet in    the same, while running      entries are still in memory, are applied and flushed, then
- *   tables                                                             as above; if one must be read back, the shard fails
- *   log, where a start must read it       start                        open-log.ts: goes on without the lost part if there are
- *                                                                      other members, otherwise refuses to start
- *   hint, one copy of the hard state      start                        written again
- *   footer, manifest, both hard states,   start, read                  no start, or the shard fails: the member is lost and has
- *   node.meta, blocks of system bucket                                 to be replaced
- *   or sessions
+ *   damaged                          found by                consequence
+ *   table, value file                read, job, scrubber,    quarantined; repaired by key ranges (range-repair.ts)
+ *                                    start
+ *   sealed segment whose entries     scrubber, read of old   quarantined; leaves the log as soon as all tables are
+ *   are in tables                    entries                 valid; members that need more of the log get a snapshot
+ *   sealed segment whose entries     the same, while         the entries are applied from memory and flushed, then as
+ *   are not in tables yet            running                 above; if one must be read back, the shard fails
+ *   log, where a start must read it  start                   with other members the shard continues without the lost
+ *                                                            part (open-log.ts); otherwise it refuses to start
+ *   hint, one copy of the hard state start                   written again
+ *   footer, manifest, both hard      start, read             no start, or the shard fails: the member is lost and has
+ *   states, node.meta, blocks of                             to be replaced
+ *   the system bucket
  *
- * A read that needs a quarantined file is an error, never a wrong value or a missing one. A command that needs it gets that error
- * and changes nothing. From then on this replica lacks a change of the key that others have, but it never answers anything else
- * for that key: the damaged table, or the pointer into the damaged value file, makes every look-up fail until a plain put has
- * written a newer version. From there all replicas agree again. So the record must be durable first: after a restart the table
- * must not happen to be readable.
+ * A read that needs a quarantined file is an error, never a wrong value or a missing one. A command that needs it gets
+ * that error and changes nothing. From then on this replica lacks a change of the key that others have, but it never
+ * answers anything else for that key: the damaged table, or the pointer into the damaged value file, makes every
+ * look-up fail until a plain put has written a newer version. From there all replicas agree again. So the record must
+ * be durable first: after a restart the table must not happen to be readable.
  *
- * Two effects of refused commands are not covered by a damaged file, and have records of their own. A refused command of a client
- * session leaves the error as its result, so the stored sessions are incomplete. A refused transaction may have been about keys outside of the
- * damaged file, so the state of all keys in that range is unknown, and look-ups there fail too (undecided-keys.ts). A repair of
- * `ranges` restores everything that one damaged file may have made wrong, and removes the records with the file. Shard thread.
+ * Two effects of refused commands are not covered by a damaged file, and have records of their own. A refused command
+ * of a client session leaves the error as its result, so the stored sessions are incomplete. A refused transaction may
+ * have been about keys outside of the damaged file, so the state of all keys in that range is unknown, and look-ups
+ * there fail too (undecided-keys.ts). A repair of `ranges` restores everything that one damaged file may have made
+ * wrong, and removes the records with the file. Shard thread.
  */
 import { at } from "../../core/assert.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
@@ -72,7 +74,7 @@ export class Quarantine {
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** By the path of the damaged file. */
+  /** The records, by the path of the damaged file. */
   readonly #records = new Map<string, QuarantineRecord>();
   /** Records that are not on disk yet, because it is full. */
   readonly #unwritten = new Set<string>();
@@ -117,7 +119,7 @@ export class Quarantine {
     return quarantine;
   }
 
-  /** For repairs and statistics. */
+  /** All records, for repairs and statistics. */
   get records(): readonly QuarantineRecord[] {
     return [...this.#records.values()];
   }
@@ -128,8 +130,8 @@ export class Quarantine {
   }
 
   /**
-   * Call before refusing a command of a session, whose true result is then missing. False while the record is not on disk: the command must
-   * not be refused yet. Throws IO.
+   * Call before refusing a command of a session, whose true result is then missing. False while the record is not on
+   * disk: the command must not be refused yet. Throws IO.
    */
   noteSessions(): boolean {
     const path = this.#sessionsPath;
@@ -144,8 +146,8 @@ export class Quarantine {
   }
 
   /**
-   * Call before refusing a transaction on these keys of a bucket. False while the record is not on disk: the transaction must not
-   * be refused yet. Throws IO.
+   * Call before refusing a transaction on these keys of a bucket. False while the record is not on disk: the
+   * transaction must not be refused yet. Throws IO.
    */
   noteUndecided(bucket: number, keys: readonly Uint8Array[]): boolean {
     const path = this.#keysPath(bucket);
@@ -187,8 +189,8 @@ export class Quarantine {
   }
 
   /**
-   * The key ranges that one damaged file may have made wrong (the `attempt`-th of the damaged files), and the sessions if they are
-   * incomplete. Empty if no range can be repaired.
+   * The key ranges that one damaged file may have made wrong (the `attempt`-th of the damaged files), and the sessions
+   * if they are incomplete. Empty if no range can be repaired.
    */
   rangesOf(attempt: number): readonly KeyRange[] {
     const damaged: (KeyRange | null)[] = this.#tree.damagedTables.map(({ footer }) => footer);
@@ -217,8 +219,8 @@ export class Quarantine {
   }
 
   /**
-   * Quarantines the table, sealed segment or value file that an error names. False if it names none: the caller must not continue.
-   * Throws IO if the record cannot be written; on a full disk `retry` writes it later.
+   * Quarantines the table, sealed segment or value file that an error names. False if it names none: the caller must
+   * not continue. Throws IO if the record cannot be written; on a full disk `retry` writes it later.
    */
   note(cause: unknown): boolean {
     if (!(cause instanceof EnvelopeError) || cause.place === null) return false;

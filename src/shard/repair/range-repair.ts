@@ -1,19 +1,19 @@
 /**
  * Repairs what a damaged table or value file contained, by the data of another member in the same ranges of keys
- * (range-source.ts). This replica has refused commands that needed the damaged file, so more is missing than the file's content.
- * But nothing outside of the file's range is wrong, and an undamaged member that has applied entries up to some index has
- * everything in the range as of that index. So:
+ * (range-source.ts). This replica has refused commands that needed the damaged file, so more is missing than the file's
+ * content. But nothing outside of the file's range is wrong, and an undamaged member that has applied entries up to
+ * some index has everything in the range as of that index. So:
  *
  *   begin      stops applying until a member is found that provides the ranges as of an index that is not behind
  *   holdAt     the member provides them as of this index: applies entries up to it, and none after it
  *   take       pieces become tables, which belong to no state yet
- *   end        when exactly that index is applied, flushes all memtables. Then one edit of the manifest replaces everything in the
- *              ranges (range-replacement.ts), including the damaged file, and records that tables are complete up to this index.
- *              The quarantine record is removed, and applying continues
+ *   end        when exactly that index is applied, flushes all memtables. Then one edit of the manifest replaces
+ *              everything in the ranges (range-replacement.ts), including the damaged file, and records that tables are
+ *              complete up to this index. The quarantine record is removed, and applying continues
  *
- * Before that edit nothing has changed except that applying waits, so abandoning a repair only ends the wait. After a restart a
- * repair begins anew, because the start has applied an unknown part of the log. Snapshots in memory end with the repair. The other
- * member provides the older versions of histories and durable pins.
+ * Before that edit nothing has changed except that applying waits, so abandoning a repair only ends the wait. After a
+ * restart a repair begins anew, because the start has applied an unknown part of the log. Snapshots in memory end with
+ * the repair. The other member provides the older versions of histories and durable pins.
  *
  * Another member with damage elsewhere may repair itself from here at the same time. Shard thread.
  */
@@ -83,8 +83,8 @@ export class RangeRepair {
   }
 
   /**
-   * The ranges of the `attempt`-th damage; empty if there is none. From now on nothing after `index` is applied, unless the caller
-   * only asks for the ranges.
+   * The ranges of the `attempt`-th damage; empty if there is none. From now on nothing after `index` is applied, unless
+   * the caller only asks for the ranges.
    */
   begin(parts: RepairedParts, attempt: number, index: LogIndex, holds: boolean): readonly KeyRange[] {
     this.abandon("another repair has begun");
@@ -117,7 +117,9 @@ export class RangeRepair {
     repair.arriving = repair.parts.store.tree.arrivingTables();
   }
 
-  /** The next piece. It is answered when there is room for another one. Throws INVALID_ARGUMENT, PROTOCOL, NEWER_FORMAT. */
+  /**
+   * The next piece. It is answered when there is room for another one. Throws INVALID_ARGUMENT, PROTOCOL, NEWER_FORMAT.
+   */
   take(requestId: number, bytes: Uint8Array): void {
     const repair = this.#expected();
     const { arriving } = repair;

@@ -1,12 +1,13 @@
 /**
- * Provides the data of this shard in some ranges of keys, as of one moment, to a member that has lost them. They are sent in
- * pieces: the newest version of each key, without tombstones. The moment is the last entry applied at the opening, kept by a
- * snapshot (snapshots.ts), so nothing else has to wait. If any data in the ranges may be wrong here, nothing is provided
- * (`Quarantine.concerns`); the same applies to damage that is found on the way.
+ * Provides the data of this shard in some ranges of keys, as of one moment, to a member that has lost them. They are
+ * sent in pieces: the newest version of each key, without tombstones. The moment is the last entry applied at the
+ * opening, kept by a snapshot (snapshots.ts), so nothing else has to wait. If any data in the ranges may be wrong here,
+ * nothing is provided (`Quarantine.concerns`); the same applies to damage that is found on the way.
  *
  * A shard with histories or durable pins also sends the older versions and tombstones that a compaction would keep.
  *
- * The other member may disappear without notice, so a source that has not been read for a while is closed. Shard thread.
+ * The other member may disappear without notice, so a source that has not been read for a while is closed. Shard
+ * thread.
  */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -1,12 +1,12 @@
 /**
- * Reads files that are rarely read, to find damage while other copies exist: in each pass all tables, with the values to which
- * they point, and all sealed segments. It verifies every checksum. A pass begins at a start, and then at most once per
- * `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the shard has nothing
- * better to do.
+ * Reads files that are rarely read, to find damage while other copies exist: in each pass all tables, with the values
+ * to which they point, and all sealed segments. It verifies every checksum. A pass begins at a start, and then at most
+ * once per `intervalMs`. The bytes read are limited to `bytesPerSecond`. Steps are bounded and taken only while the
+ * shard has nothing better to do.
  *
- * Files are read with ordinary reads and never through a mapping, so that an unreadable sector is an error and not a signal. A
- * failed read is repeated once, because a temporary failure on the way to the disk is no damage. After a second failure the file
- * is quarantined. Shard thread.
+ * Files are read with ordinary reads and never through a mapping, so that an unreadable sector is an error and not a
+ * signal. A failed read is repeated once, because a temporary failure on the way to the disk is no damage. After a
+ * second failure the file is quarantined. Shard thread.
  */
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import type { Clock } from "../../env/clock.ts";

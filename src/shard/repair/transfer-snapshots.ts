@@ -1,17 +1,18 @@
 /**
- * Snapshots of the shard for members that are too far behind for its log: a directory with hard links to the tables and to the
- * files to which they point, and with a manifest of just these. So creating one takes no time, and no space until a compaction
- * replaces its files.
+ * Snapshots of the shard for members that are too far behind for its log: a directory with hard links to the tables and
+ * to the files to which they point, and with a manifest of just these. So creating one takes no time, and no space
+ * until a compaction replaces its files.
  *
  *   reserve   counts it, before the memtables are flushed for it
  *   make      creates the links: the state is the flushed position of that moment
- *   step      reads the files in pieces to compute the checksums for the receiver, then verifies the tables and their values, so
- *             that no damage, not even a new one, gets a valid checksum and spreads. Then writes the description and sends
- *             `snapshotMade`
+ *   step      reads the files in pieces to compute the checksums for the receiver, then verifies the tables and their
+ *             values, so that no damage, not even a new one, gets a valid checksum and spreads. Then writes the
+ *             description and sends `snapshotMade`
  *   read      reads a piece of a file         drop      removes the directory, file by file
  *
- * A segment with values must not be written any more before it gets a link, so the log continues in the next segment. Nothing is
- * synced, because a snapshot ends with the process. Errors of a snapshot concern only its requester. Shard thread.
+ * A segment with values must not be written any more before it gets a link, so the log continues in the next segment.
+ * Nothing is synced, because a snapshot ends with the process. Errors of a snapshot concern only its requester. Shard
+ * thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
@@ -118,7 +119,10 @@ export class TransferSnapshots {
     }
   }
 
-  /** Reads one piece of a file for its checksum. True if there is more to do. Throws IO if an obsolete table cannot be removed. */
+  /**
+   * Reads one piece of a file for its checksum. True if there is more to do. Throws IO if an obsolete table cannot be
+   * removed.
+   */
   step(): boolean {
     const making = this.#making[0];
     if (making === undefined) return false;
@@ -224,8 +228,8 @@ function* verify(disk: Disk, tables: readonly Table[], { valueFiles, identity }:
 }
 
 /**
- * Ends all writes to the segments to which tables point. On a full disk no snapshot can be made; any other failure is that of the
- * log.
+ * Ends all writes to the segments to which tables point. On a full disk no snapshot can be made; any other failure is
+ * that of the log.
  */
 function sealSegments(tree: Tree, log: Log): EnvelopeError | null {
   try {

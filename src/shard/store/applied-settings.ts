@@ -1,4 +1,7 @@
-/** The settings of buckets as of the applied log: a copy in memory of the system bucket's `settings/` keys. Shard thread. */
+/**
+ * The settings of buckets as of the applied log: a copy in memory of the system bucket's `settings/` keys. Shard
+ * thread.
+ */
 import { firstStampAt, laterStamp, type Stamp } from "../../core/stamp.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 

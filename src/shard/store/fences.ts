@@ -1,8 +1,9 @@
 /**
- * The buckets that are gone in one shard, in the order in which their fences were applied, and how many of these fences are
- * in tables. Only what lies under such a one may be dropped from tables: after a crash the log is replayed from where they
- * end, and a command of that replay that came before a fence must find what it found the first time, because what it came
- * to may be kept (apply-session.ts). Shard thread.
+ * The buckets that are gone in one shard, in the order in which their fences were applied.
+ *
+ * A compaction may drop the versions of a bucket only when its fence is in the tables. After a crash the log is
+ * replayed from the end of the tables. A replayed command that precedes the fence must find the same versions as the
+ * first time, because a session may keep its result (apply-session.ts). Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 
@@ -25,7 +26,7 @@ export class Fences {
     this.onAdded(bucket);
   }
 
-  /** So many of the first are in tables. */
+  /** The number of fences, from the first on, that are in tables. */
   get inTables(): number {
     return this.#inTables;
   }
@@ -35,12 +36,12 @@ export class Fences {
     this.#inTables = count;
   }
 
-  /** So many of the first. */
+  /** The buckets of the first `count` fences. */
   first(count: number): ReadonlySet<number> {
     return new Set([...this.#buckets].slice(0, count));
   }
 
-  /** Those whose fences have come into tables since the last call. */
+  /** The buckets whose fences have reached the tables since the last call. */
   takeFlushed(): readonly number[] {
     if (this.#takenCount === this.#inTables) return [];
     const taken = [...this.#buckets].slice(this.#takenCount, this.#inTables);

@@ -1,4 +1,4 @@
-/** The rule of a flush or compaction: it keeps what snapshots, pins and the histories of buckets may read. Shard thread. */
+/** The rule of a flush or compaction: it keeps what read points, pins and histories may read. Shard thread. */
 import { compareStamps, isAbove, stampMilliseconds, stampMs } from "../../core/stamp.ts";
 import type { FrozenRule } from "../../storage/compaction/job.ts";
 import type { VersionStore } from "./version-store.ts";

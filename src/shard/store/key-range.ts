@@ -1,6 +1,6 @@
 /**
- * The keys of a bucket that a scan covers: from `low` on, below `high`. Prefixes and all kinds of bounds are converted to this.
- * Any thread.
+ * The keys of a bucket that a scan covers: from `low` on, below `high`. Prefixes and all kinds of bounds are converted
+ * to this. Any thread.
  */
 import type { KeyBound } from "../../bridge/shard-protocol.ts";
 import { keyBounds } from "../../core/key-bounds.ts";

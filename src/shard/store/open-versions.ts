@@ -1,6 +1,7 @@
 /**
- * Long computed versions that later commands may change again. They are written to the memtable before a read, or at the end of a
- * batch of entries, so a thousand changes of one long value cost one copy. A replaced open version is never written. Shard thread.
+ * Long computed versions that later commands may change again. They are written to the memtable before a read, or at
+ * the end of a batch of entries, so a thousand changes of one long value cost one copy. A replaced open version is
+ * never written. Shard thread.
  */
 import { NewVersion } from "../../bridge/memtable/new-version.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
@@ -9,7 +10,7 @@ import type { ChangingValue } from "../../keys/changing-value.ts";
 export type ShardVersion = NewVersion<ChangingValue>;
 
 export class OpenVersions {
-  /** By the key's hash. */
+  /** The open versions, by the hash of their key. */
   readonly #versions = new Map<number, ShardVersion>();
   /** Bytes of all keys and values. */
   byteCount = 0;

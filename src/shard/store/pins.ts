@@ -1,9 +1,9 @@
 /**
- * The pinned moments of a shard (record/system/pin-format.ts). The command that pins a moment precedes every version above its stamp, so
- * nothing that the moment needs has been dropped before. Leases count in the time of the log.
+ * The pinned moments of a shard (record/system/pin-format.ts). The command that pins a moment precedes every version
+ * above its stamp, so nothing that the moment needs has been dropped before. Leases count in the time of the log.
  *
- * A pin protects its versions until it is removed, and answers reads only until its lease ends. An expired durable pin is removed
- * once the tables have passed its end, because a restart would bring it back before that. Shard thread.
+ * A pin protects its versions until it is removed, and answers reads only until its lease ends. An expired durable pin
+ * is removed once the tables have passed its end, because a restart would bring it back before that. Shard thread.
  */
 import { isAbove, type Stamp, stampMs, stampNumber, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -44,7 +44,7 @@ export class Pins {
     return this.#moments.size;
   }
 
-  /** For statistics; 0 if there is none. */
+  /** The age of the oldest pin, for statistics; 0 if there is none. */
   get oldestAgeMs(): number {
     return this.stamps.reduce((ms, stamp) => Math.max(ms, this.#clock.wallMs() - stampMs(stamp)), 0);
   }

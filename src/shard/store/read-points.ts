@@ -1,14 +1,14 @@
 /**
- * The snapshots of a shard: stamps at which reads are possible, so that the versions visible then are kept. A snapshot is only a
- * stamp and a clock time; it holds no table and no arena. Code that drops versions asks here first: the memtable when a version is
- * overwritten, and a flush or compaction when it begins.
+ * The read points of a shard: stamps at which reads are possible, so that the versions visible then are kept. A read
+ * point is only a stamp and a clock time; it holds no table and no arena. Code that drops versions asks here first: the
+ * memtable when a version is overwritten, and a flush or compaction when it begins.
  *
- * A job uses the snapshots that existed at its start. Later ones are safe: their stamps are not below any version that the job
- * reads, so they need only the newest version of each key, which a job never drops. And what had expired for the job has expired
- * for the snapshot, whose time is later.
+ * A job uses the read points that existed at its start. Later ones are safe: their stamps are not below any version
+ * that the job reads, so they need only the newest version of each key, which a job never drops. And what had expired
+ * for the job has expired for the read point, whose time is later.
  *
- * Snapshots are limited in number and age. One that is too old protects nothing any more, and reads through it are refused. They
- * are in memory only, so a restart ends them. Shard thread.
+ * Read points are limited in number and age. One that is too old protects nothing any more, and reads through it are
+ * refused. They are in memory only, so a restart ends them. Shard thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, isAbove, type Stamp, stampMilliseconds, stampNumber, stampOfNumber } from "../../core/stamp.ts";
@@ -31,7 +31,7 @@ export interface ReadPoint {
 }
 
 export interface HeldReadPoint extends ReadPoint {
-  /** Ends the snapshot; further calls have no effect. */
+  /** Ends the read point; further calls have no effect. */
   release(): void;
 }
 
@@ -64,14 +64,14 @@ export class ReadPoints {
     return this.#live.length;
   }
 
-  /** Age of the oldest snapshot in milliseconds; 0 if there is none. */
+  /** Age of the oldest read point in milliseconds; 0 if there is none. */
   get oldestAgeMs(): number {
     this.#endOld();
     const oldest = this.#live[0];
     return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.takenMs;
   }
 
-  /** The stamp of the newest snapshot: overwritten versions may be read at or below it. Null if there is none. */
+  /** The stamp of the newest read point: overwritten versions may be read at or below it. Null if there is none. */
   get newestStamp(): Stamp | null {
     return this.#live.at(-1)?.stamp ?? null;
   }
@@ -80,7 +80,9 @@ export class ReadPoints {
     return this.#from !== null;
   }
 
-  /** A snapshot at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many. */
+  /**
+   * A read point at the last applied stamp. `late` is filled while it lasts. Throws OVERLOADED if there are too many.
+   */
   take(stamp: Stamp, late: LateWrites | null = null): HeldReadPoint {
     this.#endOld();
     if (this.#live.length >= this.#limits.snapshotsMax) {
@@ -97,8 +99,8 @@ export class ReadPoints {
   }
 
   /**
-   * From now on every moment from `stamp` on stays readable, except those before `lastStamp`, the last applied one. Null ends
-   * this.
+   * From now on every moment from `stamp` on stays readable, except those before `lastStamp`, the last applied one.
+   * Null ends this.
    */
   retainFrom(stamp: Stamp | null, lastStamp: Stamp): void {
     const floor = this.#from ?? lastStamp;
@@ -119,7 +121,7 @@ export class ReadPoints {
     this.#live.length = 0;
   }
 
-  /** Of some keys only the present state is known, so earlier moments are not readable any more. */
+  /** Ends all read points, because only the present state of some keys is known after a repair. */
   forgetPast(lastStamp: Stamp): void {
     this.#live.length = 0;
     if (this.#from !== null) this.#from = lastStamp;
@@ -172,9 +174,9 @@ export class ReadPoints {
 }
 
 /**
- * A two-phase commit writes with the stamp of its decision, which may be below that of a snapshot taken while its keys were locked.
- * A snapshot that stands for an index of the log must not show these versions. This lists them: at most one for each key that was
- * locked then.
+ * A two-phase commit writes with the stamp of its decision, which may be below that of a read point taken while its
+ * keys were locked. A read point that stands for an index of the log must not show these versions. This lists them: at
+ * most one for each key that was locked then.
  */
 export class LateWrites {
   readonly #snapshot: Stamp;

@@ -1,8 +1,8 @@
 /**
- * The places of the memtables' large values in the log, so that a flush can point to them instead of copying them. The memtables
- * do not contain this. Stamps rise along the log, so the places of an arena are columns in the order of its commands, 20 bytes
- * for each value, and are found by binary search for the stamp. Only plain puts are recorded, because results of other commands
- * are not in the log. Shard thread.
+ * The places of the memtables' large values in the log, so that a flush can point to them instead of copying them. The
+ * memtables do not contain this. Stamps rise along the log, so the places of an arena are columns in the order of its
+ * commands, 20 bytes for each value, and are found by binary search for the stamp. Only plain puts are recorded,
+ * because results of other commands are not in the log. Shard thread.
  */
 import type { LogIndex } from "../../core/ids.ts";
 import { compareStamps } from "../../core/stamp.ts";

@@ -1,10 +1,10 @@
 /**
- * All versions of a shard. `write` is the only way in. `find` searches the memtables, newest first, then the tables; the first
- * hit is the newest version, because the stamps of a key rise with the log (memtable-set.ts).
+ * All versions of a shard. `write` is the only way in. `find` searches the memtables, newest first, then the tables;
+ * the first hit is the newest version, because the stamps of a key rise with the log (memtable-set.ts).
  *
- * After a successful `find` the fields describe that version. Its value is a range of an arena, a table or a value file, valid
- * until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws CORRUPTION at damage.
- * Look-ups and plain writes allocate nothing. Shard thread.
+ * After a successful `find` the fields describe that version. Its value is a range of an arena, a table or a value
+ * file, valid until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws
+ * CORRUPTION at damage. Look-ups and plain writes allocate nothing. Shard thread.
  */
 import { ArenaPool } from "../../bridge/memtable/arena-pool.ts";
 import { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
@@ -125,7 +125,9 @@ export class VersionStore implements FoundValue {
     return found !== null && this.#take(found, found);
   }
 
-  /** Finds the newest version not above `asOf`. The caller has checked that this moment is kept (`snapshots.check`). */
+  /**
+   * Finds the newest version not above `asOf`. The caller has checked that this moment is kept (`readPoints.check`).
+   */
   findAsOf(bucket: number, key: Uint8Array, keyHash: number, asOf: Stamp): boolean {
     this.undecided.check(bucket, key);
     const hit = this.memtables.findAsOf(bucket, key, 0, key.length, keyHash, asOf.high, asOf.low);
@@ -140,7 +142,7 @@ export class VersionStore implements FoundValue {
     return later(this.#active.newestStamp, later(this.#rotatedStamp, { high, low }));
   }
 
-  /** A snapshot of the present, which the caller releases. Throws OVERLOADED. */
+  /** A read point of the present, which the caller releases. Throws OVERLOADED. */
   holdReadPoint(): HeldReadPoint {
     return this.readPoints.take(this.lastStamp);
   }
@@ -160,7 +162,9 @@ export class VersionStore implements FoundValue {
     for (const bucket of this.#observers.keys()) this.#observedBits |= 1 << bucket;
   }
 
-  /** Returns copies of the versions that `execute` writes, and inserts none of them. Null if `execute` returns false. */
+  /**
+   * Returns copies of the versions that `execute` writes, and inserts none of them. Null if `execute` returns false.
+   */
   stage(execute: () => boolean): readonly ShardVersion[] | null {
     this.writeOpen();
     this.#staged = [];
@@ -172,8 +176,8 @@ export class VersionStore implements FoundValue {
   }
 
   /**
-   * Writes a version. False if the active arena is full; then nothing was written. For a value in pages the caller has checked
-   * `hasRoom`. The result of the last `find` is invalid afterwards.
+   * Writes a version. False if the active arena is full; then nothing was written. For a value in pages the caller has
+   * checked `hasRoom`. The result of the last `find` is invalid afterwards.
    */
   write(version: ShardVersion): boolean {
     if (this.#staged !== null) {
@@ -235,7 +239,9 @@ export class VersionStore implements FoundValue {
     return hit instanceof ChangingValue ? hit.byteAt(offset) : hit.valueBytes[this.valueStart + offset]!;
   }
 
-  /** The value that was found last, to be changed. That of an open version changes with it, so `write` has to follow. */
+  /**
+   * The value that was found last, to be changed. That of an open version changes with it, so `write` has to follow.
+   */
   changingValue(): ChangingValue {
     const { valueStart, valueEnd } = this;
     return this.#hit instanceof ChangingValue ? this.#hit : ChangingValue.of(this.valueBytes, valueStart, valueEnd);
@@ -264,8 +270,8 @@ export class VersionStore implements FoundValue {
   }
 
   /**
-   * Whether so many versions, with so many bytes of keys and values together, fit into the active arena. If not, the open
-   * versions are written: the arena is about to be frozen.
+   * Whether so many versions, with so many bytes of keys and values together, fit into the active arena. If not, the
+   * open versions are written: the arena is about to be frozen.
    */
   hasRoom(byteCount: number, versionCount: number): boolean {
     const { bytesUsed, bytesMax, keyCount, keyCountMax } = this.#active;
@@ -282,7 +288,7 @@ export class VersionStore implements FoundValue {
     return this.hasRoom(byteCount - openBytes, 1);
   }
 
-  /** Freezes the active arena and goes on to the next; false when none is free. */
+  /** Freezes the active arena and continues in the next; false if none is free. */
   rotate(): boolean {
     this.writeOpen();
     const frozen = this.arenas.activeArena;
@@ -325,7 +331,7 @@ export class VersionStore implements FoundValue {
     };
   }
 
-  /** Another store replaces this one, so its snapshots and iterators become invalid. */
+  /** Another store replaces this one, so its read points and iterators become invalid. */
   end(): void {
     this.#isEnded = true;
     this.readPoints.end();
@@ -343,8 +349,8 @@ export class VersionStore implements FoundValue {
   }
 
   /**
-   * All versions in internal-key order, or at least those `within` a prefix. Dispose of it before the next change of arenas
-   * or tables.
+   * All versions in internal-key order, or at least those `within` a prefix. Dispose of it before the next change of
+   * arenas or tables.
    */
   cursor(within: KeyPrefix | null = null): TwoWayCursor & Disposable {
     this.writeOpen();

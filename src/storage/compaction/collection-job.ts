@@ -1,13 +1,14 @@
 /**
- * Collection: moves live values out of files that are mostly garbage, so that these can be deleted. One table at a time:
+ * Collection: moves live values out of files that are mostly garbage, so that these can be deleted. One table at a
+ * time:
  *
- *   1  iterate over it; verify the values to which its pointers into those files lead, and copy their commands, up to a limit
- *      of bytes, into a new value segment
+ *   1  iterate over it; verify the values to which its pointers into those files lead, and copy their commands, up to a
+ *      limit of bytes, into a new value segment
  *   2  write the table again at its place, level and run, with pointers to the new places
  *   3  one edit removes the old table and adds the new one and the value segment
  *
- * Readers see no change before step 3. Afterwards cursors and jobs that began earlier continue with the old table and files. A
- * file is deleted after the last table that points to it has been collected or compacted.
+ * Readers see no change before step 3. Afterwards cursors and jobs that began earlier continue with the old table and
+ * files. A file is deleted after the last table that points to it has been collected or compacted.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { FileNumber, ValueFileId } from "../../core/ids.ts";
@@ -153,8 +154,8 @@ export class CollectionJob implements Job {
   }
 }
 
-// Selects what to collect next: the files with too few live bytes, and the table that points to most of these. Files that belong
-// to the log are skipped, because the log keeps them in any case; so are quarantined files. Pure functions.
+// Selects what to collect next: the files with too few live bytes, and the table that points to most of these. Files
+// that belong to the log are skipped, because the log keeps them in any case; so are quarantined files. Pure functions.
 
 /** A table, and the files from which its values are moved. */
 export interface CollectionPick<T = Table> {
@@ -163,8 +164,8 @@ export interface CollectionPick<T = Table> {
 }
 
 /**
- * Null if nothing is due. `tables` are those that no running job uses. `mayBeEmptied` tells whether the file has left the log and
- * is not damaged.
+ * Null if nothing is due. `tables` are those that no running job uses. `mayBeEmptied` tells whether the file has left
+ * the log and is not damaged.
  */
 export function pickCollection<T extends { readonly record: TableRecord }>(
   tables: Iterable<T>,

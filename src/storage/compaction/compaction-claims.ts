@@ -1,8 +1,8 @@
 /**
- * The input tables of running compactions, and the key ranges that they write into a level. Two compactions may run at the same
- * time if they share no input and do not write into overlapping ranges of a level. Stamps, not places, decide which version is
- * newest, so no other conflict exists. Quarantined tables are withheld while they exist: no job reads or moves them, or writes
- * over their keys on their own level. One thread.
+ * The input tables of running compactions, and the key ranges that they write into a level. Two compactions may run at
+ * the same time if they share no input and do not write into overlapping ranges of a level. Stamps, not places, decide
+ * which version is newest, so no other conflict exists. Quarantined tables are withheld while they exist: no job reads
+ * or moves them, or writes over their keys on their own level. One thread.
  */
 import type { KeyRange } from "../table/key-ranges.ts";
 import { rangeOf, rangesOverlap } from "./older-ranges.ts";

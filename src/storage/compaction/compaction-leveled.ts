@@ -1,9 +1,9 @@
 /**
- * Leveled compaction (O'Neil et al., "The Log-Structured Merge-Tree", 1996, as in LevelDB) with targets like those of RocksDB's
- * `level_compaction_dynamic_level_bytes`. They are computed upwards from the largest level, each a tenth of the one below, until
- * one is at most `levelBytesBase`. That is the *base level*, into which level 0 is compacted; levels between the two are skipped.
- * So the last level holds at least nine tenths of the data, and superseded versions above it take at most about a tenth of the
- * space.
+ * Leveled compaction (O'Neil et al., "The Log-Structured Merge-Tree", 1996, as in LevelDB) with targets like those of
+ * RocksDB's `level_compaction_dynamic_level_bytes`. They are computed upwards from the largest level, each a tenth of
+ * the one below, until one is at most `levelBytesBase`. That is the *base level*, into which level 0 is compacted;
+ * levels between the two are skipped. So the last level holds at least nine tenths of the data, and superseded versions
+ * above it take at most about a tenth of the space.
  *
  *   level 0     due by its number of runs (see also `unreadLevel0Tables`); compacted as a whole
  *   base …      due above its target; compacts the table with the least overlap for its size
@@ -22,7 +22,10 @@ import type { TreeOptions } from "../tree-options.ts";
 const LEVEL_RATIO = 10;
 /** Level 0 passes an empty base level if it has this part of the size of the next one. This also bounds the job. */
 const PASSING_SHARE = 0.5;
-/** A table smaller than this part of the largest is rewritten instead of moved. Otherwise levels would collect small tables. */
+/**
+ * A table smaller than this part of the largest is rewritten instead of moved. Otherwise levels would collect small
+ * tables.
+ */
 const MOVED_TABLE_FRACTION = 0.25;
 
 export interface LevelTargets {
@@ -47,9 +50,9 @@ export function levelTargets(levelBytes: readonly number[], levelBytesBase: numb
 }
 
 /**
- * The runs at which level 0 is due while the tables are only written. Each compaction of it rewrites much of the data below,
- * however few runs it takes, and runs cost nothing but space until they are read. So they gather until they are as large as that
- * data, within the limit of the options.
+ * The runs at which level 0 is due while the tables are only written. Each compaction of it rewrites much of the data
+ * below, however few runs it takes, and runs cost nothing but space until they are read. So they gather until they are
+ * as large as that data, within the limit of the options.
  */
 export function unreadLevel0Tables(
   layout: Layout,
@@ -74,7 +77,9 @@ export function pickLeveled(layout: Layout, options: TreeOptions, claims: Claims
   return null;
 }
 
-/** A table with many tombstones is compacted with the tables that these cover. Tables of level 0 are compacted together. */
+/**
+ * A table with many tombstones is compacted with the tables that these cover. Tables of level 0 are compacted together.
+ */
 export function pickTombstonesLeveled(layout: Layout, options: TreeOptions, claims: Claims, table: Table): Pick | null {
   const { level } = layout.placeOf(table);
   const targets = levelTargets(layout.levelBytes, options.levelBytesBase);
@@ -83,8 +88,8 @@ export function pickTombstonesLeveled(layout: Layout, options: TreeOptions, clai
 }
 
 /**
- * Bytes of level 0, once it is due, and of the tables that it overlaps; and for each level its excess over the target with the
- * part of the level below that this overlaps.
+ * Bytes of level 0, once it is due, and of the tables that it overlaps; and for each level its excess over the target
+ * with the part of the level below that this overlaps.
  */
 export function leveledDebt(layout: Layout, options: TreeOptions): number {
   const { baseLevel, bytes } = levelTargets(layout.levelBytes, options.levelBytesBase);
@@ -183,8 +188,8 @@ function freeRuns(layout: Layout, claims: Claims): Run[] {
 }
 
 /**
- * Moving tombstones loses nothing: they were kept because an older version exists elsewhere, and a table with many of them is due
- * on every level.
+ * Moving tombstones loses nothing: they were kept because an older version exists elsewhere, and a table with many of
+ * them is due on every level.
  */
 function isMovable(tables: readonly Table[], options: TreeOptions): boolean {
   if (bytesOf(tables) < tables.length * options.tableBytesMax * MOVED_TABLE_FRACTION) return false;

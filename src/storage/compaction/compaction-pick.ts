@@ -3,7 +3,8 @@
  *
  *   1  tables whose keys all belong to fenced buckets are removed without being read
  *   2  what the tree's style finds due: compaction-leveled.ts, compaction-tiered.ts
- *   3  tables with some versions of a fenced bucket, and those with only expired changes of a feed, are rewritten in place
+ *   3  tables with some versions of a fenced bucket, and those with only expired changes of a feed, are rewritten in
+ *      place
  *   4  tables with many tombstones are compacted with the tables that these cover, if that is not too much for so few
  *      tombstones, or are rewritten in place if there is nothing left to cover
  *
@@ -123,8 +124,8 @@ function rewriteInPlace(layout: Layout, table: Table): Pick {
   return { kind: "rewrite", inputs: [[table]], output: layout.placeOf(table) };
 }
 
-// Finds tables that hold only expired changes of a feed. The keys of a feed ascend with time, so ordinary compactions may never
-// reach such a table again. It reads one block of each table of a feed, once.
+// Finds tables that hold only expired changes of a feed. The keys of a feed ascend with time, so ordinary compactions
+// may never reach such a table again. It reads one block of each table of a feed, once.
 
 const LAST_EXPIRY = new WeakMap<Table, number>();
 

@@ -1,12 +1,12 @@
 /**
- * Size-tiered compaction (RocksDB's "universal"): merges runs of similar size, so that each byte is rewritten once when the tree
- * doubles, instead of ten times per level. For buckets with many more writes than reads. The runs are those of level 0 and the
- * deeper levels in the order of a look-up, from newest to oldest. A merge takes adjacent runs and replaces the oldest of them; a
- * merge that includes the oldest run of all writes to the last level.
+ * Size-tiered compaction (RocksDB's "universal"): merges runs of similar size, so that each byte is rewritten once when
+ * the tree doubles, instead of ten times per level. For buckets with many more writes than reads. The runs are those of
+ * level 0 and the deeper levels in the order of a look-up, from newest to oldest. A merge takes adjacent runs and
+ * replaces the oldest of them; a merge that includes the oldest run of all writes to the last level.
  *
  *   space       when all runs above the oldest have twice its size, everything is merged into one run
- *   similarity  the newest run with at least half the size of the next is merged with it, and with later ones that are at
- *               most twice as large as the merge so far
+ *   similarity  the newest run with at least half the size of the next is merged with it, and with later ones that are
+ *               at most twice as large as the merge so far
  *   count       if none are similar, the newest ones are merged
  *
  * A merge is due from twice `level0Tables` runs on, so there are rarely more. Pure functions over a layout.

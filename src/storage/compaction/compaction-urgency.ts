@@ -1,6 +1,6 @@
 /**
- * How far the compactions of a tree are behind. That depends on its layout, and on whether its tables are read: level 0 may have
- * more runs while they are not (compaction-leveled.ts). One thread.
+ * How far the compactions of a tree are behind. That depends on its layout, and on whether its tables are read: level 0
+ * may have more runs while they are not (compaction-leveled.ts). One thread.
  */
 import { unreadLevel0Tables } from "./compaction-leveled.ts";
 import { compactionDebt, excessRuns } from "./compaction-pick.ts";
@@ -13,7 +13,9 @@ export const LOOK_UPS_MIN = 4096;
 /** A scan has to enter every run, so it counts as this many look-ups. */
 export const SCAN_LOOK_UPS = 64;
 
-/** Large compactions need this many times the bytes of level 0 free: three for their output, the rest for other shards. */
+/**
+ * Large compactions need this many times the bytes of level 0 free: three for their output, the rest for other shards.
+ */
 const ROOM_FACTOR = 8;
 
 export class CompactionUrgency {

@@ -1,8 +1,8 @@
 /**
- * Finds tables that hold versions of fenced buckets beside others, so that their space is freed without waiting for ordinary
- * compactions. For each new fence it checks the tables that may contain the bucket, at most one block each and for a limited
- * number of fences at a time. It checks the output of a job again if a fence was added after the job's rule was made. Tables of a
- * single bucket are not listed: they are removed as a whole. One thread.
+ * Finds tables that hold versions of fenced buckets beside others, so that their space is freed without waiting for
+ * ordinary compactions. For each new fence it checks the tables that may contain the bucket, at most one block each and
+ * for a limited number of fences at a time. It checks the output of a job again if a fence was added after the job's
+ * rule was made. Tables of a single bucket are not listed: they are removed as a whole. One thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { tableKeyBucket } from "../table/block-format.ts";
@@ -15,7 +15,7 @@ const FENCES_A_LOOK = 64;
 export class FencedRemains {
   /** The tables found by the last `look`. */
   readonly tables = new Set<Table>();
-  /** In the order in which they were added. */
+  /** The fenced buckets, in the order in which they were added. */
   readonly #fences: number[] = [];
   readonly #known = new Set<number>();
   /** How many of the fences have been checked in all tables. */

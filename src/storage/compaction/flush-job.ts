@@ -1,6 +1,6 @@
 /**
- * Flush: writes a frozen memtable as one run of level 0, and advances the flushed position in the same edit. The position
- * advances even if no version remains (all are fenced, or are tombstones without an older version).
+ * Flush: writes a frozen memtable as one run of level 0, and advances the flushed position in the same edit. The
+ * position advances even if no version remains (all are fenced, or are tombstones without an older version).
  */
 import { MAX_STAMP } from "../../core/stamp.ts";
 import type { VersionCursor } from "../../record/version.ts";

@@ -1,6 +1,6 @@
 /**
- * A long task of a tree, divided into bounded steps that its thread runs between batches. A job reads immutable files or a frozen
- * memtable and writes new files, which are invisible until its last step has published them.
+ * A long task of a tree, divided into bounded steps that its thread runs between batches. A job reads immutable files
+ * or a frozen memtable and writes new files, which are invisible until its last step has published them.
  */
 import { owningBucket } from "../../core/companions.ts";
 import type { Retention } from "../table/retention.ts";
@@ -9,8 +9,8 @@ export interface Job {
   /** Bytes processed so far. */
   readonly doneBytes: number;
   /**
-   * Processes about `budgetBytes` of input or output. True if there is more to do. After an error only `abort` may be called; the
-   * task may then be started again.
+   * Processes about `budgetBytes` of input or output. True if there is more to do. After an error only `abort` may be
+   * called; the task may then be started again.
    */
   step(budgetBytes: number): boolean;
   /** Stops the job and removes what it has written. Has no effect on a finished job. */

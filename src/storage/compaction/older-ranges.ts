@@ -1,10 +1,10 @@
 /**
- * Where versions older than those of a job may exist: the key ranges and smallest stamps of all tables that are not its inputs,
- * as of its start. A tombstone is kept as long as one of them may contain an older version of its key. Plain values, which
- * another thread can use.
+ * Where versions older than those of a job may exist: the key ranges and smallest stamps of all tables that are not its
+ * inputs, as of its start. A tombstone is kept as long as one of them may contain an older version of its key. Plain
+ * values, which another thread can use.
  *
- * The state at the start is sufficient. Later tables are either rewritten from present ones, or flushed from a memtable whose
- * versions are newer than those of the same keys in all tables. Any thread.
+ * The state at the start is sufficient. Later tables are either rewritten from present ones, or flushed from a memtable
+ * whose versions are newer than those of the same keys in all tables. Any thread.
  */
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
@@ -21,8 +21,8 @@ export interface OlderRange extends KeyRange {
 export type OlderRanges = readonly (readonly OlderRange[])[];
 
 /**
- * The ranges of all tables outside `inputs` that may contain versions older than `maxStamp` between the two keys; null means any
- * key.
+ * The ranges of all tables outside `inputs` that may contain versions older than `maxStamp` between the two keys; null
+ * means any key.
  */
 export function olderRanges(
   runs: readonly Run[],

@@ -1,7 +1,7 @@
 /**
- * Iterates over a table whose values are being moved: returns the same versions, with pointers to the new places of the moved
- * values. The new places are given in the order of the iteration. Pointers after the last of them stay unchanged, for another
- * collection. One job, one thread.
+ * Iterates over a table whose values are being moved: returns the same versions, with pointers to the new places of the
+ * moved values. The new places are given in the order of the iteration. Pointers after the last of them stay unchanged,
+ * for another collection. One job, one thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { ValueFileId } from "../../core/ids.ts";

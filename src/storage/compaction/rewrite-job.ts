@@ -1,10 +1,10 @@
 /**
  * The common part of flush and compaction: writes the versions of a source that survive into new tables, which end at
- * `tableBytesMax`. At the end one edit of the manifest publishes them. Steps alternate between building a table in memory and
- * writing it to disk.
+ * `tableBytesMax`. At the end one edit of the manifest publishes them. Steps alternate between building a table in
+ * memory and writing it to disk.
  *
- * A job that has not begun may be executed by another thread: `reserveNumbers` provides the numbers for its tables, and `adopt`
- * takes their records. The next step publishes them. One thread.
+ * A job that has not begun may be executed by another thread: `reserveNumbers` provides the numbers for its tables, and
+ * `adopt` takes their records. The next step publishes them. One thread.
  */
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -35,7 +35,10 @@ export interface JobHome {
 export interface JobPorts {
   /** Makes a change of state durable and visible. */
   publish(change: StateChange): void;
-  /** After a failed `publish`: whether the manifest on disk may contain the new tables, so that they must not be deleted. */
+  /**
+   * After a failed `publish`: whether the manifest on disk may contain the new tables, so that they must not be
+   * deleted.
+   */
   mayBePublished(): boolean;
   /** Called when the job has finished or was aborted. */
   ended(): void;

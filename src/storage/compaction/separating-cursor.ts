@@ -1,8 +1,8 @@
 /**
- * Iterates over a memtable whose large values stay in the log, for a flush. It returns the same versions, but a put with a value
- * of at least the threshold becomes a pointer. The locator finds the command in the log. A value unknown to it was computed (by
- * APPEND, say) and is not in the log, so it is written to the table. Values of the system bucket are always in tables. One job,
- * one thread.
+ * Iterates over a memtable whose large values stay in the log, for a flush. It returns the same versions, but a put
+ * with a value of at least the threshold becomes a pointer. The locator finds the command in the log. A value unknown
+ * to it was computed (by APPEND, say) and is not in the log, so it is written to the table. Values of the system bucket
+ * are always in tables. One job, one thread.
  */
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { companionKindOf } from "../../core/companions.ts";
@@ -23,7 +23,7 @@ export interface ValueLocator {
   find(stampHigh: number, stampLow: number): boolean;
 }
 
-/** For a memtable without known places in the log. */
+/** The locator of a memtable whose values have no known places in the log. */
 export const NO_PLACES: ValueLocator = { segmentId: 0, commandOffset: 0, commandBytes: 0, find: () => false };
 
 export class SeparatingCursor extends PassingCursor {

@@ -2,13 +2,13 @@
  * Decides which versions a flush or compaction keeps. It gets all versions in order:
  *
  *   of a fenced bucket                         dropped
- *   not the newest of its key                  dropped, unless reads are possible between its stamp and that of the version
- *                                              that overwrote it (retention.ts); then the following rules apply
- *   beyond the limits of a key's history       the first becomes a cut mark, which reads of the history do not pass; the rest
- *                                              are dropped, except those of snapshots
- *   tombstone, or an expired value             kept as a tombstone while another table may have an older version, which would
- *                                              become visible again, or while reads before it are possible, for which this job
- *                                              keeps older versions; otherwise dropped
+ *   not the newest of its key                  dropped, unless reads are possible between its stamp and that of the
+ *                                              version that overwrote it (retention.ts); then the following rules apply
+ *   beyond the limits of a key's history       the first becomes a cut mark, which reads of the history do not pass;
+ *                                              the rest are dropped, except those of read points
+ *   tombstone, or an expired value             kept as a tombstone while another table may have an older version, which
+ *                                              would become visible again, or while reads before it are possible, for
+ *                                              which this job keeps older versions; otherwise dropped
  *   any other                                  kept
  *
  * An expired value becomes a tombstone instead of being dropped for the same reason. One job, one thread.
@@ -24,7 +24,10 @@ import { RunningKey } from "../table/running-key.ts";
 
 export type Fate = "drop" | "keep" | "bury" | "cut";
 
-/** Limits of the history of one key, also for the archive. Its versions share a block, which is built and read as a whole. */
+/**
+ * Limits of the history of one key, also for the archive. Its versions share a block, which is built and read as a
+ * whole.
+ */
 const KEY_VERSIONS_MAX = 100_000;
 const KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -42,7 +45,7 @@ export class Survivors {
   #isFenced = false;
   #historyStart: Stamp | null = null;
   #expireBeforeMs = 0;
-  /** Of the current key. */
+  /** The number of versions that the history keeps of the current key. */
   #historyCount = 0;
   #historyBytes = 0;
   #isCut = false;

@@ -1,12 +1,12 @@
 /**
- * Iterates over a run with quarantined tables. The content between the smallest and largest key of such a table is unknown, so
- * the cursor stops there at a *barrier*, in both directions. A barrier is a position with a key, before or after all versions of
- * that key. Reading the version or moving on from it throws the table's CORRUPTION. An iteration that ends before the barrier
- * succeeds.
+ * Iterates over a run with quarantined tables. The content between the smallest and largest key of such a table is
+ * unknown, so the cursor stops there at a *barrier*, in both directions. A barrier is a position with a key, before or
+ * after all versions of that key. Reading the version or moving on from it throws the table's CORRUPTION. An iteration
+ * that ends before the barrier succeeds.
  *
- * The shard's own buckets are an exception: without its system bucket a shard cannot be opened, and without its sessions it
- * cannot decide about them. Their versions are read from a quarantined table as long as their own blocks are valid; those of
- * sessions only in iterations that begin among them. One thread.
+ * The shard's own buckets are an exception: without its system bucket a shard cannot be opened, and without its
+ * sessions it cannot decide about them. Their versions are read from a quarantined table as long as their own blocks
+ * are valid; those of sessions only in iterations that begin among them. One thread.
  */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -188,7 +188,9 @@ export class DamagedRunCursor implements TwoWayCursor {
   }
 }
 
-/** The versions of one of the shard's own buckets in one table. Reads and verifies only blocks that may contain some. */
+/**
+ * The versions of one of the shard's own buckets in one table. Reads and verifies only blocks that may contain some.
+ */
 class OwnCursor {
   readonly #table: Table;
   readonly bucket: number;

@@ -1,7 +1,8 @@
 /**
- * Merges many sources (memtables, runs of tables) in the order of record/version.ts, or in reverse. The sources are in a heap. If
- * two are at the same version, both are visited: the earlier source in the list first on the way forward, and last on the way
- * back. While one source provides several versions in a row, each costs one comparison, with the runner-up. One thread.
+ * Merges many sources (memtables, runs of tables) in the order of record/version.ts, or in reverse. The sources are in
+ * a heap. If two are at the same version, both are visited: the earlier source in the list first on the way forward,
+ * and last on the way back. While one source provides several versions in a row, each costs one comparison, with the
+ * runner-up. One thread.
  */
 import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";

@@ -1,6 +1,6 @@
 /**
- * Iterates over a run: tables in key order without overlaps. Verifies blocks when it enters them. The owner keeps the tables
- * open. One thread.
+ * Iterates over a run: tables in key order without overlaps. Verifies blocks when it enters them. The owner keeps the
+ * tables open. One thread.
  */
 import type { Stamp } from "../../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../../record/version.ts";

@@ -1,19 +1,19 @@
 /**
- * A cache of unpacked blocks, limited in bytes, for all shards of a thread. With mapped tables it holds only blocks that had to
- * be unpacked; other blocks are read in the mapping. With direct reads (direct-blocks.ts) it holds all blocks and replaces the
- * kernel's page cache.
+ * A cache of unpacked blocks, limited in bytes, for all shards of a thread. With mapped tables it holds only blocks
+ * that had to be unpacked; other blocks are read in the mapping. With direct reads (direct-blocks.ts) it holds all
+ * blocks and replaces the kernel's page cache.
  *
- * S3-FIFO (Yang et al., "FIFO Queues are All You Need for Cache Eviction", SOSP 2023). A new block enters a small queue with a
- * tenth of the bytes. If it is used again before it leaves that queue, it moves to the main queue, where each pass costs it one
- * use. A block that leaves the small queue unused leaves a mark, and with a mark it later enters the main queue directly. So
- * blocks that are read once do not evict those in use. Scans neither insert blocks nor count as a use: they read what is cached,
- * and read and unpack the rest themselves.
+ * S3-FIFO (Yang et al., "FIFO Queues are All You Need for Cache Eviction", SOSP 2023). A new block enters a small queue
+ * with a tenth of the bytes. If it is used again before it leaves that queue, it moves to the main queue, where each
+ * pass costs it one use. A block that leaves the small queue unused leaves a mark, and with a mark it later enters the
+ * main queue directly. So blocks that are read once do not evict those in use. Scans neither insert blocks nor count as
+ * a use: they read what is cached, and read and unpack the rest themselves.
  *
- * The bookkeeping is in typed arrays with one slot per block. Slots are chained by hash, and linked in the queues. `put` keeps
- * the given array; the caller may keep it too, because eviction only drops the reference. `copyIn` copies the body into a
- * *frame*, memory that is reused for another block. Without frames, a cache through which all blocks pass would produce garbage
- * faster than it is collected, and take several times its bytes. The content of a frame is valid only until the next `copyIn`.
- * One thread.
+ * The bookkeeping is in typed arrays with one slot per block. Slots are chained by hash, and linked in the queues.
+ * `put` keeps the given array; the caller may keep it too, because eviction only drops the reference. `copyIn` copies
+ * the body into a *frame*, memory that is reused for another block. Without frames, a cache through which all blocks
+ * pass would produce garbage faster than it is collected, and take several times its bytes. The content of a frame is
+ * valid only until the next `copyIn`. One thread.
  */
 import { assert } from "../../core/assert.ts";
 

@@ -1,7 +1,7 @@
 /**
- * Search and iteration in one verified block. `findInBlock` is the hot path of a read: it compares in place, allocates nothing
- * and leaves the result in the EntryReader. `BlockCursor` iterates and assembles the current key. Any thread; objects are not
- * shared.
+ * Search and iteration in one verified block. `findInBlock` is the hot path of a read: it compares in place, allocates
+ * nothing and leaves the result in the EntryReader. `BlockCursor` iterates and assembles the current key. Any thread;
+ * objects are not shared.
  */
 import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { compareStamps, MAX_STAMP, type Stamp } from "../../core/stamp.ts";
@@ -25,8 +25,8 @@ const WHOLE_BYTES_MAX = 4608;
 const WARMTH = new Int32Array(1);
 
 /**
- * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) in the block at `start`–`end`.
- * Returns true with the version in `entry`, or false.
+ * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) in the block at
+ * `start`–`end`. Returns true with the version in `entry`, or false.
  */
 export function findInBlock(
   entry: EntryReader,
@@ -73,9 +73,9 @@ export function findFromRestart(
   let listed = restarts + 4 * restart;
   let offset = start + readU32(bytes, listed);
   let nextRestart = 0;
-  // `matched` bytes of the target equal those of the previous entry, which sorts before the target. An entry that shares more
-  // bytes with its predecessor also sorts before the target, and one that shares fewer sorts after it. So only an entry that
-  // shares exactly as many is compared. Versions above `asOf` count as sorting before.
+  // `matched` bytes of the target equal those of the previous entry, which sorts before the target. An entry that
+  // shares more bytes with its predecessor also sorts before the target, and one that shares fewer sorts after it. So
+  // only an entry that shares exactly as many is compared. Versions above `asOf` count as sorting before.
   let matched = 0;
   for (let isRestart = true; offset < restarts; isRestart = offset === nextRestart) {
     if (isRestart) {

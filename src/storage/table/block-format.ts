@@ -1,6 +1,6 @@
 /**
- * A block of a table: adjacent versions, each key stored without the prefix that it shares with the previous one. Every 16
- * entries a *restart* stores its key and stamp completely, so that a look-up can start there.
+ * A block of a table: adjacent versions, each key stored without the prefix that it shares with the previous one. Every
+ * 16 entries a *restart* stores its key and stamp completely, so that a look-up can start there.
  *
  *   entry …             in the order of record/version.ts
  *   restart offset …    u32 each, from the start of the block
@@ -18,14 +18,14 @@
  *           (8)    expiry, u64         FLAG_EXPIRY: milliseconds since 1970
  *                  own key bytes, value bytes
  *
- * A *table key* is the bucket id in four big-endian bytes followed by the user key, so that comparing bytes orders by bucket and
- * key at once. The number of shared bytes is always the largest possible, except at a restart, where it is 0: look-ups rely on
- * this. All versions of a key are in one block.
+ * A *table key* is the bucket id in four big-endian bytes followed by the user key, so that comparing bytes orders by
+ * bucket and key at once. The number of shared bytes is always the largest possible, except at a restart, where it is
+ * 0: look-ups rely on this. All versions of a key are in one block.
  *
  * The value of a version of kind pointer is a pointer (value-pointer-format.ts).
  *
- * The checksum's seed contains the table's identity and the block's number. So a block that was written to the wrong place, or
- * belongs to another table, fails the check. Any thread; objects are not shared.
+ * The checksum's seed contains the table's identity and the block's number. So a block that was written to the wrong
+ * place, or belongs to another table, fails the check. Any thread; objects are not shared.
  */
 import { assert } from "../../core/assert.ts";
 import { copyBytes, readU32, setU64 } from "../../core/bytes/bytes.ts";
@@ -98,7 +98,10 @@ export class BlockPlace {
   start = 0;
   /** Offset after the restart count. */
   end = COUNT_BYTES;
-  /** The bytes are valid only until any next block is loaded; bytes that were copied, until the next block is loaded here. */
+  /**
+   * The bytes are valid only until any next block is loaded; bytes that were copied, until the next block is loaded
+   * here.
+   */
   isLent = false;
   #own: Uint8Array = EMPTY_BODY;
 
@@ -147,8 +150,8 @@ export function restartOffset(bytes: Uint8Array, start: number, end: number, res
 }
 
 /**
- * One decoded entry, reused for a whole scan: offsets into the block instead of slices. The block's checksum has been verified,
- * so nothing is checked again here.
+ * One decoded entry, reused for a whole scan: offsets into the block instead of slices. The block's checksum has been
+ * verified, so nothing is checked again here.
  */
 export class EntryReader {
   kind: VersionKind = VersionKind.value;
@@ -164,8 +167,8 @@ export class EntryReader {
   valueEnd = 0;
 
   /**
-   * Decodes the entry at `offset` and returns the offset after it. Read entries in order from a restart on, because they inherit
-   * fields.
+   * Decodes the entry at `offset` and returns the offset after it. Read entries in order from a restart on, because
+   * they inherit fields.
    */
   read(bytes: Uint8Array, offset: number): number {
     const flags = bytes[offset]!;
@@ -282,7 +285,9 @@ export class BlockBuilder {
     this.entryCount += 1;
   }
 
-  /** Finishes a block for tables of version 1. Returns a view, valid until the next `add`, which begins the next block. */
+  /**
+   * Finishes a block for tables of version 1. Returns a view, valid until the next `add`, which begins the next block.
+   */
   finish(seed: number): Uint8Array {
     const body = this.finishBody();
     this.#view.setUint32(body.length, crc32(body, seed), true);

@@ -1,13 +1,13 @@
 /**
- * The bloom filter of a table: it excludes keys without reading a block. It is cache-line blocked (Putze, Sanders, Singler,
- * "Cache-, Hash- and Space-Efficient Bloom Filters", 2007): a 32-bit hash of the key selects a line of 64 bytes that contains all
- * its bits, so a probe costs at most one cache miss.
+ * The bloom filter of a table: it excludes keys without reading a block. It is cache-line blocked (Putze, Sanders,
+ * Singler, "Cache-, Hash- and Space-Efficient Bloom Filters", 2007): a 32-bit hash of the key selects a line of 64
+ * bytes that contains all its bits, so a probe costs at most one cache miss.
  *
  *   line    floor(hash × lines / 2^32)                       takes the high bits of the hash
  *   bit i   top 9 bits of hash × 0x9e3779b1^(i + 1)          moves the low bits up
  *
- * Bits of a line are numbered from the lowest bit of its first byte. This is part of the table format: a change needs a new
- * format version. Hot path, any thread: free functions over a byte range.
+ * Bits of a line are numbered from the lowest bit of its first byte. This is part of the table format: a change needs a
+ * new format version. Hot path, any thread: free functions over a byte range.
  */
 
 export const BLOOM_LINE_BYTES = 64;

@@ -1,10 +1,12 @@
 /**
- * Reads the blocks of a table past the kernel's page cache. Only the block cache keeps blocks in memory, within its limit, and a
- * block that the disk cannot read is an error instead of a signal. A look-up reads its block and leaves it, unpacked, in the
- * cache. A scan uses cached blocks, reads missing ones in larger pieces into its own memory, and caches nothing.
+ * Reads the blocks of a table past the kernel's page cache. Only the block cache keeps blocks in memory, within its
+ * limit, and a block that the disk cannot read is an error instead of a signal. A look-up reads its block and leaves
+ * it, unpacked, in the cache. A scan uses cached blocks, reads missing ones in larger pieces into its own memory, and
+ * caches nothing.
  *
- * A block is verified each time it is read from disk, unless `checks` is "never"; cached blocks are trusted. The cache reuses its
- * frames, so blocks in it are valid only for a short time: a look-up copies its value, and a scan copies the block.
+ * A block is verified each time it is read from disk, unless `checks` is "never"; cached blocks are trusted. The cache
+ * reuses its frames, so blocks in it are valid only for a short time: a look-up copies its value, and a scan copies the
+ * block.
  *
  * A failed read is repeated once; after a second failure the block counts as damaged. One thread.
  */

@@ -1,7 +1,7 @@
 /**
- * The table files that are open for direct reads. Their number is limited, so that a tree of thousands of tables needs few
- * descriptors. A closed file is opened again by its next read, which costs little compared to the read. The file that was opened
- * first is closed first. One thread.
+ * The table files that are open for direct reads. Their number is limited, so that a tree of thousands of tables needs
+ * few descriptors. A closed file is opened again by its next read, which costs little compared to the read. The file
+ * that was opened first is closed first. One thread.
  */
 import { at } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

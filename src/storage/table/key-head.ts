@@ -1,5 +1,6 @@
 /**
- * The start of a key as a number. Searches among sorted keys compare these before they compare bytes. Free functions, any thread.
+ * The start of a key as a number. Searches among sorted keys compare these before they compare bytes. Free functions,
+ * any thread.
  */
 
 /** The most whole bytes that a number holds exactly. */
@@ -18,7 +19,10 @@ export function headOf(bytes: Uint8Array, start: number, end: number): number {
   return head;
 }
 
-/** Index of the first of the sorted heads that is not below `head`; their number if there is none. It has no branch to mispredict. */
+/**
+ * Index of the first of the sorted heads that is not below `head`; their number if there is none. It has no branch to
+ * mispredict.
+ */
 export function firstHeadFrom(heads: Float64Array, head: number): number {
   let low = 0;
   for (let count = heads.length; count > 0; ) {

@@ -1,6 +1,6 @@
 /**
- * Reads a file from start to end past the page cache. It requests larger pieces from the disk, as the kernel would do. One
- * thread; the caller owns the file.
+ * Reads a file from start to end past the page cache. It requests larger pieces from the disk, as the kernel would do.
+ * One thread; the caller owns the file.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { DiskFile } from "../../env/disk.ts";

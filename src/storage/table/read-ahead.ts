@@ -1,7 +1,8 @@
 /**
- * The blocks that one scan has read in advance: adjacent blocks of one table. A scan reads its first block alone, because it may
- * be the only one. While it continues from block to block, in either direction, each read is twice as long as the last. Two
- * buffers alternate, so that the value just visited stays valid when the next block is loaded. One thread.
+ * The blocks that one scan has read in advance: adjacent blocks of one table. A scan reads its first block alone,
+ * because it may be the only one. While it continues from block to block, in either direction, each read is twice as
+ * long as the last. Two buffers alternate, so that the value just visited stays valid when the next block is loaded.
+ * One thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { StoredTable } from "./stored-block.ts";

@@ -1,7 +1,7 @@
 /**
- * Which overwritten versions may still be read. A read at stamp S gets the newest version not above S. So a version is read at
- * stamps from its own up to that of the version that overwrote it. Plain values, which a job can take to another thread; any
- * thread.
+ * Which overwritten versions may still be read. A read at stamp S gets the newest version not above S. So a version is
+ * read at stamps from its own up to that of the version that overwrote it. Plain values, which a job can take to
+ * another thread; any thread.
  */
 import { at } from "../../core/assert.ts";
 import { isAbove, type Stamp } from "../../core/stamp.ts";

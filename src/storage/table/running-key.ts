@@ -1,6 +1,6 @@
 /**
- * The current table key (block-format.ts) of a sequence of versions. Moving to the next key compares and copies in one pass, and
- * copies only the bytes that differ. One thread.
+ * The current table key (block-format.ts) of a sequence of versions. Moving to the next key compares and copies in one
+ * pass, and copies only the bytes that differ. One thread.
  */
 import { BUCKET_BYTES, writeTableKey } from "./block-format.ts";
 

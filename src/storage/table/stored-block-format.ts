@@ -10,9 +10,9 @@
  *       body or frame
  *   4   CRC-32 of all of the above
  *
- * The checksum begins with the block's seed and covers the stored bytes, so that damage is found before a block is unpacked. A
- * body is compressed only if that saves at least an eighth. Otherwise it can be read in place, without time for unpacking and
- * without a place in the cache. Any thread.
+ * The checksum begins with the block's seed and covers the stored bytes, so that damage is found before a block is
+ * unpacked. A body is compressed only if that saves at least an eighth. Otherwise it can be read in place, without time
+ * for unpacking and without a place in the cache. Any thread.
  */
 import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

@@ -1,6 +1,6 @@
 /**
- * Verifies and opens a stored block, for all ways of reading a table. The bytes may be the whole file, a piece of it, or only the
- * block; `offset` is the block's offset in the file, for messages. Any thread.
+ * Verifies and opens a stored block, for all ways of reading a table. The bytes may be the whole file, a piece of it,
+ * or only the block; `offset` is the block's offset in the file, for messages. Any thread.
  */
 import { readU32 } from "../../core/bytes/bytes.ts";
 import { corruption } from "../../core/errors.ts";
@@ -55,8 +55,8 @@ export function checkStoredBlock(
 }
 
 /**
- * Sets the place of the body of the block at `start`–`end`: within these bytes, or in new memory if it was compressed. Returns
- * how it was stored. Throws CORRUPTION.
+ * Sets the place of the body of the block at `start`–`end`: within these bytes, or in new memory if it was compressed.
+ * Returns how it was stored. Throws CORRUPTION.
  */
 export function openStoredBlock(
   { path, isPlain }: StoredTable,

@@ -16,20 +16,23 @@ export interface TableReading {
   /** Shared by the tables of a tree. */
   readonly filterCounts?: FilterCounts;
   readonly checks: BlockChecks;
-  /** For blocks that had to be read or unpacked; null disables caching. */
+  /** Holds blocks that had to be read or unpacked; null disables caching. */
   readonly cache: BlockCache | null;
   /** Null if tables are mapped. */
   readonly direct: DirectFiles | null;
-  /** For mapped tables: "through" for a job with its own thread, otherwise "scattered"; scans then advise the kernel. */
+  /**
+   * For mapped tables: "through" for a job with its own thread, otherwise "scattered"; scans then advise the kernel.
+   */
   readonly access: MapAccess;
 }
 
 export interface TableBlocks {
   readonly isDirect: boolean;
   /**
-   * Verifies a block as configured, unpacks it if necessary, and sets `place` to its body. For a look-up (`ahead` is null) the
-   * block is cached, and the bytes may be valid only until the next load. A scan caches nothing but provides its read-ahead; its
-   * bytes stay valid until it has loaded two more blocks. Throws CORRUPTION; IO or MISSING_FILE if the file cannot be opened.
+   * Verifies a block as configured, unpacks it if necessary, and sets `place` to its body. For a look-up (`ahead` is
+   * null) the block is cached, and the bytes may be valid only until the next load. A scan caches nothing but provides
+   * its read-ahead; its bytes stay valid until it has loaded two more blocks. Throws CORRUPTION; IO or MISSING_FILE if
+   * the file cannot be opened.
    */
   load(block: number, place: BlockPlace, ahead: ReadAhead | null): void;
   /** Asks the system to begin reading a block that may not be in memory. Throws like `load`. */

@@ -1,6 +1,7 @@
 /**
- * Reads a table block by block with ordinary reads, for the offline tools and the scrubber. Unreadable media is an error here
- * instead of a signal, and each read is verified again. Look-ups use `table.ts`. Any thread; the caller owns the file.
+ * Reads a table block by block with ordinary reads, for the offline tools and the scrubber. Unreadable media is an
+ * error here instead of a signal, and each read is verified again. Look-ups use `table.ts`. Any thread; the caller owns
+ * the file.
  */
 import { readU32 } from "../../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";

@@ -2,7 +2,8 @@
  * A table (`.sst`): versions of one shard in order, never changed after it was written. Little-endian throughout; keys
  * are table keys as in block-format.ts.
  *
- *   header region   prologue · filter · prefix filter · block offsets · anchor offsets · anchors · zeros to a multiple of 64
+ *   header region   prologue · filter · prefix filter · block offsets · anchor offsets · anchors · zeros to a
+ *                   multiple of 64
  *   blocks          stored-block-format.ts, one behind the other
  *   footer          smallest key · largest key · 128 bytes
  *
@@ -19,8 +20,8 @@
  *             48  12   zero
  *             60   4   CRC-32 of bytes 0–59 and 64–end of the region
  *             64  64·L filter
- *                 64·P prefix filter: made like the filter, with as many probes, of the first bytes of all user keys that
- *                      have so many                                                        version 2
+ *                 64·P prefix filter: made like the filter, with as many probes, of the first bytes of all user keys
+ *                      that have so many                                                   version 2
  *            then 4·(N+1)  block offsets, counted from the end of the region; the last one is the end of the blocks
  *                 4·(N+1)  anchor offsets, counted from the first anchor
  *                 A        anchors: the shortest key above the last of the block before and not above the first here
@@ -44,16 +45,16 @@
  *            116   8   magic "EDB.end\x01"
  *            124   4   CRC-32 of the footer from the smallest key to here
  *
- * Version 1 has uncompressed blocks and no prefix filter. A table without compression and prefixes is written in version 1, so
- * that earlier releases can read it.
+ * Version 1 has uncompressed blocks and no prefix filter. A table without compression and prefixes is written in
+ * version 1, so that earlier releases can read it.
  *
- * The header region comes first, so that opening a table reads only this region and the footer. Its content is complete only at
- * the end. So a writer keeps the blocks of a table in memory (TreeOptions.tableBytesMax limits them) and then writes region,
- * blocks and footer in order. This costs memory during a job. It avoids an estimate of the region's length, with a gap if that is
- * too large and a second pass if it is too small.
+ * The header region comes first, so that opening a table reads only this region and the footer. Its content is complete
+ * only at the end. So a writer keeps the blocks of a table in memory (TreeOptions.tableBytesMax limits them) and then
+ * writes region, blocks and footer in order. This costs memory during a job. It avoids an estimate of the region's
+ * length, with a gap if that is too large and a second pass if it is too small.
  *
- * Checksums form a chain: the manifest contains the footer's, the footer contains the header's, and those of the blocks begin
- * with a seed made from the identity. So a table that was replaced by another one is detected when it is opened.
+ * Checksums form a chain: the manifest contains the footer's, the footer contains the header's, and those of the blocks
+ * begin with a seed made from the identity. So a table that was replaced by another one is detected when it is opened.
  */
 import { getU64, setU64, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

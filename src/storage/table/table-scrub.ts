@@ -1,7 +1,7 @@
 /**
- * Verifies a live table on disk: footer, header region, every block, and every value outside the log to which it points. Sealed
- * segments of the log are verified on their own. If tables are read past the page cache, so is the check, which then tests the
- * disk and not the kernel's memory. The tree's thread only.
+ * Verifies a live table on disk: footer, header region, every block, and every value outside the log to which it
+ * points. Sealed segments of the log are verified on their own. If tables are read past the page cache, so is the
+ * check, which then tests the disk and not the kernel's memory. The tree's thread only.
  */
 import { corruption } from "../../core/errors.ts";
 import type { ValueFileId } from "../../core/ids.ts";

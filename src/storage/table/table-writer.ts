@@ -1,7 +1,7 @@
 /**
- * Writes one table. Versions are added in order and encoded as blocks in memory. Then header region, blocks and footer are
- * written to the file in bounded pieces and synced (table-format.ts explains this order). The file has no effect before the
- * manifest contains it. Owned by one job.
+ * Writes one table. Versions are added in order and encoded as blocks in memory. Then header region, blocks and footer
+ * are written to the file in bounded pieces and synced (table-format.ts explains this order). The file has no effect
+ * before the manifest contains it. Owned by one job.
  */
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
@@ -26,8 +26,8 @@ import {
 import type { TreeIdentity, TreeOptions } from "../tree-options.ts";
 import { ValuePointer } from "../values/value-pointer-format.ts";
 
-// Memory for tables that are being built, reused from table to table: the page faults of fresh memory cost as much as writing to
-// it. The number of kept chunks is limited. Each thread has its own.
+// Memory for tables that are being built, reused from table to table: the page faults of fresh memory cost as much as
+// writing to it. The number of kept chunks is limited. Each thread has its own.
 
 const CHUNK_BYTES = 1024 * 1024;
 const SPARE_CHUNKS_MAX = 32;
@@ -183,7 +183,9 @@ export class TableWriter {
     };
   }
 
-  /** Writes at most `budgetBytes`. True if there is more to write. False when the file is complete, synced and closed. */
+  /**
+   * Writes at most `budgetBytes`. True if there is more to write. False when the file is complete, synced and closed.
+   */
   writeStep(budgetBytes: number): boolean {
     const file = this.#file;
     assert(file !== null, "a table is sealed before it is written");

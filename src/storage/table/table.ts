@@ -1,12 +1,13 @@
 /**
- * An open table: footer and header region are in memory; blocks are read through a mapping (mapped-blocks.ts) or directly
- * (direct-blocks.ts).
+ * An open table: footer and header region are in memory; blocks are read through a mapping (mapped-blocks.ts) or
+ * directly (direct-blocks.ts).
  *
- * Opening a table reads its header region and footer with ordinary reads, so that unreadable media is an error instead of a
- * signal. It reads no block. The region takes about 1.3 bytes per key and, for each block of 4 KiB, an anchor and sixteen bytes.
+ * Opening a table reads its header region and footer with ordinary reads, so that unreadable media is an error instead
+ * of a signal. It reads no block. The region takes about 1.3 bytes per key and, for each block of 4 KiB, an anchor and
+ * sixteen bytes.
  *
- * Tables are reference-counted with `retain` and `release`. The last release closes its blocks, and deletes the file if the table
- * is `obsolete`. Views of values then become invalid. One thread.
+ * Tables are reference-counted with `retain` and `release`. The last release closes its blocks, and deletes the file if
+ * the table is `obsolete`. Views of values then become invalid. One thread.
  */
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
@@ -153,8 +154,9 @@ export class Table {
   }
 
   /**
-   * Opens the file of a manifest's record. Throws MISSING_FILE, CORRUPTION (also if the file is another table), NEWER_FORMAT or
-   * FOREIGN_DIRECTORY. With `isLenient` a table with a damaged header region is opened, with its `damage` set.
+   * Opens the file of a manifest's record. Throws MISSING_FILE, CORRUPTION (also if the file is another table),
+   * NEWER_FORMAT or FOREIGN_DIRECTORY. With `isLenient` a table with a damaged header region is opened, with its
+   * `damage` set.
    */
   static open(
     disk: Disk,
@@ -238,8 +240,8 @@ export class Table {
   }
 
   /**
-   * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) within the table's range.
-   * `hash` is that of the user key. Throws CORRUPTION at damage.
+   * Finds the newest version not above `asOf` of a table key (the first `targetBytes` of `target`) within the table's
+   * range. `hash` is that of the user key. Throws CORRUPTION at damage.
    */
   find(target: Uint8Array, targetBytes: number, hash: number, asOf: Stamp, found: FoundEntry): boolean {
     if (!this.mayHold(hash)) return false;
@@ -319,8 +321,8 @@ export class Table {
   }
 
   /**
-   * Throws the damage of a quarantined table. The shard's own buckets are an exception: they are read as long as their own blocks
-   * are valid. A key that the filter excludes is certainly absent, damage or not.
+   * Throws the damage of a quarantined table. The shard's own buckets are an exception: they are read as long as their
+   * own blocks are valid. A key that the filter excludes is certainly absent, damage or not.
    */
   requireSound(target: Uint8Array): void {
     if (this.damage !== null && !isOwnBucket(tableKeyBucket(target, 0))) throw this.damage;
@@ -349,7 +351,9 @@ function isOwnBucket(bucket: number): boolean {
   return bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
 }
 
-/** Index of the first table in a run whose largest key is at or behind the target; the run's length if there is none. */
+/**
+ * Index of the first table in a run whose largest key is at or behind the target; the run's length if there is none.
+ */
 export function firstTableEndingAt(run: readonly Table[], target: Uint8Array, targetBytes: number): number {
   let low = 0;
   let high = run.length;

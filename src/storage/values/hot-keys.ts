@@ -1,15 +1,15 @@
 /**
- * The places of the values that were read last: the hot part of the key directory in memory; the complete one is in the tables. A
- * look-up here and one read of the value replace a search through the levels. Only hashes are stored, 25 bytes per key of any
- * length. The command that is read contains its key.
+ * The places of the values that were read last: the hot part of the key directory in memory; the complete one is in the
+ * tables. A look-up here and one read of the value replace a search through the levels. Only hashes are stored, 25
+ * bytes per key of any length. The command that is read contains its key.
  *
  *   set        8 slots; a key's hash selects the set, and the key may be in any of its slots
  *   slot       hash u32 · value file f64 (0: empty) · command offset u32 · command bytes u32 · command checksum u32
- *   eviction   second chance (Corbató, "A Paging Experiment with the Multics System", 1968) within the set: its hand moves
- *              round, skips slots that were used since its last visit, and takes the first other one
+ *   eviction   second chance (Corbató, "A Paging Experiment with the Multics System", 1968) within the set: its hand
+ *              moves round, skips slots that were used since its last visit, and takes the first other one
  *
- * Each place is that of the newest version in the tables: a flush removes every key that it writes. Sets need no tombstones, so
- * removing is cheap. Shard thread.
+ * Each place is that of the newest version in the tables: a flush removes every key that it writes. Sets need no
+ * tombstones, so removing is cheap. Shard thread.
  */
 import type { ValueFileId } from "../../core/ids.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Reads of hot keys. If `HotKeys` knows the place, one read of the command there answers the look-up. If the file is gone or
- * damaged, or the command has another key with the same hash, it is a miss, and the tables are searched. Shard thread.
+ * Reads of hot keys. If `HotKeys` knows the place, one read of the command there answers the look-up. If the file is
+ * gone or damaged, or the command has another key with the same hash, it is a miss, and the tables are searched. Shard
+ * thread.
  */
 import { readU32 } from "../../core/bytes/bytes.ts";
 import { CommandReader } from "../../record/command-format.ts";

@@ -1,6 +1,6 @@
 /**
- * A version whose value is in a value file, as a look-up or cursor returns it: of kind value like any other, and read on demand.
- * So code outside of the storage never sees a pointer. Reused by the next look-up. Shard thread.
+ * A version whose value is in a value file, as a look-up or cursor returns it: of kind value like any other, and read
+ * on demand. So code outside of the storage never sees a pointer. Reused by the next look-up. Shard thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { type FoundVersion, VersionKind } from "../../record/version.ts";
@@ -28,8 +28,8 @@ export class SeparateValue implements FoundVersion {
   }
 
   /**
-   * Sets this object to a version of kind pointer. `keyHash` is the hash of its key if this is the newest version. Null if it may
-   * be an older one, whose place is not remembered. Throws the damage of a quarantined file.
+   * Sets this object to a version of kind pointer. `keyHash` is the hash of its key if this is the newest version. Null
+   * if it may be an older one, whose place is not remembered. Throws the damage of a quarantined file.
    */
   over(found: FoundVersion, keyHash: number | null): this {
     this.stampHigh = found.stampHigh;

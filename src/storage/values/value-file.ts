@@ -1,11 +1,11 @@
 /**
- * A file to which tables point: a segment of the log, the same segment after it has left the log (`.kept.evp`), or a value
- * segment. While it belongs to the log it may still grow after the values, and is read with ordinary reads. After that it never
- * changes and is read through a mapping. Every read is verified by the checksum in the pointer, because a page may be read from
- * disk again long after its first use.
+ * A file to which tables point: a segment of the log, the same segment after it has left the log (`.kept.evp`), or a
+ * value segment. While it belongs to the log it may still grow after the values, and is read with ordinary reads. After
+ * that it never changes and is read through a mapping. Every read is verified by the checksum in the pointer, because a
+ * page may be read from disk again long after its first use.
  *
- * Reference-counted: each table that points to it holds it. The last release closes the file, and deletes it if the manifest does
- * not list it any more. Views of values then become invalid. Shard thread.
+ * Reference-counted: each table that points to it holds it. The last release closes the file, and deletes it if the
+ * manifest does not list it any more. Views of values then become invalid. Shard thread.
  */
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, equalBytes, readU32 } from "../../core/bytes/bytes.ts";

@@ -1,6 +1,6 @@
 /**
- * The open files to which the tables of a tree point; the manifest lists them. Also tells the log whether it may delete a segment
- * (log/segments/segment-claims.ts):
+ * The open files to which the tables of a tree point; the manifest lists them. Also tells the log whether it may delete
+ * a segment (log/segments/segment-claims.ts):
  *
  *   NNNNNNNN.evp          a segment of the log to which tables point; both need it
  *   NNNNNNNN.kept.evp     the same segment after it has left the log

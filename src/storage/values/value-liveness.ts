@@ -1,7 +1,7 @@
 /**
- * The live bytes of each value file: exactly those to which live tables point. The manifest records for each table how many bytes
- * of which files it points to. So the sums are right after a crash, and a compaction that drops pointers needs no extra
- * bookkeeping. A change of tables adjusts the sums. One thread.
+ * The live bytes of each value file: exactly those to which live tables point. The manifest records for each table how
+ * many bytes of which files it points to. So the sums are right after a crash, and a compaction that drops pointers
+ * needs no extra bookkeeping. A change of tables adjusts the sums. One thread.
  */
 import type { ValueFileId } from "../../core/ids.ts";
 import type { TableRecord, ValueFileChange, ValueFileRecord } from "../manifest-format.ts";

@@ -8,8 +8,8 @@
  *       16      4  value bytes, u32: the value is the end of the command
  *       20      4  CRC-32 of the value, u32
  *
- * The block around it has its own checksum. So this checksum proves that the value is complete and the intended one. Ids and file
- * numbers are never reused, so a pointer always refers to the same file. Any thread.
+ * The block around it has its own checksum. So this checksum proves that the value is complete and the intended one.
+ * Ids and file numbers are never reused, so a pointer always refers to the same file. Any thread.
  */
 import { setU64, readU32 } from "../../core/bytes/bytes.ts";
 import { type FileNumber, type ValueFileId, valueFileId } from "../../core/ids.ts";

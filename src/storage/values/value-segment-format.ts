@@ -1,7 +1,7 @@
 /**
- * A value segment (`.values.evp`): values that a collection has moved out of files that were mostly garbage. It is like a log
- * segment that contains only the commands with these values, without Raft's entries. The commands have the same bytes as in the
- * log.
+ * A value segment (`.values.evp`): values that a collection has moved out of files that were mostly garbage. It is like
+ * a log segment that contains only the commands with these values, without Raft's entries. The commands have the same
+ * bytes as in the log.
  *
  *   offset  bytes
  *        0      4  magic "EVPV"

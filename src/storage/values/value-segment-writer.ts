@@ -1,6 +1,6 @@
 /**
- * Writes one value segment (value-segment-format.ts). Commands are collected into larger writes, and synced regularly so that no
- * sync is long. The file has no effect before the manifest lists it. Owned by one job.
+ * Writes one value segment (value-segment-format.ts). Commands are collected into larger writes, and synced regularly
+ * so that no sync is long. The file has no effect before the manifest lists it. Owned by one job.
  */
 import { assert } from "../../core/assert.ts";
 import type { FileNumber } from "../../core/ids.ts";
