@@ -5,8 +5,8 @@
 import { ElectionCounts } from "../../src/cluster/group/group-state.ts";
 import { PendingWrites } from "../../src/cluster/writes/pending-writes.ts";
 import { Histogram } from "../../src/core/reports/histogram.ts";
-import { CommandTimer } from "../../src/server/monitor/command-timer.ts";
-import { RequestTimer } from "../../src/server/monitor/request-timer.ts";
+import { CommandTimer } from "../../src/server/resp/command-timer.ts";
+import { RequestTimer } from "../../src/server/binary/request-timer.ts";
 import { PublishedFigures } from "../../src/shard/published-figures.ts";
 
 let isOn = true;

@@ -15,7 +15,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { SettingState } from "../core/reports/node-figures.ts";
 import type { Environment } from "../env/environment.ts";
 import type { SettingChanges } from "../record/system/cluster-settings-format.ts";
-import type { SettingsControl } from "../server/admin/node-control.ts";
+import type { SettingsControl } from "../server/port/node-control.ts";
 import { type ChangedSettings, readChangedSettings, writeChangedSettings } from "./changed-settings-file.ts";
 import { isSetting } from "../core/settings/setting-table.ts";
 import { type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.ts";

@@ -8,7 +8,7 @@ import type { Timer } from "../env/clock.ts";
 import { postJson } from "../env/network/post-json.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import { SpanExport } from "../server/monitor/span-export.ts";
-import type { NodeReports } from "../server/admin/node-control.ts";
+import type { NodeReports } from "../server/port/node-control.ts";
 import type { NodeSettings } from "./config.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";

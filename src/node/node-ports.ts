@@ -19,9 +19,9 @@ import { binaryServices } from "../server/binary/binary-services.ts";
 import type { BinaryServices } from "../server/binary/binary-session.ts";
 import { ClientPort } from "../server/client-port.ts";
 import type { NodeStatus } from "../server/http/http-node.ts";
-import type { HttpPort } from "../server/http/http-port.ts";
+import type { HttpPort } from "../server/http-port.ts";
 import { httpSettings } from "./node-http.ts";
-import type { NodeControl } from "../server/admin/node-control.ts";
+import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
 
 /**
@@ -100,7 +100,7 @@ export async function openPorts(
   try {
     door.start();
     // A database inside a process seldom needs this code.
-    const httpCode = wanted.http === null ? null : await import("../server/http/http-port.ts");
+    const httpCode = wanted.http === null ? null : await import("../server/http-port.ts");
     if (core.isAlone) await core.until(() => node.hasLeaders && door.isKnown);
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));

@@ -4,7 +4,7 @@ import { RealClock } from "../../src/env/real-clock.ts";
 import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
 import type { HttpNode, NodeStatus } from "../../src/server/http/http-node.ts";
-import { HttpPort } from "../../src/server/http/http-port.ts";
+import { HttpPort } from "../../src/server/http-port.ts";
 import { type StartedPort, startPort } from "./started-port.ts";
 
 export interface StartedHttp {

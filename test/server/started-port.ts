@@ -7,7 +7,7 @@ import { RealClock } from "../../src/env/real-clock.ts";
 import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
 import { ClientPort } from "../../src/server/client-port.ts";
-import { NO_CONTROL, type NodeControl } from "../../src/server/admin/node-control.ts";
+import { NO_CONTROL, type NodeControl } from "../../src/server/port/node-control.ts";
 import type { ClientPortSettings } from "../../src/server/port/settings.ts";
 import { fakeAccess } from "./fake-access.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";

@@ -3,10 +3,17 @@ import type { AuditDetails } from "../../core/reports/audit-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { Audit } from "../command/command-info.ts";
 import { rightsText } from "./roles.ts";
 import { isTokenId } from "./tokens.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
+
+/** How a command that changes the node or the cluster is recorded in the audit log. */
+export interface Audit {
+  /** The parsed arguments, without any secret. Null: there is nothing to record, or the command will be refused. */
+  readonly details?: (request: RequestArguments) => AuditDetails | null;
+  /** The argument after the subcommand is a token or a password. */
+  readonly hidesTarget?: boolean;
+}
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Modifiers of ACL SETUSER that hold no secret. */

@@ -16,7 +16,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { bucketName } from "../admin/bucket-name.ts";
+import { bucketName } from "./bucket-name.ts";
 import { parseRights, rightsText } from "./roles.ts";
 
 export interface UserOptions {

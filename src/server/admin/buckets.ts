@@ -13,7 +13,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { type BucketOperationName, bucketRights } from "../access/operation-rights.ts";
 import { type Actor, type Done, failureOf, invalid, isOperator, perform, type Task, waiterFor } from "./actor.ts";
-import { isBucketName } from "./bucket-name.ts";
+import { isBucketName } from "../access/bucket-name.ts";
 import { countBucket } from "./bucket-steps.ts";
 
 export const INVALID_NAME = invalid("invalid bucket name");

@@ -22,11 +22,11 @@ import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-for
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command/command-client.ts";
-import { RequestTimer } from "../monitor/request-timer.ts";
-import type { ConnectionPort } from "../port/connection-port.ts";
+import { RequestTimer } from "./request-timer.ts";
+import type { ConnectionPort } from "../connection/connection-port.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
 import { errorReply } from "../command/error-reply.ts";
-import { type OwedReplies, PortConnection, type SendOutcome } from "../port/port-connection.ts";
+import { type OwedReplies, PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./reply-sink.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";

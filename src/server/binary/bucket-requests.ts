@@ -9,7 +9,7 @@ import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.t
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
 import type { Actor, Done, Task } from "../admin/actor.ts";
-import { isBucketName } from "../admin/bucket-name.ts";
+import { isBucketName } from "../access/bucket-name.ts";
 import {
   alterBucket,
   createBucket,

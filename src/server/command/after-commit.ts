@@ -3,7 +3,7 @@
  * commit, one after the other. A queued command owns its bytes. Main thread only.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { actDetails, describeAct, fullName, judge } from "../access/command-rights.ts";
+import { actDetails, describeAct, fullName, judge } from "./command-rights.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
 import type { ConnectedClient } from "./command-client.ts";
 import type { CommandHandler } from "./command-table.ts";

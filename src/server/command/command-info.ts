@@ -2,13 +2,13 @@
  * The row of a RESP command, apart from its handler. Rights, the audit log, COMMAND, HELP and the checks before a
  * command runs all read this row. command-table.ts has the functions that build rows.
  */
-import type { AuditDetails } from "../../core/reports/audit-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
+import type { Audit } from "../access/act-details.ts";
 
 /** Positions of the keys: first, last (−1: the last argument), step. All 0: the command has no keys. */
 export type CommandKeys = readonly [first: number, last: number, step: number];
 
-/** The rights that a command needs. access/command-rights.ts names the common ones and checks them. */
+/** The rights that a command needs. command-rights.ts names the common ones and checks them. */
 export type Need =
   /** No rights; permitted even before the login. */
   | { readonly kind: "nothing" }
@@ -34,14 +34,6 @@ export type Need =
   | { readonly kind: "everywhere"; readonly rights: number }
   /** A login for the user itself, whose name is this argument or absent; `cluster` for other users. */
   | { readonly kind: "self"; readonly at: number };
-
-/** How a command that changes the node or the cluster is recorded in the audit log. */
-export interface Audit {
-  /** The parsed arguments, without any secret. Null: there is nothing to record, or the command will be refused. */
-  readonly details?: (request: RequestArguments) => AuditDetails | null;
-  /** The argument after the subcommand is a token or a password. */
-  readonly hidesTarget?: boolean;
-}
 
 /** The facts that a row states. */
 export interface CommandFacts {

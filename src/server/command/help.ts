@@ -2,7 +2,7 @@
  * HELP: the names of all commands, and the syntax of one. Its replies are short lines, for people who type over `nc`.
  */
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { LOGIN } from "../access/command-rights.ts";
+import { LOGIN } from "./command-rights.ts";
 import type { ConnectedClient } from "./command-client.ts";
 import { command, type CommandEntry } from "./command-table.ts";
 import { reply, status } from "./replies.ts";

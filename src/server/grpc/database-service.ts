@@ -17,21 +17,21 @@ import {
 } from "../http/calls/bucket-calls.ts";
 import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
-import { operate, operateAll, type ReadWish, scanPages } from "../http/calls/key-calls.ts";
-import { operationOf, type ResultMessage, readWishOf, resultMessage } from "./proto-operations.ts";
+import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
+import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
 
 /** Set before a method runs. */
 export const CALLER = createContextKey<Caller | null>(null);
 
 export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
-  get: (value, context) => one({ case: "get", value }, context, readWishOf(value.consistency)),
+  get: (value, context) => one({ case: "get", value }, context, readOptionsOf(value.consistency)),
   put: (value, context) => one({ case: "put", value }, context),
   delete: (value, context) => one({ case: "delete", value }, context),
   increment: (value, context) => one({ case: "increment", value }, context),
   append: (value, context) => one({ case: "append", value }, context),
   expire: (value, context) => one({ case: "expire", value }, context),
   call: (value, context) => one({ case: "call", value }, context),
-  batch: (request, context) => several(request, context, { isAtomic: false, ...readWishOf(request.consistency) }),
+  batch: (request, context) => several(request, context, { isAtomic: false, ...readOptionsOf(request.consistency) }),
   transact: (request, context) => several(request, context, { isAtomic: true }),
 
   async *scan(request, context) {
@@ -42,14 +42,14 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   },
 
   async *watch({ bucket, keys, since, previous: withPrevious }, context) {
-    const wish = {
+    const options = {
       bucket,
       key: keys.value ?? EMPTY_BYTES,
       isPrefix: keys.case !== "key",
       since: since || null,
       withPrevious,
     };
-    for await (const page of changePages(callerOf(context), wish)) {
+    for await (const page of changePages(callerOf(context), options)) {
       const changes = page.changes.map(({ type, key, value, previous, version, expiryMs, token }) => {
         return {
           type,
@@ -97,7 +97,7 @@ function done(): MessageInitShape<typeof proto.DoneSchema> {
 async function one(
   kind: proto.Operation["kind"],
   context: HandlerContext,
-  read: ReadWish = {},
+  read: ReadOptions = {},
 ): Promise<ResultMessage> {
   return resultMessage(await operate(callerOf(context), kind.value?.bucket ?? "", operationOf(kind), read));
 }
@@ -105,11 +105,11 @@ async function one(
 async function several(
   request: proto.BatchRequest | proto.TransactRequest,
   context: HandlerContext,
-  manner: ReadWish & { readonly isAtomic: boolean },
+  options: ReadOptions & { readonly isAtomic: boolean },
 ): Promise<{ results: ResultMessage[] }> {
   const operations = request.operations.map(({ kind }) => operationOf(kind));
   const buckets = request.operations.map(({ kind }) => kind.value?.bucket || request.bucket);
-  return { results: (await operateAll(callerOf(context), { ...manner, buckets, operations })).map(resultMessage) };
+  return { results: (await operateAll(callerOf(context), { ...options, buckets, operations })).map(resultMessage) };
 }
 
 /** The settings that have a field in the message BucketSettings. The others are in `more`. */

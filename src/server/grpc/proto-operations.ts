@@ -4,7 +4,7 @@ import { unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
 import { badRequest, errorJson } from "../http/http-error.ts";
-import type { Outcome, ReadWish } from "../http/calls/key-calls.ts";
+import type { Outcome, ReadOptions } from "../http/calls/key-calls.ts";
 
 export type ResultMessage = MessageInitShape<typeof proto.ResultSchema>;
 
@@ -39,7 +39,7 @@ export function operationOf({ case: type, value: message }: proto.Operation["kin
   }
 }
 
-export function readWishOf(consistency: proto.Consistency | undefined): ReadWish {
+export function readOptionsOf(consistency: proto.Consistency | undefined): ReadOptions {
   const mode = consistency?.mode;
   if (mode?.case === "staleMs") return { consistency: "stale", staleMs: mode.value };
   return mode?.value === true ? { consistency: mode.case } : {};

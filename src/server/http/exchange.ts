@@ -6,9 +6,9 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { ConnectionPort } from "../port/connection-port.ts";
-import { CallTimer } from "../monitor/call-timer.ts";
-import { FrameWatch } from "../port/frame-watch.ts";
+import type { ConnectionPort } from "../connection/connection-port.ts";
+import { CallTimer } from "./call-timer.ts";
+import { FrameWatch } from "../connection/frame-watch.ts";
 import { HttpError } from "./http-error.ts";
 import type { HttpReply, ReplyChunk, ReplyHeaders } from "./http-reply.ts";
 import { type LongValue, LongValues, lengthOf, spliced } from "./calls/long-values.ts";

@@ -6,7 +6,7 @@ import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
-import type { ConnectionPort } from "../port/connection-port.ts";
+import type { ConnectionPort } from "../connection/connection-port.ts";
 import { ConnectionStream } from "./connection-stream.ts";
 import {
   Exchange,

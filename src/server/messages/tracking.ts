@@ -18,10 +18,17 @@ import { Right } from "../../record/system/access-format.ts";
 import { copyOf, rangeOf } from "../../record/command-format.ts";
 import { type NoticeReader, Want } from "../../record/notice-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command/command-info.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
 import { TrackedKeys, trackedName } from "./tracked-keys.ts";
 import type { TrackedPrefix, Tracker } from "./tracker.ts";
+
+/** The facts that tracking reads from the row of a command. */
+interface TrackedCommand {
+  readonly keys: readonly [first: number, last: number, step: number];
+  readonly isRead: boolean;
+  readonly isWrite: boolean;
+  readonly isScript?: boolean;
+}
 
 /** CLIENT TRACKING ON waits this long for the leaders. */
 const START_MS_MAX = 1000;
@@ -76,7 +83,7 @@ export class Tracking implements KeyEventSink {
   }
 
   /** Runs a command of a tracking client. */
-  run(tracker: Tracker, entry: CommandInfo, request: RequestArguments, execute: () => void): void {
+  run(tracker: Tracker, entry: TrackedCommand, request: RequestArguments, execute: () => void): void {
     const isScript = entry.isScript === true;
     const isRead = (isScript || entry.isRead) && tracker.isCaching;
     const isWrite = !isScript && entry.isWrite && !tracker.options.noLoop && tracker.names.size > 0;
@@ -184,7 +191,7 @@ export class Tracking implements KeyEventSink {
 }
 
 /** Views of the command's keys, or of those that a script declares. It stops at one more than the limit. */
-function keysOf(entry: CommandInfo, request: RequestArguments, isScript: boolean): Uint8Array[] {
+function keysOf(entry: TrackedCommand, request: RequestArguments, isScript: boolean): Uint8Array[] {
   const [first, end, step] = isScript ? [3, 2 + Math.max(0, Number(request.integer(2) ?? 0)), 1] : entry.keys;
   const last = end < 0 ? request.count + end : Math.min(end, request.count - 1);
   const keys: Uint8Array[] = [];

@@ -23,6 +23,12 @@ export interface TimedClient {
   readonly login: { readonly principal: { readonly name: string } };
 }
 
+/** A connection of the client port. Times are on the monotonic clock. */
+export interface TimedConnection extends TimedClient {
+  readonly lastInputMs: number;
+  readonly resumedMs: number;
+}
+
 /** The timer of a connection. */
 export interface RunTimer {
   /** Ends the runs whose replies are complete. */

@@ -23,7 +23,7 @@ import type { CommandInfo } from "../command/command-info.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../command/watch-list.ts";
-import type { Invocation } from "../scripts/scripting.ts";
+import type { Invocation } from "../command/scripting.ts";
 
 /** In the tags of replies within a transaction, above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;

@@ -9,13 +9,13 @@
 import { assert, unreachable } from "../../core/assert.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
-import { actDetails, describeAct, fullName, isAct, judge } from "../access/command-rights.ts";
+import { actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/recorded-act.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
-import { CommandTimer } from "../monitor/command-timer.ts";
+import { CommandTimer } from "./command-timer.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { type CommandInfo, longKey, takesManyKeys } from "../command/command-info.ts";
 import type { CommandEntry } from "../command/command-table.ts";

@@ -1,5 +1,5 @@
 /** Adds a message to a connection's output. It cannot wait for a slow reader as a reply does, so the limits are checked at once. */
-import type { PortConnection } from "../port/port-connection.ts";
+import type { PortConnection } from "../connection/port-connection.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 
 /** A subscriber with less unsent output stays connected when all clients together hold too much. */

@@ -4,7 +4,7 @@
  */
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { bucketName } from "../admin/bucket-name.ts";
+import { bucketName } from "../access/bucket-name.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
 import { numberedBucket, whenDone } from "../admin/bucket-steps.ts";
 import { type Done, replyLater, status } from "../command/replies.ts";

@@ -31,7 +31,7 @@ import type { Push } from "../messages/push.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
 import { CommandIntake } from "./command-intake.ts";
-import { PortConnection, type SendOutcome } from "../port/port-connection.ts";
+import { PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { ReplyShape } from "../command/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
 import { addPush } from "./push-output.ts";

@@ -6,8 +6,8 @@ import type { RespLimits } from "../../wire/resp-frame.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandPort } from "../command/command-client.ts";
 import type { CommandTable } from "../command/command-table.ts";
-import type { ConnectionPort } from "../port/connection-port.ts";
-import type { PortConnection } from "../port/port-connection.ts";
+import type { ConnectionPort } from "../connection/connection-port.ts";
+import type { PortConnection } from "../connection/port-connection.ts";
 
 export interface RespPort extends ConnectionPort, CommandPort {
   readonly commands: CommandTable;

@@ -14,7 +14,7 @@ import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "../command/error-reply.ts";
 import type { ReplyStream } from "./reply-stream.ts";
-import type { Step } from "../scripts/scripting.ts";
+import type { Step } from "../command/scripting.ts";
 
 /** Writes the reply to EXEC. */
 type Finish = (write: (reply: RespWriter) => void) => void;

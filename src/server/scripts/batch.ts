@@ -14,7 +14,7 @@ import { bytesOf } from "./byte-strings.ts";
 import { KeyView, NO_MEMORY } from "./key-view.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
-import type { Job } from "./scripting.ts";
+import type { Job } from "../command/scripting.ts";
 
 /** A batch takes no further job after so many bytes of replies. */
 const OUTPUT_BYTES = 1024 * 1024;

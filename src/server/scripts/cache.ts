@@ -10,7 +10,7 @@ import { SOURCE_BYTES_MAX } from "../../lua/lexer.ts";
 import { rawText } from "../../wire/resp-writer.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { bytesOf, sha1Of } from "./byte-strings.ts";
-import type { Script, ScriptStore } from "./scripting.ts";
+import type { Script, ScriptStore } from "../command/scripting.ts";
 import type { Topics } from "./topics.ts";
 
 const CACHE_BYTES_MAX = 64 * 1024 * 1024;

@@ -4,7 +4,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { CommandPort } from "../command/command-client.ts";
 import type { CommandTable } from "../command/command-table.ts";
-import type { ScanCursors } from "../scan/scan-cursors.ts";
+import type { ScanCursors } from "../command/scan-cursors.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 
 export interface ScriptHost {

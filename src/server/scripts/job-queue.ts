@@ -20,7 +20,7 @@ import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type KeyView } from "./key-view.ts";
 import { LockedBatch, LockedBuckets } from "./locked-batch.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
-import type { Job } from "./scripting.ts";
+import type { Job } from "../command/scripting.ts";
 
 const BATCH_JOBS_MAX = 512;
 const BATCH_BYTES = 1024 * 1024;

@@ -11,7 +11,7 @@ import type { Workspace } from "../../keys/workspace.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { type Batch, declaredKeys } from "./batch.ts";
-import type { Job } from "./scripting.ts";
+import type { Job } from "../command/scripting.ts";
 
 export class LockedBatch implements LockedWork {
   readonly keys: LockedWork["keys"];

@@ -7,7 +7,7 @@ import { numberText } from "../../lua/numbers.ts";
 import { LuaTable } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
-import { judge } from "../access/command-rights.ts";
+import { judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { longKey, takesManyKeys } from "../command/command-info.ts";
 import type { CommandEntry } from "../command/command-table.ts";

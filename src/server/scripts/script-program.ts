@@ -2,7 +2,7 @@
 import type { Waiting } from "../../core/waiting.ts";
 import type { Program, Request } from "../../lua/functions.ts";
 import type { ScriptClient } from "./script-client.ts";
-import type { Caller } from "./scripting.ts";
+import type { Caller } from "../command/scripting.ts";
 
 export interface ScriptProgram extends Program {
   readonly client: ScriptClient;

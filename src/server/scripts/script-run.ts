@@ -17,7 +17,7 @@ import { REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient } from "./script-client.ts";
 import type { ScriptProgram } from "./script-program.ts";
-import type { Caller, Invocation, Script } from "./scripting.ts";
+import type { Caller, Invocation, Script } from "../command/scripting.ts";
 
 /** They are all done in one turn. */
 const EFFECTS_MAX = 10_000;

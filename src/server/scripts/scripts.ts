@@ -11,7 +11,7 @@ import { ScriptCache } from "./cache.ts";
 import type { ScriptHost } from "./host.ts";
 import { JobQueue, type LaneOwner } from "./job-queue.ts";
 import { ScriptScheduler } from "./scheduler.ts";
-import type { Caller, Invocation, Job, Scripting, Step } from "./scripting.ts";
+import type { Caller, Invocation, Job, Scripting, Step } from "../command/scripting.ts";
 import { Topics } from "./topics.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */

@@ -9,7 +9,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
-import { ScanCursors } from "../../server/scan/scan-cursors.ts";
+import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 

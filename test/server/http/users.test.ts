@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROUTES } from "../../../src/server/http/routes.ts";
+import { ROUTES } from "../../../src/server/routes.ts";
 import { asker, basic, eventsOf, type Served, serve, until } from "./served.ts";
 
 const KEYS = "/v1/buckets/shop/keys";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Connection } from "../../../src/env/network.ts";
-import { InputGate } from "../../../src/server/port/input-gate.ts";
+import { InputGate } from "../../../src/server/connection/input-gate.ts";
 
 /** A gate over a socket that only remembers whether it is read from, and a clock that is set by hand. */
 function start() {

@@ -1,6 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { FRAME_PROGRESS_BYTES, FrameWatch } from "../../../src/server/port/frame-watch.ts";
+import { FRAME_PROGRESS_BYTES, FrameWatch } from "../../../src/server/connection/frame-watch.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { BinaryClient, operation } from "../binary/binary-client.ts";
 import { command, exchange, RawClient, startPort } from "../started-port.ts";

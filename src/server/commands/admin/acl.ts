@@ -16,7 +16,7 @@ import { ALL_RIGHTS, type Grant, type UserRecord } from "../../../record/system/
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { aclTexts, CATEGORIES, userText } from "../../access/acl-text.ts";
 import { RULES_AUDIT } from "../../access/act-details.ts";
-import { AUDITED, CLUSTER, deniedKey, fullName, judge, LOGIN, OWN_USER } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, deniedKey, fullName, judge, LOGIN, OWN_USER } from "../../command/command-rights.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { givenRoles } from "../../access/roles.ts";
 import { NO_OPTIONS, takeBucket, takePassword, type UserOptions } from "../../access/user-options.ts";

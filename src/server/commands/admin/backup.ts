@@ -10,7 +10,7 @@ import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";

@@ -3,7 +3,7 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
-import { AUDITED, CLUSTER } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";

@@ -1,6 +1,6 @@
 /** DEBUG: for tests of clients, and only where the setting `debugCommands` allows it. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
 import { whenDone } from "../../admin/bucket-steps.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, subcommand, type Subcommand } from "../../command/command-table.ts";

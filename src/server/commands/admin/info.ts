@@ -8,7 +8,7 @@ import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { ShardStats } from "../../../cluster/coordinator.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../access/command-rights.ts";
+import { LOGIN } from "../../command/command-rights.ts";
 import type { CommandPort, ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";

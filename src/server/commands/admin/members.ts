@@ -10,7 +10,7 @@
  */
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { addMember, listMembers, listShards, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, subcommand } from "../../command/command-table.ts";

@@ -2,7 +2,7 @@
 import type { ClusterReport, Reports, SlowOperation } from "../../../core/reports/node-figures.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import type { Principal } from "../../access/principal.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";

@@ -1,7 +1,7 @@
 /** Redis's commands about the server: replication, saving, shutdown. */
 import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { containerCommand } from "../../command/subcommands.ts";

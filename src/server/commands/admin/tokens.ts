@@ -11,7 +11,7 @@
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { ISSUE_AUDIT, REVOKE_AUDIT } from "../../access/act-details.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { parseGrants } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, subcommand } from "../../command/command-table.ts";

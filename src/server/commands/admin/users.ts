@@ -14,7 +14,7 @@
  * access/user-options.ts describes the options. No answer contains a password or its hash.
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command/command-rights.ts";
 import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { hashesOf } from "../../access/password-checks.ts";
 import { ANYBODY } from "../../access/principal.ts";

@@ -1,6 +1,6 @@
 /** CLIENT: names and options of connections, and the list of them. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../access/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { clientLines, describe } from "./client-list.ts";
 import { killFilter } from "./client-kill.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";

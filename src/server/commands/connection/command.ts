@@ -2,7 +2,7 @@
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../access/command-rights.ts";
+import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { detailsOf } from "../../command/command-facts.ts";
 import { type CommandInfo, type CommandKeys, scriptKeys } from "../../command/command-info.ts";

@@ -1,6 +1,6 @@
 /** Commands about the connection itself: greetings, PING, ECHO, QUIT. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN, NO_LOGIN } from "../../access/command-rights.ts";
+import { LOGIN, NO_LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";

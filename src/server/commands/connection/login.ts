@@ -12,7 +12,7 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import type { LoginOutcome } from "../../access/access.ts";
-import { NO_LOGIN } from "../../access/command-rights.ts";
+import { NO_LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";

@@ -5,7 +5,7 @@ import { Right } from "../../../record/system/access-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { mayKnowOf } from "../../access/channel-rights.ts";
-import { LOGIN } from "../../access/command-rights.ts";
+import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";

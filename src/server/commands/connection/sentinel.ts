@@ -5,7 +5,7 @@
 import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { hostOf } from "../../access/access.ts";
-import { LOGIN } from "../../access/command-rights.ts";
+import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
 import { containerCommand } from "../../command/subcommands.ts";

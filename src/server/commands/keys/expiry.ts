@@ -2,7 +2,7 @@
 import { I64_MAX, I64_MIN } from "../../../wire/resp-integer.ts";
 import { CommandType, MODIFIER_GT, MODIFIER_LT, MODIFIER_NX, MODIFIER_XX } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
+import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { keyCommand, type KeyCommand, type KeyHandler } from "../../command/command-table.ts";
 import { rowCommand } from "../../command/row-command.ts";

@@ -9,7 +9,7 @@ import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/i
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { TRANSACTION_MS_MAX } from "../../../wire/binary-format.ts";
-import { LOGIN, onKeys, READ_KEYS } from "../../access/command-rights.ts";
+import { LOGIN, onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, ONE_KEY } from "../../command/command-table.ts";

@@ -1,7 +1,7 @@
 /** Commands on several keys, and on keys without their values. */
 import { CommandType } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
+import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { ALL_KEYS, keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { GatherArray, GatherCount, GatherOk } from "./gather.ts";

@@ -2,7 +2,7 @@
 import type { Result, VersionResult } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { parseI64 } from "../../../wire/resp-integer.ts";
-import { LOGIN, READ_KEYS } from "../../access/command-rights.ts";
+import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { CommandKeys } from "../../command/command-info.ts";
 import { type CommandEntry, type KeyHandler, subcommand } from "../../command/command-table.ts";

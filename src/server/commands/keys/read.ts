@@ -8,7 +8,7 @@
  *   mode:  linearizable | lease | follower | stale <milliseconds>
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../access/command-rights.ts";
+import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, type KeyCommand, subcommand } from "../../command/command-table.ts";
 import type { ReadChoice } from "../../port/session.ts";

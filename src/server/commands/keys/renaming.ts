@@ -3,7 +3,7 @@ import { equalBytes } from "../../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../../record/command-format.ts";
 import { type TransactionOperation, TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys } from "../../access/command-rights.ts";
+import { onKeys } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";

@@ -2,7 +2,7 @@
 import { type Stamp, stampMs, stampNumber, stampOfNumber, ZERO_STAMP } from "../../../core/stamp.ts";
 import type { Result, ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../access/command-rights.ts";
+import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, ONE_KEY, subcommand } from "../../command/command-table.ts";
 import { errorOf, withGoneNamed } from "../../command/error-reply.ts";

@@ -9,7 +9,7 @@ import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED } from "../../access/command-rights.ts";
+import { AUDITED } from "../../command/command-rights.ts";
 import { bucketRights, keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";

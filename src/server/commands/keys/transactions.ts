@@ -5,7 +5,7 @@
 import type { Waiter } from "../../../cluster/api/request.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN, READ_KEYS } from "../../access/command-rights.ts";
+import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { ALL_KEYS, command, type CommandEntry } from "../../command/command-table.ts";
 import { errorOf } from "../../command/error-reply.ts";

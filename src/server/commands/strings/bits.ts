@@ -6,7 +6,7 @@ import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../../../keys/command
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { BitCombination, encodeCombinedBits } from "../../../record/strings/bit-combination-format.ts";
-import { onKeys } from "../../access/command-rights.ts";
+import { onKeys } from "../../command/command-rights.ts";
 import { replyFailure, rowCommand, rowHandler, rowNamed } from "../../command/row-command.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { manyKeysAtOnce, SYNTAX } from "../../command/texts.ts";

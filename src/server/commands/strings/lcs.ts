@@ -5,7 +5,7 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { READ_KEYS } from "../../access/command-rights.ts";
+import { READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { commonSubsequence, tableBytes } from "./common-subsequence.ts";

@@ -13,7 +13,7 @@ import {
 } from "../../../record/command-format.ts";
 import { NIL } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../access/command-rights.ts";
+import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { Need } from "../../command/command-info.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";

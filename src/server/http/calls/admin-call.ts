@@ -8,7 +8,7 @@ import type { ConnectionLogin } from "../../access/connection-login.ts";
 import { type Done, NotFound } from "../../admin/actor.ts";
 import { type ActingClient, errorText, LoginActor } from "../../admin/login-actor.ts";
 import type { ClientPort } from "../../client-port.ts";
-import type { PortClient } from "../../port/connection-port.ts";
+import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";

@@ -9,7 +9,7 @@ import type { Caller } from "./caller.ts";
 const SILENCE_MS_MAX = 15_000;
 const VERSIONS_DEFAULT = 100;
 
-export type WatchWish = Omit<WatchRequest, "type" | "deadlineMs" | "credits">;
+export type WatchOptions = Omit<WatchRequest, "type" | "deadlineMs" | "credits">;
 
 export interface KeyVersion {
   readonly version: bigint;
@@ -21,9 +21,9 @@ export interface KeyVersion {
 }
 
 /** The first page is empty, and so is one after each silence. Ends only with an error. */
-export async function* changePages(caller: Caller, wish: WatchWish): AsyncGenerator<ChangesReply> {
+export async function* changePages(caller: Caller, options: WatchOptions): AsyncGenerator<ChangesReply> {
   caller.exchange.isEndless = true;
-  const call = caller.open({ type: "watch", deadlineMs: 0, ...wish, credits: 1 });
+  const call = caller.open({ type: "watch", deadlineMs: 0, ...options, credits: 1 });
   for (;;) {
     const reply = await call.next();
     assert(reply.type === "changes", "a watch is answered with changes");

@@ -28,19 +28,19 @@ export interface Outcome {
   readonly items?: readonly Outcome[] | undefined;
 }
 
-export interface ReadWish {
+export interface ReadOptions {
   readonly consistency?: BinaryReadMode | undefined;
   readonly staleMs?: number | undefined;
 }
 
-export interface BatchWish extends ReadWish {
+export interface BatchOptions extends ReadOptions {
   /** That of each operation. */
   readonly buckets: readonly string[];
   readonly operations: readonly KeyOperation[];
   readonly isAtomic: boolean;
 }
 
-export interface ScanWish {
+export interface ScanOptions {
   readonly bucket: string;
   readonly prefix: Uint8Array;
   /** The range is from `start` to before `end`, in either direction. */
@@ -59,7 +59,7 @@ export async function operate(
   caller: Caller,
   bucket: string,
   given: KeyOperation,
-  read: ReadWish = {},
+  read: ReadOptions = {},
 ): Promise<Outcome> {
   const operation = withVersion(given, read);
   const reply = await caller.ask({ type: "operation", bucket, operation, ...requestOptions(read) });
@@ -67,23 +67,25 @@ export async function operate(
 }
 
 /** An operation that fails by itself has its error in its outcome. */
-export async function operateAll(caller: Caller, wish: BatchWish): Promise<Outcome[]> {
-  const { buckets, isAtomic } = wish;
+export async function operateAll(caller: Caller, options: BatchOptions): Promise<Outcome[]> {
+  const { buckets, isAtomic } = options;
   const [bucket] = buckets;
   if (bucket === undefined) return [];
   const isMixed = buckets.some((other) => other !== bucket);
   if (isMixed && !isAtomic) throw badRequest("a batch stays within its bucket; a transaction takes several");
-  if (wish.operations.length > OPERATIONS_MAX) {
+  if (options.operations.length > OPERATIONS_MAX) {
     throw new HttpError(413, "TOO_LARGE", `a request has at most ${OPERATIONS_MAX} operations`);
   }
-  const operations = isAtomic ? wish.operations : wish.operations.map((operation) => withVersion(operation, wish));
+  const operations = isAtomic
+    ? options.operations
+    : options.operations.map((operation) => withVersion(operation, options));
   const results = await batchResults(caller, {
     type: "batch",
     bucket,
     ...(isMixed ? { buckets } : {}),
     operations,
     isAtomic,
-    ...requestOptions(wish),
+    ...requestOptions(options),
   });
   return results.map((result, i) => outcomeOf(operations[i]!, result));
 }
@@ -94,8 +96,8 @@ export function succeeded(outcome: Outcome): Outcome {
 }
 
 /** Each page is read when the one before has been taken. */
-export async function* scanPages(caller: Caller, wish: ScanWish): AsyncGenerator<readonly ScanReplyEntry[]> {
-  const { bucket, prefix, start, end, after, reverse: isReverse, keysOnly, limit } = wish;
+export async function* scanPages(caller: Caller, options: ScanOptions): AsyncGenerator<readonly ScanReplyEntry[]> {
+  const { bucket, prefix, start, end, after, reverse: isReverse, keysOnly, limit } = options;
   let lower = start === undefined ? null : { key: start, isInclusive: true };
   let upper = end === undefined ? null : { key: end, isInclusive: false };
   if (after !== undefined) {
@@ -114,14 +116,14 @@ export async function* scanPages(caller: Caller, wish: ScanWish): AsyncGenerator
   }
 }
 
-function requestOptions({ consistency = "linearizable", staleMs }: ReadWish) {
+function requestOptions({ consistency = "linearizable", staleMs }: ReadOptions) {
   if ((consistency === "stale") !== (staleMs !== undefined))
     throw badRequest("staleMs and the consistency stale go together");
   return { deadlineMs: 0, mode: consistency, staleMs: staleMs ?? 0, once: null, tellsVersion: true };
 }
 
 /** Only the leader knows versions, so the cheaper ways to read go without. */
-function withVersion(operation: KeyOperation, { consistency = "linearizable" }: ReadWish): KeyOperation {
+function withVersion(operation: KeyOperation, { consistency = "linearizable" }: ReadOptions): KeyOperation {
   return "versioned" in operation ? { ...operation, versioned: consistency === "linearizable" } : operation;
 }
 

@@ -16,7 +16,7 @@ import { bytesIn, failure, formOf } from "../../binary/replies.ts";
 import type { ReplySink } from "../../binary/reply-sink.ts";
 import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
-import type { PortClient } from "../../port/connection-port.ts";
+import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
 import { errorReply } from "../../command/error-reply.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";

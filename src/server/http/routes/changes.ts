@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { WatchReplyChange } from "../../../wire/binary-reply-format.ts";
 import type { Caller } from "../calls/caller.ts";
-import { changePages, versionsOf, type WatchWish } from "../calls/change-calls.ts";
+import { changePages, versionsOf, type WatchOptions } from "../calls/change-calls.ts";
 import type { Exchange } from "../exchange.ts";
 import { badRequest, errorJson, HttpError, thrown } from "../http-error.ts";
 import { HttpReply, jsonText } from "../http-reply.ts";
@@ -42,9 +42,9 @@ export const CHANGE_ROUTES: readonly Route[] = [
       if (query.key !== undefined && query.prefix !== undefined) throw badRequest("give key or prefix, not both");
       const key = urlKey(query.key ?? query.prefix ?? "", query.keyEncoding);
       const since = headers["last-event-id"]?.toString() || query.since || null;
-      const wish = { bucket, key, isPrefix: query.key === undefined, since, withPrevious: query.previous };
+      const options = { bucket, key, isPrefix: query.key === undefined, since, withPrevious: query.previous };
       caller.setDeadline(query.timeoutMs);
-      return streamedReply(EVENTS_TYPE, events(caller, wish), errorEvent);
+      return streamedReply(EVENTS_TYPE, events(caller, options), errorEvent);
     },
   }),
   route({
@@ -89,8 +89,8 @@ function errorEvent(json: string): string {
 }
 
 /** Changes are events without a name. An event `progress` only brings an id, so that a quiet watch can be resumed too. */
-async function* events(caller: Caller, wish: WatchWish): AsyncGenerator<string> {
-  for await (const { changes, token } of changePages(caller, wish)) {
+async function* events(caller: Caller, options: WatchOptions): AsyncGenerator<string> {
+  for await (const { changes, token } of changePages(caller, options)) {
     if (changes.length === 0) yield `event: progress\nid: ${token}\ndata: {}\n\n`;
     else yield changes.map((change) => `id: ${change.token}\ndata: ${jsonText(changeJson(change))}\n\n`).join("");
   }

@@ -7,7 +7,7 @@ import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metr
 import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
 import { type Actor, type Done, isLoggedIn, isOperator, perform } from "../../admin/actor.ts";
 import type { Caller } from "../calls/caller.ts";
-import type { NodeReports } from "../../admin/node-control.ts";
+import type { NodeReports } from "../../port/node-control.ts";
 import type { HttpNode } from "../http-node.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, type RouteRequest, route } from "../route.ts";

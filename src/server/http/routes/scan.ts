@@ -4,7 +4,7 @@ import type { Caller } from "../calls/caller.ts";
 import { jsonText } from "../http-reply.ts";
 import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
 import { TIMEOUT } from "../json-operations.ts";
-import { type ScanWish, scanPages } from "../calls/key-calls.ts";
+import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
 import { streamedReply } from "../streamed-reply.ts";
 
@@ -38,18 +38,27 @@ export const SCAN_ROUTES: readonly Route[] = [
       const [start, end, after] = [query.start, query.end, query.after].map((key) =>
         key === undefined ? undefined : urlKey(key, keyEncoding),
       );
-      const wish = { bucket, prefix: urlKey(query.prefix, keyEncoding), start, end, after, reverse, keysOnly, limit };
+      const options = {
+        bucket,
+        prefix: urlKey(query.prefix, keyEncoding),
+        start,
+        end,
+        after,
+        reverse,
+        keysOnly,
+        limit,
+      };
       caller.setDeadline(query.timeoutMs);
-      return streamedReply(LINES_TYPE, lines(caller, wish), (error) => `${error}\n`);
+      return streamedReply(LINES_TYPE, lines(caller, options), (error) => `${error}\n`);
     },
   }),
 ];
 
-async function* lines(caller: Caller, wish: ScanWish): AsyncGenerator<string> {
-  for await (const entries of scanPages(caller, wish)) {
+async function* lines(caller: Caller, options: ScanOptions): AsyncGenerator<string> {
+  for await (const entries of scanPages(caller, options)) {
     let page = "";
     for (const { key, value, expiryMs } of entries) {
-      const content = wish.keysOnly ? {} : bytesJson("value", value);
+      const content = options.keysOnly ? {} : bytesJson("value", value);
       const entry: z.infer<typeof ENTRY> = { ...bytesJson("key", key), ...content, expiresAtMs: expiryMs || null };
       page += `${jsonText(entry)}\n`;
     }

@@ -3,11 +3,11 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Access } from "../access/access.ts";
-import type { ClientMemory } from "./client-memory.ts";
+import type { ClientMemory } from "../port/client-memory.ts";
 import type { Operations } from "../monitor/operations.ts";
-import type { ClientPortSettings } from "./settings.ts";
-import type { Traffic } from "./traffic.ts";
-import type { TurnShares } from "./turn-shares.ts";
+import type { ClientPortSettings } from "../port/settings.ts";
+import type { Traffic } from "../port/traffic.ts";
+import type { TurnShares } from "../port/turn-shares.ts";
 
 /** A connection, as its port uses it. */
 export interface PortClient {

@@ -13,15 +13,15 @@
  */
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
-import type { MemoryHolder } from "./client-memory.ts";
+import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ListedClient, ShownClient } from "../command/command-client.ts";
 import type { ConnectionPort, PortClient } from "./connection-port.ts";
-import { ConnectionShare } from "./connection-share.ts";
+import { ConnectionShare } from "../port/connection-share.ts";
 import { FRAME_PROGRESS_BYTES, FrameWatch } from "./frame-watch.ts";
 import { InputGate } from "./input-gate.ts";
-import { FIRST_BUCKET } from "./session.ts";
-import { outputBytesBeside, requestsAheadBytes } from "./settings.ts";
-import type { TurnTaker } from "./turn-shares.ts";
+import { FIRST_BUCKET } from "../port/session.ts";
+import { outputBytesBeside, requestsAheadBytes } from "../port/settings.ts";
+import type { TurnTaker } from "../port/turn-shares.ts";
 
 /** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
 export type SendOutcome = "sent" | "full" | "more" | "gone";

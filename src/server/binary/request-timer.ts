@@ -8,12 +8,11 @@ import { parseTraceContext, type TraceContext } from "../../core/reports/trace-c
 import type { OperationRequest } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
-import { isWrite } from "../binary/key-commands.ts";
-import { operationName } from "../binary/calls.ts";
-import type { TimedConnection } from "./command-timer.ts";
-import { boundedName, type Operations, type RunTimer } from "./operations.ts";
-import { RunsById } from "./runs-by-id.ts";
-import type { TimedRun } from "./timed-run.ts";
+import { isWrite } from "./key-commands.ts";
+import { operationName } from "./calls.ts";
+import { boundedName, type Operations, type RunTimer, type TimedConnection } from "../monitor/operations.ts";
+import { RunsById } from "../monitor/runs-by-id.ts";
+import type { TimedRun } from "../monitor/timed-run.ts";
 
 /** The steps of a transaction only read; its writes wait for the commit. */
 const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {

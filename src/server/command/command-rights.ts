@@ -10,10 +10,16 @@ import { globPrefix } from "../../core/text/glob.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
-import { type Audit, type CommandInfo, type Need, scriptKeys, type SubcommandInfo } from "../command/command-info.ts";
-import { maySubscribe } from "./channel-rights.ts";
-import { type BucketOperationName, bucketRights, type KeyOperationName, keyRights } from "./operation-rights.ts";
-import type { Principal } from "./principal.ts";
+import type { Audit } from "../access/act-details.ts";
+import { type CommandInfo, type Need, scriptKeys, type SubcommandInfo } from "./command-info.ts";
+import { maySubscribe } from "../access/channel-rights.ts";
+import {
+  type BucketOperationName,
+  bucketRights,
+  type KeyOperationName,
+  keyRights,
+} from "../access/operation-rights.ts";
+import type { Principal } from "../access/principal.ts";
 
 export const NO_LOGIN: Need = { kind: "nothing" };
 export const LOGIN: Need = { kind: "login" };

@@ -1,19 +1,19 @@
 /** Takes a request to its route or to gRPC, and the result or error back to the client. Main thread only. */
-import { EnvelopeError } from "../../core/errors.ts";
-import type { GrpcCalls } from "../grpc/grpc-calls.ts";
-import type { Exchange } from "./exchange.ts";
-import type { Gate } from "./calls/gate.ts";
-import { errorResponse, HttpError } from "./http-error.ts";
-import type { HttpNode } from "./http-node.ts";
-import { HttpReply, jsonReply } from "./http-reply.ts";
-import { refuseUnknownTags } from "./preconditions.ts";
-import { bodyBytesMax, bodyOf, queryOf } from "./request-input.ts";
-import { parseTarget, type RequestTarget } from "./request-target.ts";
-import { isApiPath } from "./route.ts";
-import { RouteTable } from "./route-table.ts";
+import { EnvelopeError } from "../core/errors.ts";
+import type { GrpcCalls } from "./grpc/grpc-calls.ts";
+import type { Exchange } from "./http/exchange.ts";
+import type { Gate } from "./http/calls/gate.ts";
+import { errorResponse, HttpError } from "./http/http-error.ts";
+import type { HttpNode } from "./http/http-node.ts";
+import { HttpReply, jsonReply } from "./http/http-reply.ts";
+import { refuseUnknownTags } from "./http/preconditions.ts";
+import { bodyBytesMax, bodyOf, queryOf } from "./http/request-input.ts";
+import { parseTarget, type RequestTarget } from "./http/request-target.ts";
+import { isApiPath } from "./http/route.ts";
+import { RouteTable } from "./http/route-table.ts";
 import { ROUTES } from "./routes.ts";
-import { reconnectionReply } from "./routes/changes.ts";
-import { PREFLIGHT } from "./login/site-rules.ts";
+import { reconnectionReply } from "./http/routes/changes.ts";
+import { PREFLIGHT } from "./http/login/site-rules.ts";
 
 const GRPC_PATH_START = "/envelopedb.v1.";
 
@@ -54,7 +54,7 @@ export class Dispatch {
   }
 
   async #loadGrpc(): Promise<GrpcCalls> {
-    const code = await import("../grpc/grpc-calls.ts");
+    const code = await import("./grpc/grpc-calls.ts");
     return new code.GrpcCalls(this.#gate, (cause) => this.#expected(cause));
   }
 

@@ -6,19 +6,13 @@ import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandInfo } from "../command/command-info.ts";
-import type { Operations, RunTimer, TimedClient } from "./operations.ts";
-import { shortened, type TimedRun } from "./timed-run.ts";
+import type { Operations, RunTimer, TimedConnection } from "../monitor/operations.ts";
+import { shortened, type TimedRun } from "../monitor/timed-run.ts";
 
 /** Redis's limits for an entry of its slow log, without the command's name. */
 const ARGUMENTS_MAX = 31;
 const ARGUMENT_BYTES_MAX = 128;
 const LOWER_A = 0x61;
-
-/** A connection of the client port. Times are on the monotonic clock. */
-export interface TimedConnection extends TimedClient {
-  readonly lastInputMs: number;
-  readonly resumedMs: number;
-}
 
 interface OpenSlots {
   isOpen(tag: number): boolean;

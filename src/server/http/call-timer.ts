@@ -7,8 +7,8 @@ import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import { parseTraceContext } from "../../core/reports/trace-context.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
-import type { Operations, TimedClient } from "./operations.ts";
-import { beginRequest } from "./request-timer.ts";
+import type { Operations, TimedClient } from "../monitor/operations.ts";
+import { beginRequest } from "../binary/request-timer.ts";
 
 export class CallTimer {
   readonly #operations: Operations;

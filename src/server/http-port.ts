@@ -5,18 +5,18 @@
  *
  * This file owns the connections. They count towards the limits of the client port. Main thread only.
  */
-import type { Clock, Timer } from "../../env/clock.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
-import type { ClientPort } from "../client-port.ts";
-import { Dispatch } from "./dispatch.ts";
-import type { Exchange } from "./exchange.ts";
-import { Gate } from "./calls/gate.ts";
-import { type ConnectionHome, HttpConnection, lastReply } from "./http-connection.ts";
-import { HttpError } from "./http-error.ts";
-import type { HttpNode } from "./http-node.ts";
-import { HttpParsers } from "./http-parsers.ts";
-import type { LongValue } from "./calls/long-values.ts";
-import { ReadRoom } from "./calls/read-room.ts";
+import type { Clock, Timer } from "../env/clock.ts";
+import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
+import type { ClientPort } from "./client-port.ts";
+import { Dispatch } from "./http-dispatch.ts";
+import type { Exchange } from "./http/exchange.ts";
+import { Gate } from "./http/calls/gate.ts";
+import { type ConnectionHome, HttpConnection, lastReply } from "./http/http-connection.ts";
+import { HttpError } from "./http/http-error.ts";
+import type { HttpNode } from "./http/http-node.ts";
+import { HttpParsers } from "./http/http-parsers.ts";
+import type { LongValue } from "./http/calls/long-values.ts";
+import { ReadRoom } from "./http/calls/read-room.ts";
 
 /** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
 const SPARE_CONNECTIONS = 8;

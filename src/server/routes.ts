@@ -1,20 +1,20 @@
 /** All routes of the HTTP port. */
 import { z } from "zod";
-import protoFile from "../grpc/envelopedb.proto" with { type: "text" };
-import { HttpReply, jsonReply } from "./http-reply.ts";
-import { openApiDocument } from "./openapi.ts";
-import { type Route, route } from "./route.ts";
-import { ADMIN_ROUTES } from "./routes/admin.ts";
-import { BATCH_ROUTES } from "./routes/batches.ts";
-import { BUCKET_ROUTES } from "./routes/buckets.ts";
-import { CHANGE_ROUTES } from "./routes/changes.ts";
-import { CONSOLE_ROUTES } from "./routes/console.ts";
-import { GRPC_HEALTH_ROUTES } from "./routes/grpc-health.ts";
-import { HEALTH_ROUTES } from "./routes/health.ts";
-import { MONITOR_ROUTES } from "./routes/monitor.ts";
-import { KEY_ROUTES } from "./routes/keys.ts";
-import { SCAN_ROUTES } from "./routes/scan.ts";
-import { SESSION_ROUTES } from "./routes/session.ts";
+import protoFile from "./grpc/envelopedb.proto" with { type: "text" };
+import { HttpReply, jsonReply } from "./http/http-reply.ts";
+import { openApiDocument } from "./http/openapi.ts";
+import { type Route, route } from "./http/route.ts";
+import { ADMIN_ROUTES } from "./http/routes/admin.ts";
+import { BATCH_ROUTES } from "./http/routes/batches.ts";
+import { BUCKET_ROUTES } from "./http/routes/buckets.ts";
+import { CHANGE_ROUTES } from "./http/routes/changes.ts";
+import { CONSOLE_ROUTES } from "./http/routes/console.ts";
+import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
+import { HEALTH_ROUTES } from "./http/routes/health.ts";
+import { MONITOR_ROUTES } from "./http/routes/monitor.ts";
+import { KEY_ROUTES } from "./http/routes/keys.ts";
+import { SCAN_ROUTES } from "./http/routes/scan.ts";
+import { SESSION_ROUTES } from "./http/routes/session.ts";
 
 let document: HttpReply | null = null;
 
