@@ -14,9 +14,14 @@ import {
 } from "../core/bucket-settings.ts";
 import { durabilityText } from "../core/durability.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
-import type { BinaryRequest } from "../wire/binary-request-format.ts";
 import { TypedBucket } from "./bucket.ts";
-import type { RetryingCaller, CallKind, ReplyOf } from "./transport/retrying-caller.ts";
+import {
+  type CallKind,
+  type PlainRequest,
+  plainCall,
+  type ReplyOf,
+  type RetryingCaller,
+} from "./transport/retrying-caller.ts";
 import { checkedText } from "./codec.ts";
 import type {
   AlterOptions,
@@ -61,8 +66,8 @@ export class ChannelDatabase implements Database {
 
   async status(options: CallOptions = {}): Promise<DatabaseStatus> {
     const [status, known] = await Promise.all([
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "status", deadlineMs }), options, "status"),
-      ask(this.#caller, "read", (deadlineMs) => ({ type: "topology", deadlineMs }), options, "topology"),
+      ask(this.#caller, "read", { type: "status" }, options, "status"),
+      ask(this.#caller, "read", { type: "topology" }, options, "topology"),
     ]);
     const { members, leaders } = known.topology;
     return {
@@ -117,24 +122,20 @@ class ChannelBuckets implements Buckets {
   }
 
   async #set(name: string, creates: boolean, settings: Partial<BucketSettings>, options: CallOptions): Promise<void> {
-    const bucket = checkedText(name);
-    const request = (deadlineMs: number) => settingRequest({ deadlineMs, bucket }, creates, settings);
-    await this.#caller.perform({ kind: "admin", byteCount: 0, leader: () => null, request }, options, ["done"]);
+    const request = settingRequest(checkedText(name), creates, settings);
+    await this.#caller.perform(plainCall("admin", request), options, ["done"]);
   }
 
   async drop(name: string, options: CallOptions = {}): Promise<void> {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "dropBucket", deadlineMs, bucket }), options, "done");
+    await ask(this.#caller, "admin", { type: "dropBucket", bucket: checkedText(name) }, options, "done");
   }
 
   async empty(name: string, options: CallOptions = {}): Promise<void> {
-    const bucket = checkedText(name);
-    await ask(this.#caller, "admin", (deadlineMs) => ({ type: "emptyBucket", deadlineMs, bucket }), options, "done");
+    await ask(this.#caller, "admin", { type: "emptyBucket", bucket: checkedText(name) }, options, "done");
   }
 
   async list(options: CallOptions = {}): Promise<readonly BucketInfo[]> {
-    const request = (deadlineMs: number): BinaryRequest => ({ type: "listBuckets", deadlineMs });
-    const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
+    const { buckets } = await ask(this.#caller, "read", { type: "listBuckets" }, options, "buckets");
     return buckets.map(({ name, durability, historyMs = 0, changesMs = 0, more = [], shard }) => {
       // A newer node may have settings that this client does not know.
       const known = more
@@ -146,13 +147,7 @@ class ChannelBuckets implements Buckets {
   }
 
   async count(name: string, options: CallOptions = {}): Promise<number> {
-    const bucket = checkedText(name);
-    const request = (deadlineMs: number): BinaryRequest => ({
-      type: "describeBucket",
-      deadlineMs,
-      bucket,
-      countKeys: true,
-    });
+    const request = { type: "describeBucket", bucket: checkedText(name), countKeys: true } as const;
     const { buckets } = await ask(this.#caller, "read", request, options, "buckets");
     return buckets[0]?.keyCount ?? 0;
   }
@@ -168,26 +163,22 @@ function settingsIn(options: CreateOptions, rows: readonly BucketSetting[]): Par
 }
 
 /** The oldest request that can carry these settings. An older node refuses a request that it does not know. */
-function settingRequest(
-  target: { readonly deadlineMs: number; readonly bucket: string },
-  creates: boolean,
-  settings: Partial<BucketSettings>,
-): BinaryRequest {
+function settingRequest(bucket: string, creates: boolean, settings: Partial<BucketSettings>): PlainRequest {
   const { durability: level, historyMs = null, changesMs = null, ...more } = settings;
-  if (Object.keys(more).length > 0) return { type: "setBucket", ...target, creates, settings: settingTexts(settings) };
+  if (Object.keys(more).length > 0) return { type: "setBucket", bucket, creates, settings: settingTexts(settings) };
   const durability = level === undefined ? "" : durabilityText(level);
-  if (creates && historyMs === null && changesMs === null) return { type: "createBucket", ...target, durability };
-  return { type: "configureBucket", ...target, durability: creates ? durability : null, historyMs, changesMs };
+  if (creates && historyMs === null && changesMs === null) return { type: "createBucket", bucket, durability };
+  return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
 }
 
 /** A call that any node can answer. */
 async function ask<Type extends BinaryReply["type"]>(
   caller: RetryingCaller,
   kind: CallKind,
-  request: (deadlineMs: number) => BinaryRequest,
+  request: PlainRequest,
   options: CallOptions,
   type: Type,
 ): Promise<ReplyOf<Type>> {
   checkOptions("call", options);
-  return caller.perform({ kind, byteCount: 0, leader: () => null, request }, options, [type]);
+  return caller.perform(plainCall(kind, request), options, [type]);
 }

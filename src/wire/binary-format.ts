@@ -1,6 +1,6 @@
 /**
- * The frames of the binary protocol. A client begins with the magic `ED 44 42 01` (0xED, "DB", 1: the version of this framing);
- * from then on both sides send frames and nothing else:
+ * The frames of the binary protocol. A client begins with the magic `ED 44 42 01` (0xED, "DB", 1: the version of this
+ * framing); from then on both sides send frames and nothing else:
  *
  *   offset  bytes
  *        0      4  frame bytes, header included, u32
@@ -15,8 +15,8 @@
  *        0      4  expanded bytes, u32
  *        4         the compressed bytes
  *
- * Little-endian, except inside MessagePack. The client chooses request ids from 1, and never uses an id for two open requests. Id
- * 0 marks frames that answer no request.
+ * Little-endian, except inside MessagePack. The client chooses request ids from 1, and never uses an id for two open
+ * requests. Id 0 marks frames that answer no request.
  *
  * This file uses no part of Bun: each side passes its own checksum function.
  */
@@ -85,8 +85,8 @@ export function replaceBody(writer: ByteWriter, start: number, compressed: Uint8
 }
 
 /**
- * The two parts of a compressed body. Throws TOO_LARGE if it would expand beyond the limits, before any memory is allocated for
- * it.
+ * The two parts of a compressed body. Throws TOO_LARGE if it would expand beyond the limits, before any memory is
+ * allocated for it.
  */
 export function compressedParts(
   body: Uint8Array,
@@ -106,8 +106,8 @@ export function compressedParts(
 }
 
 /**
- * Splits a byte stream into frames. Invalid framing (an impossible length, a wrong checksum, unknown flags) throws PROTOCOL, and
- * the connection must be closed.
+ * Splits a byte stream into frames. Invalid framing (an impossible length, a wrong checksum, unknown flags) throws
+ * PROTOCOL, and the connection must be closed.
  *
  * Memory grows with the bytes that arrive, not with the announced length.
  */
@@ -208,7 +208,10 @@ export class BinaryFrameReader {
     return true;
   }
 
-  /** Copies the bytes to the own buffer, with room for `byteCount` after the cursor: twice the old length, or the frame's. */
+  /**
+   * Copies the bytes to the own buffer, with room for `byteCount` after the cursor: twice the old length, or the
+   * frame's.
+   */
   #hold(byteCount: number, frameBytes: number): void {
     if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length) return;
     const room = Math.max(byteCount, Math.min(frameBytes, byteCount * 2));

@@ -36,12 +36,15 @@ export type ExpireOnly = "all" | "withoutExpiry" | "withExpiry" | "later" | "ear
 
 /** An operation on one key, alone or in a batch. */
 export type KeyOperation =
-  /** `value` or `absent`. Only with `versioned` does the reply contain the version, for which the shard must be asked. */
+  /**
+   * `value` or `absent`. Only with `versioned` does the reply contain the version, for which the shard must be asked.
+   */
   | { readonly type: "get"; readonly key: Uint8Array; readonly versioned: boolean }
   /** `metadata` or `absent`; its version only with `versioned`. */
   | { readonly type: "metadata"; readonly key: Uint8Array; readonly versioned: boolean }
   /**
-   * One field of a JSON value, by its path: `value` as JSON text, `absent`, or NOT_JSON. Not allowed in an atomic batch.
+   * One field of a JSON value, by its path: `value` as JSON text, `absent`, or NOT_JSON. Not allowed in an atomic
+   * batch.
    */
   | { readonly type: "getField"; readonly key: Uint8Array; readonly path: string }
   /** `done`; with `returnOld` the old value: `value` or `absent`. */
@@ -162,8 +165,8 @@ export interface ErrorReply {
 }
 
 /**
- * The result of an operation on one key. `version`: the one that a write has made, if the request asks for it and every member of
- * the cluster supports it.
+ * The result of an operation on one key. `version`: the one that a write has made, if the request asks for it and every
+ * member of the cluster supports it.
  */
 export type OperationReply =
   /** When the write is durable: now, within the bucket's interval, or when the operating system writes it. */

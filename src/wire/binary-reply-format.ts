@@ -9,7 +9,8 @@
  *   error    [code str, message str, retry]
  *   result   [number of the reply, its body]
  *   entry    [key bin, expiryMs, value bin], in reads of the past also version uint, and the position in CHANGES
- *   bucket   [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, [[name str, value str]…]?, shard?]
+ *   bucket   [name str, id, seed, durability str, keyCount, historyMs?, changesMs?, more?, shard?]
+ *   more     [[name str, value str]…], the other settings that are set
  *   figure   [name str, number]
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";

@@ -1,7 +1,10 @@
-/** Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end soon. */
+/**
+ * Implements `Snapshot` (database.ts). It renews its lease until it is closed, so the snapshots of a dead program end
+ * soon.
+ */
 import type { PastPoint } from "../../wire/binary-request-format.ts";
 import { TypedBucket } from "../bucket.ts";
-import type { Call, RetryingCaller, ReplyOf } from "../transport/retrying-caller.ts";
+import { type PlainRequest, plainCall, type RetryingCaller, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { BucketOptions, CallOptions, PastBucket, Snapshot } from "../database.ts";
 import { EnvelopeError, HistoryGoneError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
@@ -35,8 +38,7 @@ export class HeldSnapshot implements Snapshot {
   /** The snapshot is in `open` until it is closed. */
   static async take(caller: RetryingCaller, options: CallOptions, open: Set<Snapshot>): Promise<Snapshot> {
     checkOptions("call", options);
-    const request: Call["request"] = (deadlineMs) => ({ type: "takeSnapshot", deadlineMs, leaseMs: LEASE_MS });
-    const call: Call = { kind: "read", byteCount: 0, leader: () => null, request };
+    const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
     return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
   }
 
@@ -50,10 +52,7 @@ export class HeldSnapshot implements Snapshot {
     clearInterval(this.#timer);
     this.#open.delete(this);
     const { version, id } = this.#taken;
-    this.#closed ??= this.#send(
-      (deadlineMs) => ({ type: "releaseSnapshot", deadlineMs, version, id }),
-      RELEASE_MS,
-    ).then(() => undefined);
+    this.#closed ??= this.#send({ type: "releaseSnapshot", version, id }, RELEASE_MS).then(() => undefined);
     return this.#closed;
   }
 
@@ -69,21 +68,17 @@ export class HeldSnapshot implements Snapshot {
 
   async #renew(): Promise<void> {
     const { version, id } = this.#taken;
-    const error = await this.#send(
-      (deadlineMs) => ({ type: "renewSnapshot", deadlineMs, version, id, leaseMs: LEASE_MS }),
-      RENEW_MS,
-    );
+    const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
     if (error?.code === "HISTORY_GONE" || this.#caller.isClosed) await this.close();
   }
 
-  /** Returns the error, if any. The node that took the snapshot is preferred, because it counts the snapshots of each user. */
-  async #send(request: Call["request"], timeoutMs: number): Promise<EnvelopeError | null> {
+  /**
+   * Returns the error, if any. The node that took the snapshot is preferred, because it counts the snapshots of each
+   * user.
+   */
+  async #send(request: PlainRequest, timeoutMs: number): Promise<EnvelopeError | null> {
     try {
-      await this.#caller.perform(
-        { kind: "read", byteCount: 0, leader: () => this.#taken.node, request },
-        { timeoutMs },
-        ["done"],
-      );
+      await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
       return null;
     } catch (cause) {
       if (cause instanceof EnvelopeError) return cause;

@@ -1,9 +1,10 @@
 /**
- * Commits an attempt exactly once. A commit cannot be sent to another node, which does not have the transaction. So if its answer
- * is lost, the client asks any node to settle its session and sequence: the commit has then happened, or never will.
+ * Commits an attempt exactly once. A commit cannot be sent to another node, which does not have the transaction. So if
+ * its answer is lost, the client asks any node to settle its session and sequence: the commit has then happened, or
+ * never will.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { type Call, type RetryingCaller, expected } from "../transport/retrying-caller.ts";
+import { type RetryingCaller, expected, plainCall } from "../transport/retrying-caller.ts";
 import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
 import type { Patience } from "../transport/patience.ts";
 import { errorFrom, impatienceError, lostError } from "../transport/retry-policy.ts";
@@ -50,12 +51,7 @@ async function settle(
   doubt: EnvelopeError,
   patience: Patience,
 ): Promise<EnvelopeError | null> {
-  const call: Call = {
-    kind: "read",
-    byteCount: 0,
-    leader: () => null,
-    request: (deadlineMs) => ({ type: "settle", deadlineMs, once }),
-  };
+  const call = plainCall("read", { type: "settle", once });
   const { remainingMs: timeoutMs, signal } = patience;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);

@@ -1,6 +1,6 @@
 /**
- * Executes one call: finds the channel, sends, and repeats where that is safe, until there is an answer or the call's timeout.
- * retry-policy.ts decides what is safe. Sessions and sequences make writes repeatable.
+ * Executes one call: finds the channel, sends, and repeats where that is safe, until there is an answer or the call's
+ * timeout. retry-policy.ts decides what is safe. Sessions and sequences make writes repeatable.
  *
  * admission.ts limits open and waiting calls.
  */
@@ -39,8 +39,20 @@ export interface Call {
   /** The node that can answer without forwarding; null if any will do. */
   leader(): string | null;
   request(deadlineMs: number, once: Once | null): BinaryRequest;
-  /** The first error among the results of the batch, other than TOO_LARGE, counts as the reply, so the call may be repeated. */
+  /**
+   * The first error among the results of the batch, other than TOO_LARGE, counts as the reply, so the call may be
+   * repeated.
+   */
   readonly failsAsWhole?: true;
+}
+
+type WithoutDeadline<Request> = Request extends { readonly deadlineMs: number } ? Omit<Request, "deadlineMs"> : never;
+/** A request that is the same in every attempt, except for its deadline. */
+export type PlainRequest = WithoutDeadline<BinaryRequest>;
+
+/** A call that carries no keys or values. Unless a `node` is preferred, any node may answer it. */
+export function plainCall(kind: CallKind, request: PlainRequest, node: string | null = null): Call {
+  return { kind, byteCount: 0, leader: () => node, request: (deadlineMs) => ({ ...request, deadlineMs }) };
 }
 
 export type ReplyOf<Type extends BinaryReply["type"]> = Extract<BinaryReply, { type: Type }>;
@@ -187,7 +199,7 @@ export class RetryingCaller {
   async #askPlace(bucket: string): Promise<BucketPlace | null> {
     try {
       const { buckets } = await this.#ask(
-        (deadlineMs) => ({ type: "describeBucket", deadlineMs, bucket, countKeys: false }),
+        { type: "describeBucket", bucket, countKeys: false },
         this.settings.timeoutMs,
         "buckets",
       );
@@ -202,13 +214,12 @@ export class RetryingCaller {
 
   async #openSession(): Promise<number> {
     const ttlMs = this.settings.sessionTtlMs;
-    const request = (deadlineMs: number): BinaryRequest => ({ type: "openSession", deadlineMs, ttlMs });
-    return (await this.#ask(request, this.settings.timeoutMs, "session")).session;
+    return (await this.#ask({ type: "openSession", ttlMs }, this.settings.timeoutMs, "session")).session;
   }
 
   async #closeSession(session: number): Promise<void> {
     try {
-      await this.#ask((deadlineMs) => ({ type: "closeSession", deadlineMs, session }), SESSION_CLOSE_MS, "done");
+      await this.#ask({ type: "closeSession", session }, SESSION_CLOSE_MS, "done");
     } catch (cause) {
       // The cluster closes the session after its lifetime.
       if (!(cause instanceof EnvelopeError)) throw cause;
@@ -217,13 +228,13 @@ export class RetryingCaller {
 
   /** A call of the client itself, outside the limits for its users. */
   async #ask<Type extends BinaryReply["type"]>(
-    request: (deadlineMs: number) => BinaryRequest,
+    request: PlainRequest,
     timeoutMs: number,
     type: Type,
   ): Promise<ReplyOf<Type>> {
     const patience = this.patience({ timeoutMs });
     try {
-      const reply = await this.#attempts({ kind: "read", byteCount: 0, leader: () => null, request }, null, patience);
+      const reply = await this.#attempts(plainCall("read", request), null, patience);
       return expected(reply, [type]);
     } finally {
       patience.release();

@@ -9,7 +9,6 @@
  * Any thread.
  */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { type Field, flag, list, nullable, record, u32, u64, words } from "../../core/bytes/message-fields.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -44,12 +43,6 @@ export function lockName(bucket: number, key: Uint8Array): string {
 export function keyIn(name: string): { readonly bucket: number; readonly key: Uint8Array } {
   const [bucket, , ...key] = name.split(":");
   return { bucket: Number(bucket), key: Uint8Array.from(key.join(":"), (character) => character.charCodeAt(0)) };
-}
-
-export function encodeBody<Value>(field: Field<Value>, value: Value): Uint8Array {
-  const writer = new ByteWriter();
-  field.write(value, writer);
-  return writer.written();
 }
 
 /** Throws PROTOCOL. */

@@ -2,6 +2,7 @@
  * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases and frees
  * them. Main thread only.
  */
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
@@ -10,7 +11,7 @@ import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/call-type.ts";
 import type { Steps } from "../commit/steps.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
-import { encodeBody, LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
+import { LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 
 const KEYS_OF_CALL_MAX = 1024;
@@ -62,7 +63,7 @@ export class LockSet {
     const wasHolding = this.#isHolding;
     for (let next = 0, count = 1; next < calls.length && !this.#isClosed; count++) {
       const { shard, keys } = calls[next]!;
-      const body = encodeBody(LOCK_CALL, {
+      const body = encodeWhole(LOCK_CALL, {
         owner: this.#owner,
         isHolding: this.#isHolding,
         isCommitting,

@@ -5,6 +5,7 @@
  * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only (cluster/locks/lock-gate.ts).
  * Main thread only.
  */
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -12,7 +13,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import type { Delay } from "../locks/lock-gate.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
-import { decodeBody, encodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
+import { decodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
 import { type LockOutcome, WaitDieTable } from "./wait-die-table.ts";
 
 /** Held and requested locks of one shard: about 100 MB. */
@@ -85,7 +86,7 @@ export class ShardLocks {
   }
 
   list(): Result {
-    return { kind: "bytes", bytes: encodeBody(LOCK_ROWS, [...this.#table.rows().take(ROWS_MAX)]) };
+    return { kind: "bytes", bytes: encodeWhole(LOCK_ROWS, [...this.#table.rows().take(ROWS_MAX)]) };
   }
 
   /** The holder must read what was proposed before it got the lock, or its commit would fail. */

@@ -1,7 +1,6 @@
 /** The answer to the leader call `listLocks`: a list of these records, encoded by core/bytes/message-fields.ts. Any thread. */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { blob, flag, list, record, u32, type ValueOf, words } from "../../core/bytes/message-fields.ts";
+import { blob, encodeWhole, flag, list, record, u32, type ValueOf, words } from "../../core/bytes/message-fields.ts";
 
 const REPORT = record({
   shard: u32,
@@ -20,9 +19,7 @@ const REPORTS = list(REPORT, 21);
 export type LockReport = ValueOf<typeof REPORT>;
 
 export function encodeLockReports(reports: readonly LockReport[]): Uint8Array {
-  const writer = new ByteWriter();
-  REPORTS.write(reports, writer);
-  return writer.written();
+  return encodeWhole(REPORTS, reports);
 }
 
 /** Throws PROTOCOL. */

@@ -1,7 +1,7 @@
 /**
- * The introduction of two nodes: the body of `hello` and `welcome`, a MessagePack map. Each side checks the other against its own
- * identity and the newer of their two lists of members. So a node that was away while all others were replaced accepts the new
- * ones.
+ * The introduction of two nodes: the body of `hello` and `welcome`, a MessagePack map. Each side checks the other
+ * against its own identity and the newer of their two lists of members. So a node that was away while all others were
+ * replaced accepts the new ones.
  */
 import { encode } from "@msgpack/msgpack";
 import { isAddress } from "../../core/address.ts";

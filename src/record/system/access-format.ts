@@ -9,9 +9,9 @@
  *
  *   change (a command's)  MessagePack map: expected (the revision it replaces; 0: there is none), record
  *
- * Every change increments the version of the census, and the changed entry gets that number as its revision. A change that
- * expects another revision is refused, so one of two concurrent changes has to be repeated. A user's id is the revision with
- * which the name was created, so a reused name means another user.
+ * Every change increments the version of the census, and the changed entry gets that number as its revision. A change
+ * that expects another revision is refused, so one of two concurrent changes has to be repeated. A user's id is the
+ * revision with which the name was created, so a reused name means another user.
  */
 import { encode } from "@msgpack/msgpack";
 import { decodeWhole, encodeWhole, record, u32, type ValueOf } from "../../core/bytes/message-fields.ts";

@@ -1,14 +1,14 @@
 /**
- * The members of the cluster. The catalog (shard 0) stores a record of each member under `member/<name>` and counts the changes.
- * Nodes send each other the whole list, and each keeps the newest.
+ * The members of the cluster. The catalog (shard 0) stores a record of each member under `member/<name>` and counts the
+ * changes. Nodes send each other the whole list, and each keeps the newest.
  *
  *   record   MessagePack map: id, name, incarnation, peerAddress, rack, state (1 member, 2 leaving), forced
- *   list     MessagePack map: version, nextId, members: records by ascending id, replicationFactor: absent if it was never set
+ *   list     MessagePack map: version, nextId, members (records by ascending id), replicationFactor (if it was set)
  *   census   12 or 16 bytes, under `members` in the catalog: u32 version, u32 nextId, u32 members that are not leaving,
  *            u32 replicationFactor: absent if it was never set
  *
- * An id is never given to another node, not even after its member has left: votes and stamps contain it for ever. Two lists
- * differ only by committed changes, so the one with the higher version is the newer.
+ * An id is never given to another node, not even after its member has left: votes and stamps contain it for ever. Two
+ * lists differ only by committed changes, so the one with the higher version is the newer.
  */
 import { encode } from "@msgpack/msgpack";
 import { isAddress } from "../../core/address.ts";

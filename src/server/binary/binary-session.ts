@@ -1,11 +1,11 @@
 /**
- * Executes the requests of one client of the binary protocol. It gets decoded requests, and passes replies to a sink in any
- * order. It knows neither frames nor sockets, so a client inside the process uses it directly.
+ * Executes the requests of one client of the binary protocol. It gets decoded requests, and passes replies to a sink in
+ * any order. It knows neither frames nor sockets, so a client inside the process uses it directly.
  *
  *   handle(id, request) → rights → coordinator ──resolve(tag)──▶ sink.reply(id, reply)
  *
- * Bytes in a request are used before `handle` returns, or copied; those of a batch while `keys.isInsideBatch`.
- * Bytes in a reply are valid while `reply` runs.
+ * Bytes in a request are used before `handle` returns, or copied; those of a batch while `keys.isInsideBatch`. Bytes in
+ * a reply are valid while `reply` runs.
  *
  * Every kind of request passes here, so the common parts (ids, deadlines, rights) exist once. Main thread only.
  */
@@ -103,8 +103,8 @@ export class BinarySession {
   }
 
   /**
-   * Handles a request that arrived at `receivedMs` on the monotonic clock. Throws PROTOCOL if its id is invalid or in use, so that
-   * it cannot be answered. Then the connection must be closed.
+   * Handles a request that arrived at `receivedMs` on the monotonic clock. Throws PROTOCOL if its id is invalid or in
+   * use, so that it cannot be answered. Then the connection must be closed.
    */
   handle(id: number, request: BinaryRequest, receivedMs: number): void {
     this.lastRequest = request.type === "operation" ? request.operation.type : request.type;
