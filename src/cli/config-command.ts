@@ -33,8 +33,9 @@ export function addConfig(program: Command): void {
 }
 
 async function ask(flags: TargetFlags, command: readonly string[]): Promise<string> {
-  const { answer, withClient } = await import("./cluster/cluster-admin.ts");
-  return replyText(await withClient(targetsOf(flags), (client) => answer(client, command))) ?? "";
+  const { answer, connectForAdmin } = await import("./cluster/cluster-admin.ts");
+  using client = await connectForAdmin(targetsOf(flags));
+  return replyText(await answer(client, command)) ?? "";
 }
 
 async function change(flags: TargetFlags, words: readonly string[]): Promise<void> {

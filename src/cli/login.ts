@@ -5,7 +5,9 @@
  *   ENVELOPEDB_TOKEN                      a token, or
  *   ENVELOPEDB_PASSWORD, ENVELOPEDB_USER  a password and its user (default: "default")
  */
-import type { Login } from "../client/target.ts";
+import type { Login, Target } from "../client/target.ts";
+import type { ConnectOptions } from "../client/settings.ts";
+import { pemOptions } from "./resp/connection.ts";
 
 /** Null without a login. */
 export function loginFromEnvironment(environment: Readonly<Record<string, string | undefined>>): Login | null {
@@ -14,6 +16,16 @@ export function loginFromEnvironment(environment: Readonly<Record<string, string
   const password = environment["ENVELOPEDB_PASSWORD"];
   if (password === undefined || password === "") return null;
   return { user: environment["ENVELOPEDB_USER"] ?? "default", password };
+}
+
+/** The options with which the client library reaches the targets. */
+export function connectOptions(targets: readonly Target[]): ConnectOptions {
+  const { login, tls } = targets[0]!;
+  return {
+    nodes: targets.map(({ address }) => address),
+    ...(login?.user === "token" ? { token: login.password } : login),
+    ...(tls === null ? {} : { tls: pemOptions(tls) }),
+  };
 }
 
 /** The header for HTTP. */

@@ -9,12 +9,13 @@ import { shownKey } from "../export/escaped-bytes.ts";
 import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
-import { LINK_TIMES, textsOf } from "../resp/cluster-link.ts";
 import { joinRows } from "./parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { applySettings, bucketOfRow, bucketsIn, hasKeys, makeEmpty, type SavedBucket } from "./saved-catalog.ts";
+import { textsOf } from "../resp/reply.ts";
+import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 
 const WINDOW = 2_048;
 
@@ -111,7 +112,7 @@ async function loadAll(
 
 async function load(run: Run, bucket: string, writes: AsyncIterable<readonly Row[]>): Promise<void> {
   const refusals: string[] = [];
-  await using link = new KeyLink({ ...run.task, ...LINK_TIMES, targets: run.link.targets, bucket });
+  await using link = new KeyLink({ ...run.task, ...DEFAULT_TIMES, targets: run.link.targets, bucket });
   const rounds = new Rounds(WINDOW, link.write);
   for await (const rows of writes) {
     for (const row of rows) {

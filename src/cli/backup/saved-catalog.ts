@@ -17,7 +17,8 @@ import {
   decodeBucketEntry,
   NUMBERED_BUCKETS,
 } from "../../record/system/catalog-format.ts";
-import { type ClusterLink, textsOf } from "../resp/cluster-link.ts";
+import type { ClusterLink } from "../resp/cluster-link.ts";
+import { textsOf } from "../resp/reply.ts";
 
 export interface SavedBucket extends BucketEntry {
   readonly name: string;

@@ -1,7 +1,6 @@
 /** Writes one backup: the catalog and the buckets as of a pinned moment, and then the manifest. */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { connectTo, textsOf } from "../resp/cluster-link.ts";
 import { LocationLock } from "./locations/location-lock.ts";
 import { writeListed } from "./locations/location.ts";
 import { type Backup, backupName, encodeManifest, stampMs } from "./manifest-format.ts";
@@ -12,6 +11,8 @@ import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
 import type { Run } from "./run.ts";
 import { bucketOfRow, bucketsIn, type SavedBucket } from "./saved-catalog.ts";
 import type { Schedule } from "./schedule.ts";
+import { textsOf } from "../resp/reply.ts";
+import { RespClient } from "../resp/resp-client.ts";
 
 const LOCK_POLL_MS = 500;
 /** A shorter backup needs no estimate. */
@@ -103,9 +104,7 @@ function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backu
   run.expectedKeys = previousKeys || run.link.roughKeyCount;
   const cleanUp = new DisposableStack();
   const count = async (): Promise<void> => {
-    const client = await connectTo([...run.link.targets], 0);
-    if (cleanUp.disposed) return client.close();
-    cleanUp.defer(() => client.close());
+    const client = cleanUp.use(new RespClient({ targets: run.link.targets, replyTimeoutMs: 0 }));
     let sum = 0;
     for (const { name } of buckets) {
       const info = textsOf(await client.command("BUCKET", "INFO", name));

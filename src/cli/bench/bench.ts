@@ -111,13 +111,8 @@ async function createScratch(targets: readonly Target[]): Promise<{ readonly nam
 
 /** One command on a connection of its own. */
 async function ask(targets: readonly Target[], replyTimeoutMs: number, ...command: string[]): Promise<Reply> {
-  const timeouts = { connectTimeoutMs: PING_MS_MAX, replyTimeoutMs };
-  const client = await RespClient.connect({ targets, ...timeouts, protocol: 2, bucket: null, onPush: () => undefined });
-  try {
-    return await client.command(...command);
-  } finally {
-    client.close();
-  }
+  using client = await RespClient.connect({ targets, replyTimeoutMs });
+  return await client.command(...command);
 }
 
 async function measure(options: BenchOptions, stop: AbortSignal): Promise<BenchResult> {

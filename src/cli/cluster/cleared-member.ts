@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { flagName, type NodeSettings } from "../../node/config.ts";
 import type { RunningNode } from "../../node/start-node.ts";
 import { checkInterrupt, outcomeOf } from "../resp/retries.ts";
-import { answer, memberNames, withClient } from "./cluster-admin.ts";
+import { answer, memberNames, connectForAdmin } from "./cluster-admin.ts";
 import { type NodePlace, prepareDirectory } from "./cluster-layout.ts";
 import { shardLeaders } from "./cluster-status.ts";
 import { loginFromEnvironment } from "../login.ts";
@@ -26,9 +26,11 @@ const REMOVAL_POLLS_MAX = 120;
 export async function checkMayRejoin(others: readonly NodePlace[]): Promise<void> {
   if (!(await Promise.all(others.map(isReady))).includes(true)) return;
   // This command needs the same right as a removal.
-  const outcome = await outcomeOf(
-    withClient(targetsOf(others), (client) => answer(client, ["CONFIG", "GET", "shards"])),
-  );
+  const ask = async (): Promise<unknown> => {
+    using client = await connectForAdmin(targetsOf(others));
+    return await answer(client, ["CONFIG", "GET", "shards"]);
+  };
+  const outcome = await outcomeOf(ask());
   if (!(outcome instanceof EnvelopeError) || !LOGIN_CODES.includes(outcome.code)) return;
   const advice = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD to a user with the right cluster";
   throw new EnvelopeError(
@@ -72,14 +74,15 @@ export async function joinAgain(
   others: readonly NodePlace[],
   stop: AbortSignal,
 ): Promise<never> {
-  const seed = await withClient(targetsOf(others), async (client) => {
-    if ((await memberNames(client)).includes(id)) await answer(client, ["MEMBER", "REMOVE", id]);
-    for (let count = 0; (await memberNames(client)).includes(id); count++) {
-      if (count === REMOVAL_POLLS_MAX) throw new EnvelopeError("UNAVAILABLE", `the cluster has not removed ${id} yet`);
-      await Bun.sleep(POLL_MS);
-    }
-    return others.find((other) => other.client === client.target?.address) ?? others[0]!;
-  });
+  using client = await connectForAdmin(targetsOf(others));
+  if ((await memberNames(client)).includes(id)) await answer(client, ["MEMBER", "REMOVE", id]);
+  for (let count = 0; (await memberNames(client)).includes(id); count++) {
+    if (count === REMOVAL_POLLS_MAX) throw new EnvelopeError("UNAVAILABLE", `the cluster has not removed ${id} yet`);
+    await Bun.sleep(POLL_MS);
+  }
+  const seed = others.find((other) => other.client === client.target?.address) ?? others[0]!;
+  // `execve` does not return, so nothing is disposed.
+  client.close();
   checkInterrupt(stop);
   prepareDirectory(data, true);
   const flags = { ...given.flags, config: given.configFile, peers: `${id}=${peer}`, join: seed.peer };

@@ -4,12 +4,11 @@
  */
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
 import { visibleJson } from "../../core/text/visible-text.ts";
-import { type Reply, replyText } from "../resp/reply.ts";
+import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { textTable } from "../text-table.ts";
 
-const CONNECT_TIMEOUT_MS = 3_000;
 const REPLY_TIMEOUT_MS = 60_000;
 
 /** The words of Redis's protocol for errors of such changes (server/command/error-reply.ts). */
@@ -24,7 +23,18 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   RATELIMIT: "RATE_LIMITED",
 };
 
-type Row = ReadonlyMap<string, string>;
+type MemberField =
+  | "name"
+  | "id"
+  | "peer"
+  | "rack"
+  | "state"
+  | "connected"
+  | "unreachable_since"
+  | "suspicion"
+  | "leading";
+type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners";
+type Row = Readonly<Partial<Record<Field, string>>>;
 
 interface ClusterView {
   readonly members: readonly Row[];
@@ -33,33 +43,22 @@ interface ClusterView {
 
 /** Prints members and shards. Returns 0, or 1 if a shard has no leader or a member is not connected. */
 export async function clusterStatus(targets: readonly Target[], isJson: boolean): Promise<number> {
-  const view = await withClient(targets, async (client) => ({
+  using client = await connectForAdmin(targets);
+  const view = {
     members: rowsOf(await answer(client, ["MEMBER", "LIST"])),
     shards: rowsOf(await answer(client, ["MEMBER", "SHARDS"])),
-  }));
+  };
   process.stdout.write(`${isJson ? visibleJson(JSON.stringify(asObject(view))) : asTables(view)}\n`);
-  const isWell = view.members.every((member) => member.get("connected") === "1");
-  return isWell && view.shards.every((shard) => (shard.get("leader") ?? "") !== "") ? 0 : 1;
+  const isWell = view.members.every((member) => member.connected === "1");
+  return isWell && view.shards.every((shard) => shard.leader) ? 0 : 1;
 }
 
 function asTables({ members, shards }: ClusterView): string {
-  const memberCells = members.map((member) => [
-    member.get("name") ?? "",
-    member.get("id") ?? "",
-    member.get("peer") ?? "",
-    member.get("rack") ?? "",
-    member.get("state") ?? "",
-    connectionWords(member),
-    member.get("suspicion") ?? "",
-    member.get("leading") ?? "",
-  ]);
-  const shardCells = shards.map((shard) => [
-    shard.get("shard") ?? "",
-    shard.get("leader") || "none",
-    shard.get("term") ?? "",
-    shard.get("voters") ?? "",
-    shard.get("learners") ?? "",
-  ]);
+  const memberCells = members.map((member) => {
+    const { name, id, peer, rack, state, suspicion, leading } = member;
+    return [name, id, peer, rack, state, connectionWords(member), suspicion, leading];
+  });
+  const shardCells = shards.map((row) => [row.shard, row.leader || "none", row.term, row.voters, row.learners]);
   const memberTitles = ["member", "id", "peer", "rack", "state", "connected", "suspicion", "leads"];
   const memberTable = textTable([memberTitles, ...memberCells]);
   return `${memberTable}\n\n${textTable([["shard", "leader", "term", "voters", "learners"], ...shardCells])}`;
@@ -69,22 +68,22 @@ function asTables({ members, shards }: ClusterView): string {
 function asObject({ members, shards }: ClusterView): object {
   return {
     members: members.map((member) => ({
-      name: member.get("name"),
-      id: Number(member.get("id")),
-      peerAddress: member.get("peer"),
-      rack: member.get("rack"),
-      state: member.get("state"),
-      connected: member.get("connected") === "1",
-      unreachableSince: member.get("unreachable_since") || null,
-      suspicion: Number(member.get("suspicion")),
-      leads: Number(member.get("leading")),
+      name: member.name,
+      id: Number(member.id),
+      peerAddress: member.peer,
+      rack: member.rack,
+      state: member.state,
+      connected: member.connected === "1",
+      unreachableSince: member.unreachable_since || null,
+      suspicion: Number(member.suspicion),
+      leads: Number(member.leading),
     })),
     shards: shards.map((shard) => ({
-      shard: Number(shard.get("shard")),
-      leader: shard.get("leader") || null,
-      term: Number(shard.get("term")),
-      voters: wordList(shard.get("voters")),
-      learners: wordList(shard.get("learners")),
+      shard: Number(shard.shard),
+      leader: shard.leader || null,
+      term: Number(shard.term),
+      voters: wordList(shard.voters),
+      learners: wordList(shard.learners),
     })),
   };
 }
@@ -93,22 +92,16 @@ function wordList(words = ""): readonly string[] {
   return words === "" ? [] : words.split(" ");
 }
 
-function connectionWords(member: Row): string {
-  if (member.get("connected") === "1") return "yes";
-  const since = member.get("unreachable_since") ?? "";
-  return since === "" ? "no" : `no, since ${since}`;
+function connectionWords({ connected, unreachable_since: since }: Row): string {
+  if (connected === "1") return "yes";
+  return since ? `no, since ${since}` : "no";
 }
 
 /** Sends a change, as arguments of MEMBER, and prints the result. Throws the node's refusal. */
 export async function changeCluster(targets: readonly Target[], change: readonly string[]): Promise<number> {
-  const reply = await withClient(targets, async (client) => {
-    try {
-      return await answer(client, ["MEMBER", ...change]);
-    } catch (cause) {
-      throw cause instanceof EnvelopeError && cause.code === "INVALID_ARGUMENT"
-        ? await namedRefusal(client, change, cause)
-        : cause;
-    }
+  using client = await connectForAdmin(targets);
+  const reply = await answer(client, ["MEMBER", ...change]).catch(async (cause: EnvelopeError) => {
+    throw cause.code === "INVALID_ARGUMENT" ? await namedRefusal(client, change, cause) : cause;
   });
   process.stdout.write(`${replyText(reply) ?? ""}\n`);
   return 0;
@@ -127,27 +120,11 @@ async function namedRefusal(
 }
 
 export async function memberNames(client: RespClient): Promise<readonly (string | undefined)[]> {
-  return rowsOf(await answer(client, ["MEMBER", "LIST"])).map((member) => member.get("name"));
+  return rowsOf(await answer(client, ["MEMBER", "LIST"])).map((member) => member.name);
 }
 
-export async function withClient<T>(
-  targets: readonly Target[],
-  run: (client: RespClient) => Promise<T>,
-  replyTimeoutMs = REPLY_TIMEOUT_MS,
-): Promise<T> {
-  const client = await RespClient.connect({
-    targets,
-    connectTimeoutMs: CONNECT_TIMEOUT_MS,
-    replyTimeoutMs,
-    protocol: 2,
-    bucket: null,
-    onPush: () => undefined,
-  });
-  try {
-    return await run(client);
-  } finally {
-    client.close();
-  }
+export function connectForAdmin(targets: readonly Target[]): Promise<RespClient> {
+  return RespClient.connect({ targets, replyTimeoutMs: REPLY_TIMEOUT_MS });
 }
 
 export async function answer(client: RespClient, command: readonly string[]): Promise<Reply> {
@@ -160,17 +137,7 @@ export async function answer(client: RespClient, command: readonly string[]): Pr
 function rowsOf(reply: Reply): Row[] {
   if (reply.kind !== "array") return [];
   return reply.items.map((row) => {
-    const fields = new Map<string, string>();
-    if (row.kind !== "array" && row.kind !== "map") return fields;
-    for (let i = 0; i + 1 < row.items.length; i += 2) {
-      const [name, value] = [row.items[i], row.items[i + 1]];
-      if (name !== undefined && value !== undefined) fields.set(replyText(name) ?? "", wordsOf(value));
-    }
-    return fields;
+    const words = "items" in row ? row.items.map((item) => replyText(item) ?? textsOf(item).join(" ")) : [];
+    return Object.fromEntries(words.flatMap((name, i) => (i % 2 === 0 ? [[name, words[i + 1]]] : [])));
   });
-}
-
-function wordsOf(reply: Reply): string {
-  if (reply.kind === "array") return reply.items.map((item) => replyText(item) ?? "").join(" ");
-  return replyText(reply) ?? "";
 }

@@ -5,13 +5,14 @@ import { pipeline } from "node:stream/promises";
 import { createGzip, createZstdCompress } from "node:zlib";
 import { bytes } from "../../client/codec.ts";
 import { connect } from "../../client/connect.ts";
-import type { Database, Entry } from "../../client/database.ts";
+import type { Entry } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ProgressLine } from "../progress.ts";
 import { CSV_HEADER, csvRow, jsonRow } from "./export-format.ts";
 import { type KeyEntry, setRequest } from "./key-entry.ts";
+import { connectOptions } from "../login.ts";
 
 const WRITE_BYTES = 256 * 1024;
 const CALL_TIMEOUT_MS = 60_000;
@@ -50,7 +51,8 @@ async function exportBucket(options: ExportOptions, signal: AbortSignal): Promis
   if (format === "resp" && file === "-" && process.stdout.isTTY) {
     throw new EnvelopeError("INVALID_ARGUMENT", "RESP holds raw bytes: write it to a file or a pipe");
   }
-  await using database = await connectTo(options.targets);
+  const client = { ...connectOptions(options.targets), clientName: "envelopedb-export", timeoutMs: CALL_TIMEOUT_MS };
+  await using database = await connect(client);
   await using snapshot = options.snapshot ? await database.snapshot({ signal }) : null;
   const entries = (snapshot ?? database).bucket(bucket, { codec: bytes }).scan({ prefix, signal });
   const progress = new ProgressLine("export", "keys", process.stderr);
@@ -117,16 +119,4 @@ function compressorOf(file: string): Transform {
 function formatOf(file: string): ExportFormat {
   const extension = /\.(\w+?)(\.gz|\.zst)?$/.exec(file.toLowerCase())?.[1];
   return extension === "csv" || extension === "resp" ? extension : "jsonl";
-}
-
-function connectTo(targets: readonly Target[]): Promise<Database> {
-  const { login = null, tls = null } = targets[0] ?? {};
-  const pems = { ca: tls?.authority, cert: tls?.certificate, key: tls?.key };
-  return connect({
-    nodes: targets.map(({ address }) => address),
-    clientName: "envelopedb-export",
-    timeoutMs: CALL_TIMEOUT_MS,
-    ...(login?.user === "token" ? { token: login.password } : login),
-    ...(tls === null ? {} : { tls: Object.fromEntries(Object.entries(pems).filter(([, pem]) => pem !== null)) }),
-  });
 }

@@ -4,16 +4,15 @@
  *
  * A Redis server can be the target too. It has no sessions, so a write whose answer is lost is not repeated there.
  */
-import { type Reply, replyText } from "../resp/reply.ts";
+import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import type { Argument } from "../resp/request.ts";
-import { mayPass, RespClient } from "../resp/resp-client.ts";
-import type { Target } from "../../client/target.ts";
+import { CLOSED, mayPass, RespClient } from "../resp/resp-client.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { textsOf } from "../resp/cluster-link.ts";
 import { withRetries } from "../resp/retries.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 import { type LinkOptions, SessionWriter } from "./session-writer.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
+import type { Request } from "../resp/connection.ts";
 
 const FIRST_BUCKET = "0";
 /** Every key would get these errors. */
@@ -27,20 +26,17 @@ export interface Destination {
   readonly bucketId: number | null;
 }
 
-type Command = readonly Argument[];
-
 export class KeyLink implements AsyncDisposable {
   readonly #options: LinkOptions;
-  readonly #targets: Target[];
   readonly #closing = new AbortController();
-  #client: Promise<RespClient> | null = null;
+  readonly #client: RespClient;
   /** Resolves to null for a server without sessions. */
   #writer: Promise<SessionWriter | null> | null = null;
 
   /** Connects at the first call. */
   constructor(options: Omit<LinkOptions, "signal">) {
     this.#options = { ...options, signal: this.#closing.signal };
-    this.#targets = [...options.targets];
+    this.#client = new RespClient(options);
   }
 
   /** For each key, null if it was written, or the reason of its refusal. */
@@ -52,7 +48,7 @@ export class KeyLink implements AsyncDisposable {
   };
 
   /** The replies to commands that change nothing. */
-  read(commands: readonly Command[]): Promise<readonly Reply[]> {
+  read(commands: readonly Request[]): Promise<readonly Reply[]> {
     return this.#exchange(commands, true);
   }
 
@@ -64,7 +60,7 @@ export class KeyLink implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    this.#disconnect();
+    this.#client.close();
     // A failure to connect has reached the call that waited for it.
     await (await this.#writer?.catch(() => null))?.close();
   }
@@ -77,12 +73,12 @@ export class KeyLink implements AsyncDisposable {
   async #openWriter(): Promise<SessionWriter | null> {
     if (!(await this.#text("INFO", "server")).includes("envelopedb_version:")) return null;
     const bucket = this.#options.bucket ?? (await this.#defaultBucket());
-    return SessionWriter.open({ ...this.#options, targets: [...this.#targets] }, bucket);
+    return SessionWriter.open({ ...this.#options, targets: [...this.#client.targets] }, bucket);
   }
 
   /** A user may have a bucket of their own, in which RESP connections start. */
   async #defaultBucket(): Promise<string> {
-    if (this.#targets[0]?.login === null) return FIRST_BUCKET;
+    if (this.#client.targets[0]?.login === null) return FIRST_BUCKET;
     const [user] = await this.read([["USER", "INFO", await this.#text("ACL", "WHOAMI")]]);
     const fields = textsOf(user!);
     const at = fields.findIndex((field, i) => i % 2 === 0 && field === "bucket");
@@ -95,7 +91,7 @@ export class KeyLink implements AsyncDisposable {
     return reply?.kind === "error" ? "" : (replyText(reply!) ?? "");
   }
 
-  async #exchange(commands: readonly Command[], isRepeatable: boolean): Promise<readonly Reply[]> {
+  async #exchange(commands: readonly Request[], isRepeatable: boolean): Promise<readonly Reply[]> {
     const replies = await withRetries(this.#options, () => this.#attempt(commands, isRepeatable));
     for (const reply of replies) {
       if (reply.kind === "error" && OF_LOGIN.has(reply.code)) throw refusal(`${reply.code} ${reply.message}`);
@@ -104,34 +100,20 @@ export class KeyLink implements AsyncDisposable {
   }
 
   /** Throws an error that `withRetries` repeats only if no command can take effect after its repetition. */
-  async #attempt(commands: readonly Command[], isRepeatable: boolean): Promise<readonly Reply[]> {
-    try {
-      const { bucket, connectTimeoutMs, replyTimeoutMs } = this.#options;
-      const times = { connectTimeoutMs, replyTimeoutMs };
-      const targets = [...this.#targets];
-      this.#client ??= RespClient.connect({ targets, ...times, protocol: 2, bucket, onPush: () => undefined });
-      const replies = await (await this.#client).pipeline(commands);
-      const passing = replies.find(mayPass);
-      if (passing?.kind !== "error") return replies;
-      throw new EnvelopeError("UNAVAILABLE", `${passing.code} ${passing.message}`);
-    } catch (cause) {
-      this.#disconnect();
-      this.#targets.push(this.#targets.shift()!);
-      if (isRepeatable || !(cause instanceof EnvelopeError) || cause.code !== "UNKNOWN_OUTCOME") throw cause;
+  async #attempt(commands: readonly Request[], isRepeatable: boolean): Promise<readonly Reply[]> {
+    const connection = await this.#client.connection();
+    const replies = await connection.pipeline(commands).catch((cause: EnvelopeError) => {
+      if (isRepeatable || cause.code !== "UNKNOWN_OUTCOME") throw cause;
       throw new EnvelopeError("IO", `${cause.message}, and this server cannot recognize a repeated write`);
-    }
-  }
-
-  #disconnect(): void {
-    this.#client?.then(
-      (client) => client.close(),
-      () => undefined,
-    );
-    this.#client = null;
+    });
+    const passing = replies.find(mayPass);
+    if (passing?.kind !== "error") return replies;
+    connection.close(CLOSED);
+    throw new EnvelopeError("UNAVAILABLE", `${passing.code} ${passing.message}`);
   }
 }
 
-function commandOf({ key, value, expiryMs }: KeyWrite): Command {
+function commandOf({ key, value, expiryMs }: KeyWrite): Request {
   if (value === null) return ["DEL", key];
   return expiryMs === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiryMs)];
 }

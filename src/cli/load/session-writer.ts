@@ -9,12 +9,13 @@ import type { Channel, ChannelEvents } from "../../client/transport/channel.ts";
 import { KeyCalls } from "../../client/key-calls.ts";
 import { openSocketChannel } from "../../client/transport/open-socket.ts";
 import { errorFrom } from "../../client/transport/retry-policy.ts";
-import { type ConnectOptions, type Settings, settingsOf } from "../../client/settings.ts";
+import { type Settings, settingsOf } from "../../client/settings.ts";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "../resp/retries.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 import { bytesOf } from "./rounds.ts";
+import { connectOptions } from "../login.ts";
 
 /** A session keeps the results of this many writes (RESULT_BYTES_MAX), and can therefore answer a repeated batch. */
 const BATCH_KEYS_MAX = 256;
@@ -138,17 +139,9 @@ export class SessionWriter {
 }
 
 function settingsFor({ targets, giveUpAfterMs, connectTimeoutMs }: LinkOptions): Settings {
-  const { address, tls, login } = targets[0]!;
-  const credentials: Partial<ConnectOptions> | null = login?.user === "token" ? { token: login.password } : login;
-  const pem = {
-    ...(tls?.authority ? { ca: tls.authority } : {}),
-    ...(tls?.certificate && tls.key ? { cert: tls.certificate, key: tls.key } : {}),
-  };
   return settingsOf({
-    nodes: [address],
+    ...connectOptions(targets.slice(0, 1)),
     clientName: "envelopedb-tool",
-    ...credentials,
-    ...(tls === null ? {} : { tls: pem }),
     connectTimeoutMs,
     timeoutMs: Math.max(1, giveUpAfterMs),
     // A session takes new writes for half of its life, and each of them may be repeated until the tool gives up.

@@ -11,7 +11,6 @@ import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { formatReply, rawReply } from "./reply-text.ts";
 
-const CONNECT_TIMEOUT_MS = 3_000;
 const BUCKET_COMMANDS: ReadonlySet<string> = new Set(["USE", "SELECT", "DROP"]);
 
 export interface Outcome {
@@ -37,7 +36,6 @@ export class PromptSession {
       targets,
       bucket,
       protocol: isRaw ? 2 : 3,
-      connectTimeoutMs: CONNECT_TIMEOUT_MS,
       replyTimeoutMs: 0,
       onPush: (reply) => {
         process.stdout.write(isRaw ? rawReply(reply) : formatReply(reply));
@@ -76,7 +74,7 @@ export class PromptSession {
   async listen(): Promise<Outcome | null> {
     if (!this.#isSubscribed || this.#client.target === null) return null;
     const { promise, resolve } = Promise.withResolvers<string>();
-    this.#client.onLost = resolve;
+    (await this.#client.connection()).onClose = resolve;
     return { output: `(connection) ${await promise}`, failed: true };
   }
 

@@ -2,7 +2,7 @@
 import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson, visibleLines } from "../../core/text/visible-text.ts";
-import type { Reply } from "../resp/reply.ts";
+import { type Reply, replyText } from "../resp/reply.ts";
 import { isJson } from "../../core/text/exact-json.ts";
 
 const DECODER = new TextDecoder("utf-8", { fatal: true });
@@ -113,7 +113,5 @@ function collectRaw(reply: Reply, pieces: Uint8Array[]): void {
   }
   if (reply.kind === "bytes" || reply.kind === "verbatim") pieces.push(reply.bytes);
   else if (reply.kind === "error") pieces.push(Buffer.from(`${reply.code} ${reply.message}`));
-  else if (reply.kind === "integer") pieces.push(Buffer.from(String(reply.value)));
-  else if (reply.kind === "boolean") pieces.push(Buffer.from(String(reply.value)));
-  else if (reply.kind !== "null") pieces.push(Buffer.from(reply.text));
+  else pieces.push(Buffer.from(replyText(reply) ?? ""));
 }

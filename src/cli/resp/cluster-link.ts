@@ -3,14 +3,14 @@
  * next one after a failure. The first attempt may still arrive after the second, so commands that change buckets or
  * users go through `change`, which does not repeat them then.
  */
-import { type Reply, replyText } from "./reply.ts";
+import { type Reply, textsOf } from "./reply.ts";
 import type { Argument } from "./request.ts";
-import { mayPass, RespClient } from "./resp-client.ts";
+import { CLOSED, mayPass, RespClient } from "./resp-client.ts";
 import { parseTarget, type Target } from "../../client/target.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { outcomeOf, type RetryOptions, withRetries } from "./retries.ts";
+import type { Request, ServerConnection } from "./connection.ts";
 
-export const LINK_TIMES = { connectTimeoutMs: 3_000, replyTimeoutMs: 15_000 };
 /** How long a change with an unknown outcome is given to show its effect. */
 const EFFECT_WAIT_MS = 5_000;
 const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
@@ -29,10 +29,11 @@ export class ClusterLink implements Disposable {
   /** Of all buckets; overwritten versions count too. */
   roughKeyCount = 0;
   readonly #retries: RetryOptions;
-  #client: Promise<RespClient> | null = null;
+  readonly #client: RespClient;
 
   private constructor(targets: readonly Target[], retries: RetryOptions) {
-    this.targets = [...targets];
+    this.#client = new RespClient({ targets });
+    this.targets = this.#client.targets;
     this.#retries = retries;
   }
 
@@ -40,7 +41,7 @@ export class ClusterLink implements Disposable {
   static async open(targets: readonly Target[], retries: RetryOptions): Promise<ClusterLink> {
     const link = new ClusterLink(targets, retries);
     try {
-      await link.#connect();
+      await link.#client.connection();
       const [shards, keys, ...addresses] = textsOf(await link.command("BACKUP", "TOPOLOGY"));
       link.shardCount = Number(shards);
       link.roughKeyCount = Number(keys);
@@ -72,9 +73,11 @@ export class ClusterLink implements Disposable {
    */
   async change(bucket: string | null, args: Argument[], hasArrived?: () => Promise<boolean>): Promise<Reply> {
     const outcome = await withRetries(this.#retries, async () => {
+      // USE and the command must share a connection.
+      const connection = await this.#client.connection();
       // The node that has answered this read is in touch with the leader, so unknown outcomes are rare.
-      await this.once(["BUCKET", "LIST"], ...(bucket === null ? [] : [["USE", bucket]]));
-      const reply = await outcomeOf(this.once(args));
+      await sendAll(connection, [["BUCKET", "LIST"], ...(bucket === null ? [] : [["USE", bucket]])]);
+      const reply = await outcomeOf(sendAll(connection, [args]));
       if (reply instanceof EnvelopeError && reply.code !== "UNKNOWN_OUTCOME") throw reply;
       return reply;
     });
@@ -91,54 +94,26 @@ export class ClusterLink implements Disposable {
     });
   }
 
-  /** Sends commands on one connection without retries, each after the one before has succeeded. Returns the last reply. */
-  async once(...commands: readonly Argument[][]): Promise<Reply> {
-    const opening = this.#connect();
-    try {
-      const client = await opening;
-      let reply: Reply = { kind: "null" };
-      for (const args of commands) {
-        if (client.target === null) throw new EnvelopeError("UNAVAILABLE", "the connection to the cluster was lost");
-        reply = checked(await client.command(...args), args);
-      }
-      return reply;
-    } catch (cause) {
-      if (this.#client === opening) {
-        this[Symbol.dispose]();
-        this.targets.push(this.targets.shift()!);
-      }
-      throw cause;
-    }
+  /** Sends commands on one connection without retries. */
+  async once(...commands: readonly Request[]): Promise<Reply> {
+    return sendAll(await this.#client.connection(), commands);
   }
 
   [Symbol.dispose](): void {
-    // A failure to connect has reached the caller that waited for it.
-    this.#client?.then(
-      (client) => client.close(),
-      () => undefined,
-    );
-    this.#client = null;
-  }
-
-  #connect(): Promise<RespClient> {
-    this.#client ??= connectTo([...this.targets], LINK_TIMES.replyTimeoutMs);
-    return this.#client;
+    this.#client.close();
   }
 }
 
-export function connectTo(targets: readonly Target[], replyTimeoutMs: number): Promise<RespClient> {
-  return RespClient.connect({
-    targets,
-    ...LINK_TIMES,
-    replyTimeoutMs,
-    protocol: 2,
-    bucket: null,
-    onPush: () => undefined,
-  });
-}
-
-export function textsOf(reply: Reply): string[] {
-  return reply.kind === "array" ? reply.items.map((item) => replyText(item) ?? "") : [];
+/** Sends each command after the one before has succeeded, and returns the last reply. A failure ends the connection. */
+async function sendAll(connection: ServerConnection, commands: readonly Request[]): Promise<Reply> {
+  try {
+    let reply: Reply = { kind: "null" };
+    for (const args of commands) reply = checked(await connection.request(args), args);
+    return reply;
+  } catch (cause) {
+    connection.close(CLOSED);
+    throw cause;
+  }
 }
 
 function isLoopback(address: string): boolean {

@@ -1,136 +1,159 @@
 /**
- * One connection to one server, with callbacks: bytes are sent unchanged, replies arrive in order. It stores no requests and does
- * not reconnect; its user, RespClient, knows the unanswered requests. `onClose` is called exactly once, and
- * nothing after it. Runs on Bun, Node and Deno (node:net, node:tls).
+ * One connection to one server. Requests are pipelined and answered in order. When it ends, unanswered requests are
+ * rejected with UNKNOWN_OUTCOME, because they may have been executed. Runs on Bun, Node and Deno.
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Reply } from "./reply.ts";
 import { ReplyReader } from "./reply-reader.ts";
-import { encodeRequest } from "./request.ts";
+import { type Argument, encodeRequest } from "./request.ts";
 import type { Login, Target, TargetTls } from "../../client/target.ts";
+import { concatBytes } from "../../core/bytes/bytes.ts";
 
 /** The record type with which a TLS port answers anything that is not TLS. */
 const TLS_ALERT = 0x15;
 
-export interface ConnectionEvents {
-  onReply(reply: Reply): void;
-  /** All bytes passed to `send` have left this process's buffers. */
-  onDrain(): void;
-  /** `isForeign`: the port uses another protocol, so no request was understood. */
-  onClose(reason: string, isForeign: boolean): void;
+export interface ConnectionOptions {
+  /** The limit for connecting, and again for the login. */
+  readonly connectTimeoutMs: number;
+  /** If the server is silent for this long while an answer is due, the connection is closed. 0: no limit. */
+  readonly replyTimeoutMs: number;
+  /** Receives messages that the server sends without a request. */
+  readonly onPush?: (reply: Reply) => void;
+}
+
+export type Request = readonly Argument[];
+
+interface Waiting {
+  readonly resolve: (reply: Reply) => void;
+  readonly reject: (error: EnvelopeError) => void;
+  /** A request to subscribe or unsubscribe, which is confirmed by pushes. */
+  readonly isSubscription: boolean;
 }
 
 export class ServerConnection {
   readonly target: Target;
+  isOpen = true;
+  /** Called with the reason when the connection ends. */
+  onClose: (reason: string) => void = () => undefined;
   readonly #socket: Socket;
-  readonly #events: ConnectionEvents;
-  /** Receives the answer to the login. */
-  #onLogin: ((reply: Reply | null) => void) | null = null;
+  readonly #options: ConnectionOptions;
   readonly #reader = new ReplyReader();
-  #hasReceived = false;
-  #closed = false;
+  readonly #waiting: Waiting[] = [];
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
-  private constructor(target: Target, socket: Socket, events: ConnectionEvents) {
+  private constructor(target: Target, socket: Socket, options: ConnectionOptions) {
     this.target = target;
     this.#socket = socket;
-    this.#events = events;
-    // Without setEncoding, chunks are always bytes.
+    this.#options = options;
+    // Without setEncoding, chunks are always bytes. No Redis reply begins like a TLS alert.
+    socket.once("data", (chunk) => {
+      if (chunk[0] === TLS_ALERT) this.close("the port speaks TLS: connect with it (--tls)", true);
+    });
     socket.on("data", (chunk) => this.#receive(chunk as Uint8Array));
-    socket.on("drain", () => events.onDrain());
-    socket.on("error", (error) => this.#finish(error.message));
-    socket.on("close", () => this.#finish("the server closed the connection"));
+    socket.on("error", (error) => this.close(error.message));
+    socket.on("close", () => this.close("the server closed the connection"));
   }
 
-  /**
-   * Resolves with an open connection, logged in if the target has a login. Rejects with a plain Error with the reason, after at
-   * most `timeoutMs`, or with BAD_CREDENTIALS.
-   */
-  static async open(target: Target, timeoutMs: number, events: ConnectionEvents): Promise<ServerConnection> {
-    const connection = await ServerConnection.#connect(target, timeoutMs, events);
-    if (target.login !== null) await connection.#logIn(target.login, timeoutMs);
+  /** Connects, and logs in if the target has a login. Rejects with BAD_CREDENTIALS or a plain Error. */
+  static async open(target: Target, options: ConnectionOptions): Promise<ServerConnection> {
+    const connection = new ServerConnection(target, await dial(target, options.connectTimeoutMs), options);
+    if (target.login !== null) await connection.#logIn(target.login);
     return connection;
   }
 
-  static #connect(target: Target, timeoutMs: number, events: ConnectionEvents): Promise<ServerConnection> {
-    return new Promise((resolve, reject) => {
-      const socket = target.tls === null ? connect(target.port, target.host) : dialTls(target, target.tls);
-      const fail = (reason: string): void => {
-        clearTimeout(timer);
-        socket.removeAllListeners();
-        // A late error of an abandoned socket has no other listener and must not end the process.
-        socket.on("error", () => undefined);
-        socket.destroy();
-        reject(new Error(`${target.address}: ${reason}`));
-      };
-      const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
-      let isReached = false;
-      if (target.tls !== null) {
-        socket.once("connect", () => {
-          isReached = true;
-        });
-      }
-      socket.once("error", (error) => fail(isReached ? handshakeFailure(error) : error.message));
-      socket.once(target.tls === null ? "connect" : "secureConnect", () => {
-        clearTimeout(timer);
-        socket.removeAllListeners();
-        socket.setNoDelay(true);
-        resolve(new ServerConnection(target, socket, events));
-      });
-    });
+  /** Sends the requests in one write. Error replies resolve too. Throws UNAVAILABLE if nothing was sent. */
+  async pipeline(requests: readonly Request[], isSubscription = false): Promise<Reply[]> {
+    if (!this.isOpen) throw new EnvelopeError("UNAVAILABLE", "the connection to the cluster was lost");
+    const wasIdle = this.#waiting.length === 0;
+    const replies = requests.map(
+      () => new Promise<Reply>((resolve, reject) => this.#waiting.push({ resolve, reject, isSubscription })),
+    );
+    if (wasIdle) this.#watch();
+    this.#socket.write(concatBytes(requests.map(encodeRequest)));
+    return Promise.all(replies);
   }
 
-  /** False if the system takes no more bytes now: continue after `onDrain`. Keeps `bytes` until they are sent. */
-  send(bytes: Uint8Array): boolean {
-    return this.#closed ? false : this.#socket.write(bytes);
+  async request(request: Request, isSubscription = false): Promise<Reply> {
+    return (await this.pipeline([request], isSubscription))[0]!;
   }
 
-  /** Closes at once. Calls `onClose` with the reason before it returns. */
-  destroy(reason: string): void {
-    this.#finish(reason);
-  }
-
-  async #logIn({ user, password }: Login, timeoutMs: number): Promise<void> {
-    const { address } = this.target;
-    const timer = setTimeout(() => this.#finish("no answer"), timeoutMs);
-    const reply = await new Promise<Reply | null>((resolve) => {
-      this.#onLogin = resolve;
-      this.send(encodeRequest(["AUTH", user, password]));
-    });
-    clearTimeout(timer);
-    if (reply?.kind === "error") {
-      this.#finish("the login was refused");
-      throw new EnvelopeError("BAD_CREDENTIALS", `${address}: ${reply.code} ${reply.message}`);
+  /** `isForeign`: the port uses another protocol, so no request was understood. */
+  close(reason: string, isForeign = false): void {
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    this.#socket.destroy();
+    clearTimeout(this.#timer);
+    const message = `${this.target.address}: ${reason}`;
+    this.onClose(message);
+    for (const { reject } of this.#waiting.splice(0)) {
+      if (isForeign) reject(new EnvelopeError("PROTOCOL", message));
+      else reject(new EnvelopeError("UNKNOWN_OUTCOME", `${message}; it may have been executed`));
     }
-    this.#onLogin = null;
+  }
+
+  async #logIn({ user, password }: Login): Promise<void> {
+    const { address } = this.target;
+    const timer = setTimeout(() => this.close("no answer"), this.#options.connectTimeoutMs);
+    const reply = await this.request(["AUTH", user, password]).catch(() => null);
+    clearTimeout(timer);
     if (reply === null) throw new Error(`${address}: the connection was lost during the login`);
+    if (reply.kind !== "error") return;
+    this.close("the login was refused");
+    throw new EnvelopeError("BAD_CREDENTIALS", `${address}: ${reply.code} ${reply.message}`);
   }
 
   #receive(chunk: Uint8Array): void {
-    if (!this.#hasReceived) {
-      this.#hasReceived = true;
-      // No Redis reply begins with this byte.
-      if (chunk[0] === TLS_ALERT) return this.#finish("the port speaks TLS: connect with it (--tls)", true);
-    }
     try {
-      this.#reader.push(chunk, (reply) => {
-        if (this.#closed) return;
-        if (this.#onLogin === null) this.#events.onReply(reply);
-        else this.#onLogin(reply);
-      });
+      this.#reader.push(chunk, (reply) => this.#answer(reply));
     } catch (cause) {
-      this.#finish(cause instanceof Error ? cause.message : String(cause));
+      this.close((cause as Error).message);
     }
   }
 
-  #finish(reason: string, isForeign = false): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#socket.destroy();
-    if (this.#onLogin === null) this.#events.onClose(reason, isForeign);
-    else this.#onLogin(null);
+  #answer(reply: Reply): void {
+    if (!this.isOpen) return;
+    const [next] = this.#waiting;
+    // In RESP2 a push is an array.
+    if (reply.kind === "push" || (reply.kind === "array" && next?.isSubscription !== false)) {
+      this.#options.onPush?.(reply);
+      if (next?.isSubscription !== true) return;
+    }
+    this.#waiting.shift()?.resolve(reply);
+    this.#watch();
   }
+
+  /** Restarts the timer for the next answer, or stops it if none is due. */
+  #watch(): void {
+    clearTimeout(this.#timer);
+    const { replyTimeoutMs } = this.#options;
+    if (this.#waiting.length === 0 || replyTimeoutMs === 0) return;
+    this.#timer = setTimeout(() => this.close(`no answer within ${replyTimeoutMs} ms`), replyTimeoutMs);
+  }
+}
+
+function dial(target: Target, timeoutMs: number): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const socket = target.tls === null ? connect(target.port, target.host) : dialTls(target, target.tls);
+    const fail = (reason: string): void => {
+      clearTimeout(timer);
+      socket.destroy();
+      reject(new Error(`${target.address}: ${reason}`));
+    };
+    const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
+    let isReached = false;
+    socket.once("connect", () => {
+      isReached = true;
+    });
+    // The listener stays after a failure, so that a late error of the socket does not end the process.
+    socket.on("error", (error) => fail(isReached ? handshakeFailure(error) : error.message));
+    socket.once(target.tls === null ? "connect" : "secureConnect", () => {
+      clearTimeout(timer);
+      socket.removeAllListeners();
+      resolve(socket.setNoDelay(true));
+    });
+  });
 }
 
 /** A port without TLS reads the handshake as an invalid request, and closes the connection or answers in plain text. */
@@ -140,12 +163,14 @@ function handshakeFailure({ message }: Error): string {
 }
 
 /** The certificate must be signed by the authority and name the host. */
-function dialTls({ host, port }: Target, { authority, certificate, key }: TargetTls): Socket {
-  return connectTls({
-    host,
-    port,
-    minVersion: "TLSv1.3",
+function dialTls({ host, port }: Target, tls: TargetTls): Socket {
+  return connectTls({ host, port, minVersion: "TLSv1.3", ...pemOptions(tls) });
+}
+
+/** The files of a target by the names that node:tls and the client library use. */
+export function pemOptions({ authority, certificate, key }: TargetTls): { ca?: string; cert?: string; key?: string } {
+  return {
     ...(authority === null ? {} : { ca: authority }),
     ...(certificate === null || key === null ? {} : { cert: certificate, key }),
-  });
+  };
 }

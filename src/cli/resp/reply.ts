@@ -38,24 +38,12 @@ const DECODER = new TextDecoder();
 
 /** The text of a reply that is a single word or value; null for others. */
 export function replyText(reply: Reply): string | null {
-  switch (reply.kind) {
-    case "status":
-    case "double":
-    case "bigNumber":
-      return reply.text;
-    case "bytes":
-    case "verbatim":
-      return DECODER.decode(reply.bytes);
-    case "integer":
-      return String(reply.value);
-    case "boolean":
-      return String(reply.value);
-    case "error":
-    case "null":
-    case "array":
-    case "set":
-    case "map":
-    case "push":
-      return null;
-  }
+  if ("text" in reply) return reply.text;
+  if ("bytes" in reply) return DECODER.decode(reply.bytes);
+  return "value" in reply ? String(reply.value) : null;
+}
+
+/** The texts of the items of an array; none for other replies. */
+export function textsOf(reply: Reply): string[] {
+  return reply.kind === "array" ? reply.items.map((item) => replyText(item) ?? "") : [];
 }

@@ -5,7 +5,7 @@ import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { type CheckResult, diagnose, statusOf } from "../../overview/diagnosis.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
-import { askJson, withReports } from "./nodes.ts";
+import { askJson, connectForReports } from "./nodes.ts";
 import { printJson } from "./output.ts";
 
 const OBSERVED_MS = 500;
@@ -13,24 +13,21 @@ const COLORS = { ok: "green", warning: "yellow", error: "red" } as const;
 const INDENT = " ".repeat(9);
 
 /** Returns 1 if there is a finding. */
-export function runDoctor(targets: readonly Target[], isJson: boolean): Promise<number> {
-  return withReports(targets, async (client) => {
-    const earlier = await askJson<Figures>(client, "REPORT", "FIGURES");
-    await Bun.sleep(OBSERVED_MS);
-    const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
-    const checks = diagnose(earlier, figures);
-    const findings = checks.flatMap((result) => result.findings);
-    const { cluster, node } = figures;
-    if (isJson) printJson({ cluster, node, status: statusOf(findings), checks });
-    else {
-      const title = visibleText(
-        `Cluster ${cluster}, ${showCount(figures.nodes.length, "node")}, asked through ${node}`,
-      );
-      const verdict = findings.length === 0 ? "No problems found." : `${showCount(findings.length, "problem")} found.`;
-      process.stdout.write([title, "", ...checks.flatMap(linesOf), "", verdict, ""].join("\n"));
-    }
-    return findings.length === 0 ? 0 : 1;
-  });
+export async function runDoctor(targets: readonly Target[], isJson: boolean): Promise<number> {
+  using client = await connectForReports(targets);
+  const earlier = await askJson<Figures>(client, "REPORT", "FIGURES");
+  await Bun.sleep(OBSERVED_MS);
+  const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
+  const checks = diagnose(earlier, figures);
+  const findings = checks.flatMap((result) => result.findings);
+  const { cluster, node } = figures;
+  if (isJson) printJson({ cluster, node, status: statusOf(findings), checks });
+  else {
+    const title = visibleText(`Cluster ${cluster}, ${showCount(figures.nodes.length, "node")}, asked through ${node}`);
+    const verdict = findings.length === 0 ? "No problems found." : `${showCount(findings.length, "problem")} found.`;
+    process.stdout.write([title, "", ...checks.flatMap(linesOf), "", verdict, ""].join("\n"));
+  }
+  return findings.length === 0 ? 0 : 1;
 }
 
 function linesOf({ check, status, findings }: CheckResult): readonly string[] {

@@ -5,8 +5,9 @@ import type { Target } from "../../client/target.ts";
 import { showKey, textIn, typedKey } from "../../core/text/shown-bytes.ts";
 import { describeValue, ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
-import { connectTo } from "./nodes.ts";
 import { isTerminal, printJson, printList } from "./output.ts";
+import { connectOptions } from "../login.ts";
+import { connect } from "../../client/connect.ts";
 
 export interface ExploreOptions {
   readonly bucket?: string;
@@ -20,7 +21,7 @@ export interface ExploreOptions {
 }
 
 export async function runExplore(targets: readonly Target[], options: ExploreOptions): Promise<number> {
-  await using database = await connectTo(targets);
+  await using database = await connect({ ...connectOptions(targets), exactlyOnce: false });
   const bucket = database.bucket(options.bucket ?? (await defaultBucket(database)), { codec: bytes });
   if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options.json);
   const { prefix, from = prefix, separators, limit: entriesMax, exact: isExact } = options;

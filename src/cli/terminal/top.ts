@@ -5,7 +5,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { overviewOf } from "../../overview/overview.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
-import { askJson, withReports } from "./nodes.ts";
+import { askJson, connectForReports } from "./nodes.ts";
 import { isTerminal, printJson, printList } from "./output.ts";
 import { hotKeyList, loadList, nodeList, shardList } from "./top-lists.ts";
 import { keyUseText, summaryLines, TopScreen, type Update } from "./top-screen.ts";
@@ -19,21 +19,23 @@ export interface TopOptions {
 
 type NextUpdate = (bucket: string | null) => Promise<Update>;
 
-export function runTop(targets: readonly Target[], { interval, bucket, count, json }: TopOptions): Promise<number> {
-  return withReports(targets, async (client) => {
-    const next = updatesFrom(client);
-    const first = await next(bucket ?? null);
-    if (isTerminal() && !json && count === undefined) return showLive(new TopScreen(first), next, interval * 1000);
-    let isOutputOpen = true;
-    process.stdout.once("error", () => {
-      isOutputOpen = false;
-    });
-    for (let printed = 0; printed < (count ?? 1) && isOutputOpen; printed++) {
-      await Bun.sleep(interval * 1000);
-      (json ? printJson : printUpdate)(await next(bucket ?? null));
-    }
-    return 0;
+export async function runTop(
+  targets: readonly Target[],
+  { interval, bucket, count, json }: TopOptions,
+): Promise<number> {
+  using client = await connectForReports(targets);
+  const next = updatesFrom(client);
+  const first = await next(bucket ?? null);
+  if (isTerminal() && !json && count === undefined) return showLive(new TopScreen(first), next, interval * 1000);
+  let isOutputOpen = true;
+  process.stdout.once("error", () => {
+    isOutputOpen = false;
   });
+  for (let printed = 0; printed < (count ?? 1) && isOutputOpen; printed++) {
+    await Bun.sleep(interval * 1000);
+    (json ? printJson : printUpdate)(await next(bucket ?? null));
+  }
+  return 0;
 }
 
 function updatesFrom(client: RespClient): NextUpdate {

@@ -49,7 +49,7 @@ export class RedisSource implements KeySource {
     }
     const targets = [{ ...parseTarget(address.host), tls: address.isTls ? tls : null }];
     const times = { connectTimeoutMs: 5_000, replyTimeoutMs: 30_000 };
-    const client = await RespClient.connect({ targets, ...times, protocol: 2, bucket: null, onPush: () => undefined });
+    const client = await RespClient.connect({ targets, ...times });
     const source = new RedisSource(address.name, client, prefix);
     try {
       await source.#greet(address, note);
