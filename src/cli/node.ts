@@ -61,7 +61,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   for (const why of warnings) log.warn("a setting may be wrong", { why });
   const hasTls = settings.tlsCertificate !== undefined;
   const ignored = [...(command.exitWithParent ? ["SIGINT" as const] : []), ...(hasTls ? ["SIGHUP" as const] : [])];
-  const signals = stopSignals(ignored, (code) => process.exit(code));
+  const signals = stopSignals(ignored);
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();

@@ -1,11 +1,3 @@
-/**
- * The command line: runs a subcommand and converts errors to exit codes.
- *
- *   0  success          1  failure, with the reason in the message          2  an invalid command or setting
- *
- * A subcommand is loaded only when it is called, so that `version` need not load a server.
- */
-import { availableParallelism, tmpdir } from "node:os";
 import { Argument, Command, CommanderError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
 import { addBackup, addRestore } from "./backup/command.ts";
@@ -15,8 +7,8 @@ import { addCompletion } from "./completion.ts";
 import { addClusterChanges } from "./cluster/cluster-commands.ts";
 import type { LocalMember } from "./cluster/cluster-layout.ts";
 import { addImport } from "./import/command.ts";
-import { ENGINE_PROFILES, type EngineProfile } from "../sim/engine/engine-profiles.ts";
-import { type Weather, WEATHERS } from "../sim/weathers.ts";
+import { ENGINE_PROFILES } from "../sim/engine/engine-profiles.ts";
+import { WEATHERS } from "../sim/weathers.ts";
 import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
 import { addAudit, addCerts } from "./security/security-commands.ts";
@@ -29,6 +21,9 @@ import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
+import type { ClusterOptions } from "./cluster/cluster.ts";
+import type { ClusterSimOptions, EngineSimOptions } from "./sim/sim.ts";
+import type { InspectFlags, VerifyFlags } from "./check-files.ts";
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
@@ -124,18 +119,6 @@ function addNode(parent: Command): void {
     });
 }
 
-interface ClusterFlags {
-  readonly nodes: number;
-  readonly basePort: number;
-  readonly data: string;
-  readonly clear: boolean;
-  readonly verbose: boolean;
-  readonly tls: boolean;
-  readonly shards?: number;
-  readonly workers?: number;
-  readonly config?: string;
-}
-
 function addCluster(parent: Command): void {
   const command = parent
     .command("cluster")
@@ -153,14 +136,9 @@ function addCluster(parent: Command): void {
     .option("--config <file>", "TOML file with settings for all nodes")
     .option("--tls", "TLS on all ports, with certificates that are made for it (see certs)", false)
     .option("--verbose", "show all log lines of the nodes, not only warnings and errors", false)
-    .action(async ({ shards, workers, config, ...rest }: ClusterFlags) => {
+    .action(async (options: ClusterOptions) => {
       const { runCluster } = await import("./cluster/cluster.ts");
-      const nodeFlags = [
-        ...(shards === undefined ? [] : ["--shards", String(shards)]),
-        ...(workers === undefined ? [] : ["--workers", String(workers)]),
-        ...(config === undefined ? [] : ["--config", config]),
-      ];
-      exitCode = await runCluster({ ...rest, nodeFlags });
+      exitCode = await runCluster(options);
     });
   addClusterChanges(command, finish);
 }
@@ -172,38 +150,10 @@ function addPrompt(parent: Command): void {
     .option("-c, --command <line>", "run one command and exit")
     .option("--raw", "print values as they are (default: unless on a terminal)")
     .option("--no-raw", "print values formatted")
-    .action(async (flags: TargetFlags & { bucket?: string; command?: string; raw?: boolean }) => {
+    .action(async (flags: TargetFlags & PromptOptions) => {
       const { runPrompt } = await import("./prompt/prompt.ts");
-      const options: PromptOptions = {
-        targets: targetsOf(flags),
-        bucket: flags.bucket ?? null,
-        command: flags.command ?? null,
-        raw: flags.raw ?? null,
-        historyFile: process.env["ENVELOPEDB_HISTORY"] ?? null,
-      };
-      exitCode = await runPrompt(options);
+      exitCode = await runPrompt(targetsOf(flags), flags);
     });
-}
-
-interface BenchFlags
-  extends TargetFlags,
-    Pick<
-      BenchOptions,
-      | "clients"
-      | "ops"
-      | "pipeline"
-      | "valueBytes"
-      | "reads"
-      | "keys"
-      | "distribution"
-      | "warmup"
-      | "seed"
-      | "json"
-      | "scratch"
-    > {
-  readonly bucket?: string;
-  readonly seconds?: number;
-  readonly serverPid: readonly number[];
 }
 
 const BENCH_PROGRAMS = {
@@ -240,15 +190,9 @@ function addBench(parent: Command): void {
         .default([], "none"),
     )
     .option("--json", "print the result as one line of JSON", false)
-    .action(async ({ bucket, seconds, serverPid, ...rest }: BenchFlags) => {
+    .action(async (flags: TargetFlags & Omit<BenchOptions, "targets">) => {
       const { runBench } = await import("./bench/bench.ts");
-      exitCode = await runBench({
-        ...rest,
-        targets: targetsOf(rest),
-        bucket: bucket ?? null,
-        seconds: seconds ?? null,
-        serverPids: serverPid,
-      });
+      exitCode = await runBench({ ...flags, targets: targetsOf(flags) });
     });
   for (const [name, description] of Object.entries(BENCH_PROGRAMS)) {
     bench
@@ -272,9 +216,9 @@ function addInspect(parent: Command): void {
     .option("--json", "print JSON lines instead of text, one per part of the file", false)
     .option("--entries", "include the entries of tables and hints", false)
     .option("--limit <count>", "limit of printed parts; the rest are still checked", wholeNumber(0, 1e15))
-    .action(async (file: string, flags: { json: boolean; entries: boolean; limit?: number }) => {
-      const { runInspect } = await import("./inspect.ts");
-      exitCode = runInspect(file, { limit: Number.POSITIVE_INFINITY, ...flags });
+    .action(async (file: string, flags: InspectFlags) => {
+      const { runInspect } = await import("./check-files.ts");
+      exitCode = runInspect(file, flags);
     });
 }
 
@@ -285,28 +229,14 @@ function addVerify(parent: Command): void {
     .argument("<directory>", "of a node, or of one shard in it")
     .option("--json", "print JSON lines instead of text, one per finding and one for the summary", false)
     .option("--shallow", "headers, footers and manifests only", false)
-    .action(async (directory: string, flags: { json: boolean; shallow: boolean }) => {
-      const { runVerify } = await import("./verify.ts");
+    .action(async (directory: string, flags: VerifyFlags) => {
+      const { runVerify } = await import("./check-files.ts");
       exitCode = runVerify(directory, flags);
     });
 }
 
-interface SimFlags {
-  readonly seeds: number;
-  readonly seed: number;
-  readonly weather: Weather;
-  readonly parallel?: number | true;
-  readonly omit: ReadonlySet<number>;
-  readonly clients?: number;
-  readonly troubleMs?: number;
-  readonly shrink: number;
-  readonly traces?: string;
-  readonly profile: EngineProfile;
-  readonly verbose: boolean;
-}
-
 function addSim(parent: Command): void {
-  const sim = parent
+  parent
     .command("sim")
     .description("simulate faults and check the results from outside; a seed replays its run exactly")
     .addArgument(
@@ -322,30 +252,7 @@ function addSim(parent: Command): void {
         .default(ENGINE_PROFILES[0]),
     )
     .addOption(new Option("--weather <name>", "kind of faults in the cluster").choices(WEATHERS).default(WEATHERS[0]))
-    .option("--verbose", "print the trace of every run of the engine", false);
-  addClusterOptions(sim);
-  sim.action(async (subject: "cluster" | "engine", { seed: firstSeed, seeds: seedCount, ...flags }: SimFlags) => {
-    if (subject === "engine") {
-      const { runEngine } = await import("./sim/sim-engine.ts");
-      exitCode = await runEngine({ ...flags, firstSeed, seedCount });
-      return;
-    }
-    const { runSim } = await import("./sim/sim-cluster.ts");
-    const { weather, parallel = 1, omit, clients, troubleMs, shrink, traces } = flags;
-    exitCode = await runSim({
-      weather,
-      firstSeed,
-      seedCount,
-      shortening: { omitted: omit, clientsMax: clients ?? Infinity, troubledMsMax: troubleMs ?? Infinity },
-      threadCount: parallel === true ? availableParallelism() : parallel,
-      triesMax: shrink,
-      traceDirectory: traces ?? tmpdir(),
-    });
-  });
-}
-
-function addClusterOptions(sim: Command): void {
-  sim
+    .option("--verbose", "print the trace of every run of the engine", false)
     .option("--parallel [threads]", "for cluster runs: number of threads (default: one per core)", wholeNumber(1, 1024))
     .option("--shrink <runs>", "for cluster runs: limit of runs for reducing a failure", wholeNumber(0, 1e6), 200)
     .option(
@@ -358,7 +265,11 @@ function addClusterOptions(sim: Command): void {
         .default(new Set(), "none"),
     )
     .option("--clients <count>", "for cluster runs: limit of clients", wholeNumber(1, 1000))
-    .option("--trouble-ms <ms>", "for cluster runs: faults and clients end at this time", wholeNumber(1, 1e9));
+    .option("--trouble-ms <ms>", "for cluster runs: faults and clients end at this time", wholeNumber(1, 1e9))
+    .action(async (subject: "cluster" | "engine", flags: EngineSimOptions & ClusterSimOptions) => {
+      const { runClusterSim, runEngineSim } = await import("./sim/sim.ts");
+      exitCode = await (subject === "engine" ? runEngineSim(flags) : runClusterSim(flags));
+    });
 }
 
 function addVersion(parent: Command): void {

@@ -15,7 +15,10 @@ const SAME_REQUEST_MS = 1_000;
  * Aborts at the first signal, with its name as the reason. `again` gets the exit code for the second one. Signals in `ignored`
  * have no effect.
  */
-export function stopSignals(ignored: readonly StopSignal[], again: (exitCode: number) => void): AbortSignal {
+export function stopSignals(
+  ignored: readonly StopSignal[] = [],
+  again: (code: number) => void = process.exit,
+): AbortSignal {
   const stop = new AbortController();
   let isSameRequest = true;
   for (const signal of Object.keys(NUMBERS) as StopSignal[]) {

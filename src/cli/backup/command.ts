@@ -64,7 +64,7 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
     .option("--json", "print the result as one line of JSON", false)
     .action(async (location: string, flags) => {
       const actions = await import("./actions.ts");
-      finish(await actions[action]({ ...flags, location, signal: stopSignals([], (code) => process.exit(code)) }));
+      finish(await actions[action]({ ...flags, location, signal: stopSignals() }));
     });
 }
 

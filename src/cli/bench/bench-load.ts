@@ -42,9 +42,8 @@ export interface LoadCounts {
   /** GETs that were sent. */
   readCount: number;
   missCount: number;
-  readonly errors: Map<string, number>;
-  /** The first message of each error code. */
-  readonly firstMessages: Map<string, string>;
+  /** By error code: how many there were, and the first message. */
+  readonly errors: Map<string, { count: number; readonly first: string }>;
 }
 
 interface Template {
@@ -60,7 +59,7 @@ export function filling(options: LoadOptions): LoadOptions {
   return { ...options, clients: FILL_CLIENTS, pipeline, reads: 0, nextKey: () => filled++ };
 }
 
-export class Load {
+export class Load implements Disposable {
   readonly network: Network;
   readonly options: LoadOptions;
   readonly get: Template;
@@ -70,7 +69,8 @@ export class Load {
   #deadline = Number.POSITIVE_INFINITY;
   #busy = 0;
   #done: () => void = () => undefined;
-  #fail: (error: EnvelopeError) => void = () => undefined;
+  /** Ends the run with an error. */
+  fail: (error: EnvelopeError) => void = () => undefined;
   readonly #clients: LoadClient[] = [];
 
   constructor(network: Network, options: LoadOptions) {
@@ -97,7 +97,7 @@ export class Load {
     this.#busy = this.#clients.length;
     return new Promise((resolve, reject) => {
       this.#done = resolve;
-      this.#fail = reject;
+      this.fail = reject;
       for (const client of this.#clients) client.next();
     });
   }
@@ -120,11 +120,7 @@ export class Load {
     if (this.#busy === 0) this.#done();
   }
 
-  failed(error: EnvelopeError): void {
-    this.#fail(error);
-  }
-
-  close(): void {
+  [Symbol.dispose](): void {
     for (const client of this.#clients) client.close();
   }
 }
@@ -156,9 +152,8 @@ class LoadClient {
     const { targets, bucket } = this.#load.options;
     let reason = "";
     for (let attempt = 0; attempt < targets.length; attempt++) {
-      const target = targets[this.#targetIndex % targets.length];
+      const target = targets[this.#targetIndex % targets.length]!;
       this.#targetIndex += 1;
-      if (target === undefined) continue;
       try {
         this.#counter = this.#newCounter();
         this.#nullsSeen = 0;
@@ -176,10 +171,7 @@ class LoadClient {
 
   next(): void {
     const granted = this.#load.take();
-    if (granted === 0) {
-      this.#load.finished();
-      return;
-    }
+    if (granted === 0) return this.#load.finished();
     if (this.#socket === null) {
       // These operations were assigned while the connection was lost, and never sent.
       this.#countError("CONNECTION", "no connection", granted);
@@ -253,7 +245,7 @@ class LoadClient {
       replyCount = this.#counter.push(chunk);
     } catch (cause) {
       this.#socket?.terminate();
-      this.#load.failed(cause instanceof EnvelopeError ? cause : new EnvelopeError("PROTOCOL", String(cause)));
+      this.#load.fail(cause instanceof EnvelopeError ? cause : new EnvelopeError("PROTOCOL", String(cause)));
       return;
     }
     if (this.#greeting !== null) {
@@ -276,20 +268,15 @@ class LoadClient {
 
   #newCounter(): ReplyCounter {
     return new ReplyCounter((code, message) => {
-      if (this.#greeting !== null) {
-        this.#greeting(`${code} ${message}`);
-        return;
-      }
+      if (this.#greeting !== null) return this.#greeting(`${code} ${message}`);
       this.#errorsInChunk += 1;
       this.#countError(code, message, 1);
     });
   }
 
   #countError(code: string, message: string, count: number): void {
-    const { counts } = this.#load;
-    if (counts === null) return;
-    counts.errors.set(code, (counts.errors.get(code) ?? 0) + count);
-    if (!counts.firstMessages.has(code)) counts.firstMessages.set(code, message);
+    const errors = this.#load.counts?.errors;
+    if (errors !== undefined) errors.getOrInsert(code, { count: 0, first: message }).count += count;
   }
 
   #lost(reason: string): void {
@@ -309,7 +296,7 @@ class LoadClient {
     try {
       await this.open();
     } catch (cause) {
-      this.#load.failed(cause instanceof EnvelopeError ? cause : new EnvelopeError("UNAVAILABLE", String(cause)));
+      this.#load.fail(cause instanceof EnvelopeError ? cause : new EnvelopeError("UNAVAILABLE", String(cause)));
       return;
     }
     this.next();

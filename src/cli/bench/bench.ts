@@ -13,7 +13,7 @@ import { Random } from "../../core/random.ts";
 import type { Reply } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target, TargetTls } from "../../client/target.ts";
-import { filling, Load, type LoadCounts } from "./bench-load.ts";
+import { filling, Load, type LoadCounts, type LoadOptions } from "./bench-load.ts";
 import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
@@ -29,13 +29,13 @@ const PROGRESS_LINE_MS = 2_000;
 
 export interface BenchOptions {
   readonly targets: readonly Target[];
-  readonly bucket: string | null;
+  readonly bucket?: string;
   /** Work in a new bucket, which is filled first and dropped at the end. */
   readonly scratch: boolean;
   readonly clients: number;
   /** Ignored when `seconds` is given. */
   readonly ops: number;
-  readonly seconds: number | null;
+  readonly seconds?: number;
   readonly pipeline: number;
   readonly valueBytes: number;
   readonly reads: number;
@@ -44,18 +44,14 @@ export interface BenchOptions {
   /** Operations before the measurement begins. */
   readonly warmup: number;
   readonly seed: number;
-  readonly serverPids: readonly number[];
+  readonly serverPid: readonly number[];
   readonly json: boolean;
 }
 
-export interface BenchResult {
+type Workload = Pick<BenchOptions, "clients" | "pipeline" | "valueBytes" | "reads" | "keys" | "distribution">;
+
+export interface BenchResult extends Workload {
   readonly targets: readonly string[];
-  readonly clients: number;
-  readonly pipeline: number;
-  readonly valueBytes: number;
-  readonly reads: number;
-  readonly keys: number;
-  readonly distribution: Distribution;
   readonly seconds: number;
   /** Operations answered without an error. */
   readonly ops: number;
@@ -63,13 +59,7 @@ export interface BenchResult {
   readonly readCount: number;
   /** GETs of missing keys. */
   readonly misses: number;
-  readonly latencyMicros: {
-    readonly mean: number;
-    readonly p50: number;
-    readonly p99: number;
-    readonly p999: number;
-    readonly max: number;
-  };
+  readonly latencyMicros: Readonly<Record<"mean" | "p50" | "p99" | "p999" | "max", number>>;
   readonly errorCount: number;
   readonly errors: Readonly<Record<string, { readonly count: number; readonly first: string }>>;
   /** Processor time per operation; null if it could not be read. */
@@ -81,13 +71,12 @@ export interface BenchResult {
  * Runs the benchmark and prints the result. After a signal it prints the figures up to then. Returns the exit code: 0
  * if no operation failed and no signal came. Throws UNAVAILABLE, PROTOCOL.
  */
-export async function runBench(given: BenchOptions): Promise<number> {
-  const stop = stopSignals([], (code) => process.exit(code));
-  await using scratch = given.scratch ? await createScratch(given.targets) : null;
-  const options = { ...given, bucket: scratch?.name ?? given.bucket };
+export async function runBench(options: BenchOptions): Promise<number> {
+  const stop = stopSignals();
+  await using scratch = options.scratch ? await createScratch(options.targets) : null;
   // If every operation failed, a single request finds the reason, such as a port with or without TLS.
   const ping = (): Promise<Reply> => ask(options.targets, PING_MS_MAX, "PING");
-  const result = await measure(options, stop).catch(async (cause: unknown) => {
+  const result = await measure(options, scratch?.name ?? options.bucket ?? null, stop).catch(async (cause: unknown) => {
     await ping();
     throw cause;
   });
@@ -115,39 +104,37 @@ async function ask(targets: readonly Target[], replyTimeoutMs: number, ...comman
   return await client.command(...command);
 }
 
-async function measure(options: BenchOptions, stop: AbortSignal): Promise<BenchResult> {
+async function measure(options: BenchOptions, bucket: string | null, stop: AbortSignal): Promise<BenchResult> {
   const random = new Random(options.seed);
   const nextKey = keyDistribution(options.distribution, options.keys, random);
+  const loadOptions = { ...options, bucket, nextKey, random };
   const network = networkTo(options.targets[0]?.tls ?? null);
-  if (options.scratch) await fill(new Load(network, filling({ ...options, nextKey, random })), options.keys, stop);
-  const load = new Load(network, { ...options, nextKey, random });
-  try {
-    await load.connect();
-    if (options.warmup > 0) await runPhase("warm-up", load, { ops: options.warmup, seconds: null }, stop);
-    const counts = newCounts();
-    const serversBefore = options.serverPids.map(processMicros);
-    const ownBefore = process.cpuUsage();
-    const startedAt = performance.now();
-    await runPhase("bench", load, options, stop, counts);
-    const seconds = (performance.now() - startedAt) / 1000;
-    const own = process.cpuUsage(ownBefore);
-    const serverMicros = difference(serversBefore, options.serverPids.map(processMicros));
-    return summarize(options, counts, seconds, serverMicros, own.user + own.system);
-  } finally {
-    load.close();
-  }
+  if (options.scratch) await fill(network, loadOptions, options.keys, stop);
+  using load = new Load(network, loadOptions);
+  await load.connect();
+  if (options.warmup > 0) await runPhase("warm-up", load, { ops: options.warmup }, stop);
+  const counts = newCounts();
+  const serversBefore = options.serverPid.map(processMicros);
+  const ownBefore = process.cpuUsage();
+  const startedAt = performance.now();
+  await runPhase("bench", load, options, stop, counts);
+  const seconds = (performance.now() - startedAt) / 1000;
+  const own = process.cpuUsage(ownBefore);
+  const serverMicros = difference(serversBefore, options.serverPid.map(processMicros));
+  return summarize(options, counts, seconds, serverMicros, own.user + own.system);
 }
 
-async function fill(load: Load, keys: number, stop: AbortSignal): Promise<void> {
+async function fill(network: Network, options: LoadOptions, keys: number, stop: AbortSignal): Promise<void> {
   const counts = newCounts();
-  try {
-    await load.connect();
-    await runPhase("fill", load, { ops: keys, seconds: null }, stop, counts);
-  } finally {
-    load.close();
-  }
-  const [failure] = counts.firstMessages;
-  if (failure !== undefined) throw new EnvelopeError("UNAVAILABLE", `the bucket was not filled: ${failure.join(" ")}`);
+  using load = new Load(network, filling(options));
+  await load.connect();
+  await runPhase("fill", load, { ops: keys }, stop, counts);
+  throwFirstError(counts, "the bucket was not filled");
+}
+
+/** Throws UNAVAILABLE if an operation has failed. */
+export function throwFirstError({ errors }: LoadCounts, what: string): void {
+  for (const [code, { first }] of errors) throw new EnvelopeError("UNAVAILABLE", `${what}: ${code} ${first}`);
 }
 
 /** Runs the load to its limit or to the signal, and shows its progress. */
@@ -162,13 +149,13 @@ async function runPhase(
   const progress = new ProgressLine(label, "operations", process.stderr, PROGRESS_LINE_MS);
   const startedAt = performance.now();
   const timer = setInterval(() => {
-    const fraction = seconds === null ? counts.opCount / ops : (performance.now() - startedAt) / 1000 / seconds;
+    const fraction = seconds === undefined ? counts.opCount / ops : (performance.now() - startedAt) / 1000 / seconds;
     progress.update(counts.opCount, fraction);
   }, PROGRESS_MS);
   const end = (): void => load.stop();
   stop.addEventListener("abort", end);
   try {
-    await load.run(counts, seconds === null ? ops : Number.POSITIVE_INFINITY, seconds ?? Number.POSITIVE_INFINITY);
+    await load.run(counts, seconds === undefined ? ops : Number.POSITIVE_INFINITY, seconds ?? Number.POSITIVE_INFINITY);
   } finally {
     stop.removeEventListener("abort", end);
     clearInterval(timer);
@@ -182,14 +169,7 @@ export function newCounts(): LoadCounts {
     highestTrackableValue: LATENCY_MICROS_MAX,
     numberOfSignificantValueDigits: SIGNIFICANT_DIGITS,
   });
-  return {
-    histogram: histogram as Histogram,
-    opCount: 0,
-    readCount: 0,
-    missCount: 0,
-    errors: new Map(),
-    firstMessages: new Map(),
-  };
+  return { histogram: histogram as Histogram, opCount: 0, readCount: 0, missCount: 0, errors: new Map() };
 }
 
 function difference(before: readonly (number | null)[], after: readonly (number | null)[]): number | null {
@@ -209,13 +189,7 @@ function summarize(
   serverMicros: number | null,
   ownMicros: number,
 ): BenchResult {
-  const { histogram, opCount } = counts;
-  const errors: Record<string, { count: number; first: string }> = {};
-  let errorCount = 0;
-  for (const [code, count] of counts.errors) {
-    errors[code] = { count, first: counts.firstMessages.get(code) ?? "" };
-    errorCount += count;
-  }
+  const { histogram, opCount, errors } = counts;
   // The histogram returns the upper end of a bin, which may exceed the largest value.
   const percentile = (share: number): number => Math.min(histogram.getValueAtPercentile(share), histogram.maxValue);
   const perOp = (micros: number): number => round(micros / Math.max(1, opCount), 2);
@@ -239,8 +213,8 @@ function summarize(
       p999: percentile(99.9),
       max: histogram.maxValue,
     },
-    errorCount,
-    errors,
+    errorCount: [...errors.values()].reduce((sum, { count }) => sum + count, 0),
+    errors: Object.fromEntries(errors),
     serverMicrosPerOp: serverMicros === null ? null : perOp(serverMicros),
     clientMicrosPerOp: perOp(ownMicros),
   };

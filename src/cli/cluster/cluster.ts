@@ -30,7 +30,10 @@ const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 const CERTIFICATE_DAYS = 365;
 const TLS_EVERYWHERE = ["--tls-client", "on", "--tls-peer", "on", "--tls-http", "on"];
 
-export interface ClusterOptions {
+/** These options are passed on to every node. */
+const NODE_OPTIONS = ["shards", "workers", "config"] as const;
+
+export interface ClusterOptions extends Partial<Record<(typeof NODE_OPTIONS)[number], string | number>> {
   readonly nodes: number;
   readonly basePort: number;
   readonly data: string;
@@ -38,8 +41,6 @@ export interface ClusterOptions {
   readonly clear: boolean;
   /** TLS on all ports, with certificates of its own authority. */
   readonly tls: boolean;
-  /** Further flags for every node. */
-  readonly nodeFlags: readonly string[];
   /** Show all log lines, not only warnings and errors. */
   readonly verbose: boolean;
 }
@@ -87,7 +88,8 @@ class NodeProcess {
   constructor(place: NodePlace, all: readonly NodePlace[], options: ClusterOptions, certificates: string | null) {
     this.place = place;
     const tls = certificates === null ? [] : [...certificateFlags(certificates, place.id), ...TLS_EVERYWHERE];
-    this.flags = [...nodeFlags(place, all), ...tls, ...options.nodeFlags];
+    const passed = NODE_OPTIONS.flatMap((name) => (name in options ? [`--${name}`, String(options[name])] : []));
+    this.flags = [...nodeFlags(place, all), ...tls, ...passed];
     this.#child = Bun.spawn(ownProcess(["node", ...this.flags, "--exit-with-parent"]), {
       stdin: "pipe",
       stdout: "pipe",

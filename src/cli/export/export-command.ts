@@ -15,7 +15,7 @@ export function addExport(parent: Command, finish: (code: number) => void): void
     .addOption(format.choices(["jsonl", "csv", "resp"]))
     .action(async (file: string, flags: TargetFlags & Omit<ExportOptions, "file" | "targets">) => {
       const { runExport } = await import("./export.ts");
-      const interrupted = stopSignals([], (code) => process.exit(code));
+      const interrupted = stopSignals();
       await runExport({ ...flags, file, targets: targetsOf(flags) }, interrupted);
       finish(0);
     });

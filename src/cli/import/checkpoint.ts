@@ -1,6 +1,6 @@
 /** The progress of an import: a small JSON file, replaced atomically. Each kind of task has its own fields. */
 import type { Destination } from "../load/key-link.ts";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import type { z } from "zod";
 import { EnvelopeError } from "../../core/errors.ts";
 
@@ -34,10 +34,6 @@ export function writeCheckpoint(path: string, checkpoint: object): void {
   } catch (cause) {
     throw new EnvelopeError("IO", `checkpoint ${path} cannot be written: ${(cause as Error).message}`);
   }
-}
-
-export function removeCheckpoint(path: string): void {
-  rmSync(path, { force: true });
 }
 
 /** Why the destination may lack the entries of a checkpoint; null if nothing suggests that. */

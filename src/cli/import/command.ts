@@ -5,29 +5,26 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { duration, separator, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions, readPem, type TargetFlags, targetsOf } from "../target-options.ts";
-import { FORMATS, type ImportOptions, type InputFormat, QUOTES, type Quotes } from "./options.ts";
+import { FORMATS, type ImportOptions, QUOTES } from "./options.ts";
 
-const CONNECT_TIMEOUT_MS = 3_000;
-const REPLY_TIMEOUT_MS = 15_000;
+/** Commander leaves out the options that were not given. */
+const NOT_GIVEN = {
+  bucket: null,
+  checkpoint: null,
+  format: null,
+  encoding: null,
+  separator: null,
+  types: null,
+  quotes: null,
+};
 
-interface ImportFlags
-  extends TargetFlags,
-    Pick<ImportOptions, "pipeline" | "resume" | "verify" | "verifyOnly" | "decimalComma" | "thousands" | "allRows"> {
+interface ImportFlags extends TargetFlags, Omit<ImportOptions, keyof typeof NOT_GIVEN | "file" | "targets"> {
   readonly key?: string;
   readonly prefix?: string;
   readonly sourceDatabase?: string;
   readonly sourceAuthority?: string;
   readonly sourceCertificate?: string;
   readonly sourceKey?: string;
-  readonly bucket?: string;
-  readonly format?: InputFormat;
-  readonly encoding?: string;
-  readonly separator?: string;
-  readonly types?: string;
-  readonly quotes?: Quotes;
-  readonly checkpoint?: string;
-  /** Milliseconds. */
-  readonly giveUpAfter: number;
 }
 
 export function addImport(parent: Command, finish: (code: number) => void): void {
@@ -69,7 +66,7 @@ export function addImport(parent: Command, finish: (code: number) => void): void
     .option("--source-certificate <file>", "PEM file with the client certificate for the source")
     .option("--source-key <file>", "PEM file with its key")
     .action(async (file: string, flags: ImportFlags) => {
-      const interrupted = stopSignals([], (code) => process.exit(code));
+      const interrupted = stopSignals();
       const { key } = flags;
       finish(
         await (key === undefined ? loadKeys(file, flags, interrupted) : loadRecords(file, key, flags, interrupted)),
@@ -104,20 +101,5 @@ async function loadKeys(file: string, flags: ImportFlags, interrupted: AbortSign
 }
 
 function optionsOf(file: string, flags: ImportFlags): ImportOptions {
-  const { bucket, checkpoint, format, encoding, separator, types, giveUpAfter, ...rest } = flags;
-  return {
-    ...rest,
-    file,
-    targets: targetsOf(flags),
-    bucket: bucket ?? null,
-    checkpoint: checkpoint ?? null,
-    format: format ?? null,
-    encoding: encoding ?? null,
-    separator: separator ?? null,
-    types: types ?? null,
-    quotes: flags.quotes ?? null,
-    giveUpAfterMs: giveUpAfter,
-    connectTimeoutMs: CONNECT_TIMEOUT_MS,
-    replyTimeoutMs: REPLY_TIMEOUT_MS,
-  };
+  return { ...NOT_GIVEN, ...flags, file, targets: targetsOf(flags) };
 }

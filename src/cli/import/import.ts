@@ -11,7 +11,7 @@ import { type Destination, differences, KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { ProgressLine } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
-import { removeCheckpoint, whyElsewhere, writeCheckpoint } from "./checkpoint.ts";
+import { whyElsewhere, writeCheckpoint } from "./checkpoint.ts";
 import {
   type Checkpoint,
   type Comparison,
@@ -25,6 +25,8 @@ import {
 import { isPipe } from "./input-file.ts";
 import type { ImportOptions } from "./options.ts";
 import { ReplacedRecords } from "./replaced-records.ts";
+import { DEFAULT_TIMES } from "../resp/resp-client.ts";
+import { rmSync } from "node:fs";
 
 const CHECKPOINT_EVERY_MS = 1_000;
 const PROBLEMS_KEPT = 100;
@@ -47,7 +49,7 @@ export async function runImport<Position>(
   options: ImportOptions,
   interrupted: AbortSignal,
 ): Promise<number> {
-  const { verify, verifyOnly } = options;
+  const { verify, verifyOnly, bucket, giveUpAfter: giveUpAfterMs } = options;
   const passes = [...(verifyOnly ? [] : [null]), ...(verify || verifyOnly ? options.targets : [])];
   const isReadOnce = task.isFile && (await isPipe(options.file));
   if (isReadOnce && passes.length > 1) {
@@ -58,17 +60,15 @@ export async function runImport<Position>(
   }
   let code = 0;
   for (const target of passes) {
-    const progress = new ProgressLine(
-      target === null ? "import" : `verify ${target.address}`,
-      task.unit,
-      process.stderr,
-    );
+    const label = target === null ? "import" : `verify ${target.address}`;
+    const progress = new ProgressLine(label, task.unit, process.stderr);
     const input = await task.open((text) => progress.note(text));
     const onRetry = (reason: string): void => {
       pass.retryCount += 1;
       progress.noteRetry(reason);
     };
-    await using link = new KeyLink({ ...options, targets: target === null ? options.targets : [target], onRetry });
+    const targets = target === null ? options.targets : [target];
+    await using link = new KeyLink({ ...DEFAULT_TIMES, bucket, giveUpAfterMs, targets, onRetry });
     const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
     try {
       if (target !== null) code = (await compare(pass, target.address)) ? code : 1;
@@ -123,7 +123,7 @@ class Load<Position> {
     } finally {
       clearInterval(saving);
     }
-    if (this.#path !== null) removeCheckpoint(this.#path);
+    if (this.#path !== null) rmSync(this.#path, { force: true });
     this.#report((performance.now() - startedAt) / 1000);
     const { doneCount, failedCount } = this.#tally;
     if (doneCount + failedCount === 0) progress.note(`warning: ${input.emptyWarning}`);

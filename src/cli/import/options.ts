@@ -33,9 +33,8 @@ export interface ImportOptions extends ImportInput {
   readonly resume: boolean;
   /** Null: next to the input. Standard input has none unless it is set. */
   readonly checkpoint: string | null;
-  readonly giveUpAfterMs: number;
-  readonly connectTimeoutMs: number;
-  readonly replyTimeoutMs: number;
+  /** In milliseconds. */
+  readonly giveUpAfter: number;
   /** Read all records back afterwards, from every target. */
   readonly verify: boolean;
   /** Only read back, without importing. */

@@ -95,34 +95,16 @@ class Records implements OpenInput<Position> {
     }
     this.#checkpointPath = path;
     const destination = database === undefined || bucketId === undefined ? null : { database, bucketId };
-    return {
-      destination,
-      position: { lines, crc, skipped },
-      doneCount,
-      failedCount,
-      problems: found.failed.map(this.describe),
-    };
+    const problems = found.failed.map(this.describe);
+    return { destination, position: { lines, crc, skipped }, doneCount, failedCount, problems };
   }
 
-  fileOf({
-    destination,
-    position,
-    doneCount,
-    failedCount,
-    problems,
-  }: Checkpoint<Position>): z.infer<typeof CHECKPOINT> {
-    const { options, key } = this.#parts;
+  fileOf(checkpoint: Checkpoint<Position>): z.infer<typeof CHECKPOINT> {
+    const { destination, position, doneCount: acknowledged, failedCount, problems } = checkpoint;
+    const { bucket } = this.#parts.options;
+    const { key } = this.#parts;
     const failed = problems.map((one) => ({ line: Number(/\d+/.exec(one)), reason: one.slice(one.indexOf(": ") + 2) }));
-    return {
-      format: FORMAT,
-      bucket: options.bucket,
-      key,
-      ...destination,
-      ...position,
-      acknowledged: doneCount,
-      failedCount,
-      failed,
-    };
+    return { format: FORMAT, bucket, key, ...destination, ...position, acknowledged, failedCount, failed };
   }
 
   async resumes({ position: { lines } }: Checkpoint<Position>, why: string | null): Promise<boolean> {

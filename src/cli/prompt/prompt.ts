@@ -22,25 +22,23 @@ const HISTORY_NAME = ".envelopedb_history";
 const GREETING = "Type a command, help for a list, or Ctrl-D to leave.\n";
 
 export interface PromptOptions {
-  readonly targets: readonly Target[];
-  readonly bucket: string | null;
+  readonly bucket?: string;
   /** One command to run instead of the prompt. */
-  readonly command: string | null;
-  /** Null: raw unless standard output is a terminal. */
-  readonly raw: boolean | null;
-  /** Null: in the home directory. */
-  readonly historyFile: string | null;
+  readonly command?: string;
+  /** By default replies are raw unless standard output is a terminal. */
+  readonly raw?: boolean;
 }
 
 /** Returns the exit code: 1 if a command of `-c` or of a pipe failed. Throws UNAVAILABLE. */
-export async function runPrompt(options: PromptOptions): Promise<number> {
+export async function runPrompt(targets: readonly Target[], options: PromptOptions): Promise<number> {
+  const { bucket = null, command = null } = options;
   const isRaw = options.raw ?? !process.stdout.isTTY;
-  const isTalk = options.command === null && process.stdin.isTTY;
-  if (isTalk && options.bucket !== null && !(await isBucketWanted(options.targets, options.bucket, isRaw))) return 1;
-  const session = await PromptSession.open(options.targets, options.bucket, isRaw);
+  const isTalk = command === null && process.stdin.isTTY;
+  if (isTalk && bucket !== null && !(await isBucketWanted(targets, bucket, isRaw))) return 1;
+  const session = await PromptSession.open(targets, bucket, isRaw);
   try {
-    if (isTalk) return await converse(session, options.historyFile);
-    const code = options.command === null ? await runPiped(session) : show(await session.run(options.command));
+    if (isTalk) return await converse(session);
+    const code = command === null ? await runPiped(session) : show(await session.run(command));
     return show(await session.listen()) || code;
   } finally {
     session.close();
@@ -72,8 +70,8 @@ async function runPiped(session: PromptSession): Promise<number> {
   return code;
 }
 
-async function converse(session: PromptSession, historyFile: string | null): Promise<number> {
-  const historyPath = historyFile ?? join(homedir(), HISTORY_NAME);
+async function converse(session: PromptSession): Promise<number> {
+  const historyPath = process.env["ENVELOPEDB_HISTORY"] ?? join(homedir(), HISTORY_NAME);
   await session.learnNames();
   const terminal = new TerminalInput(process.stdin);
   const input = createInterface({
@@ -90,10 +88,7 @@ async function converse(session: PromptSession, historyFile: string | null): Pro
   };
   return new Promise((resolve) => {
     input.on("SIGINT", () => {
-      if (input.line.length === 0) {
-        input.close();
-        return;
-      }
+      if (input.line.length === 0) return input.close();
       process.stdout.write("^C\n");
       input.write(null, { ctrl: true, name: "e" });
       input.write(null, { ctrl: true, name: "u" });
@@ -106,10 +101,7 @@ async function converse(session: PromptSession, historyFile: string | null): Pro
     });
     input.on("line", (shown) => {
       const line = asTyped(shown);
-      if (/^\s*(exit|quit)\s*$/i.test(line)) {
-        input.close();
-        return;
-      }
+      if (/^\s*(exit|quit)\s*$/i.test(line)) return input.close();
       const topic = /^\s*(?:help|\?)\s*(.*)$/i.exec(line);
       input.pause();
       keepHistory(historyPath, line);
@@ -134,11 +126,8 @@ function show(outcome: Outcome | null): number {
 /** Newest first, as readline expects. Without a file the history is empty. */
 function readHistory(path: string): string[] {
   try {
-    return readFileSync(path, "utf8")
-      .split("\n")
-      .filter((line) => line !== "")
-      .slice(-HISTORY_LINES_MAX)
-      .reverse();
+    const lines = readFileSync(path, "utf8").split("\n").filter(Boolean);
+    return lines.slice(-HISTORY_LINES_MAX).reverse();
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== undefined) return [];
     throw cause;

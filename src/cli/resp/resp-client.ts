@@ -1,3 +1,7 @@
+/**
+ * A client with one connection at a time, to the first of several targets that can be reached. It never repeats a
+ * request. After a connection has ended, the next request connects to the next target. Runs on Bun, Node and Deno.
+ */
 import { EnvelopeError } from "../../core/errors.ts";
 import { type ConnectionOptions, type Request, ServerConnection } from "./connection.ts";
 import type { Reply } from "./reply.ts";

@@ -1,3 +1,4 @@
+/** The connections of `top` and `doctor` to their targets. */
 import { replyText } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";

@@ -7,9 +7,9 @@ import { Random } from "../../core/random.ts";
 import { RealClock } from "../../env/real-clock.ts";
 import { RealNetwork } from "../../env/network/real-network.ts";
 import type { SettingName } from "../../core/settings/setting-table.ts";
-import { type NodeSettings, settingDocs } from "../../node/config.ts";
+import { flagName, type NodeSettings } from "../../node/config.ts";
 import { filling, Load, type LoadOptions } from "../bench/bench-load.ts";
-import { newCounts } from "../bench/bench.ts";
+import { newCounts, throwFirstError } from "../bench/bench.ts";
 import { ownProcess } from "../own-command.ts";
 import type { Sample } from "./verdict.ts";
 
@@ -19,15 +19,8 @@ const ANY_PORT = "127.0.0.1:0";
 const INHERITED = [
   ...(["shards", "workers", "compactors", "ringBytes", "requestsInflightMax", "keyBytesMax", "valueBytesMax"] as const),
   ...(["durability", "logIo", "segmentBytes", "replayBytes", "memtableBytes", "memtableArenas"] as const),
-  ...([
-    "tableIo",
-    "blockBytes",
-    "blockCacheBytes",
-    "rowCacheBytes",
-    "compression",
-    "compaction",
-    "separateValueBytes",
-  ] as const),
+  ...(["tableIo", "blockBytes", "blockCacheBytes", "rowCacheBytes"] as const),
+  ...(["compression", "compaction", "separateValueBytes"] as const),
 ] satisfies SettingName[];
 
 export type Mix = Pick<LoadOptions, "reads" | "valueBytes" | "clients" | "pipeline"> & { readonly keys: number };
@@ -42,11 +35,10 @@ export interface Bench {
 export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSettings, ms: number): Promise<Sample> {
   const endMs = performance.now() + ms;
   const data = mkdtempSync(join(directory, "node-"));
-  const flags = new Map(settingDocs().map(({ name, flag }) => [name, flag]));
   const command = ownProcess([
     ...["node", "--exit-with-parent", "--log-level", "error", "--data", data],
     ...["--client", ANY_PORT, "--peer", ANY_PORT, "--http", ANY_PORT],
-    ...INHERITED.map((name) => `${flags.get(name)}=${settings[name]}`),
+    ...INHERITED.map((name) => `${flagName(name)}=${settings[name]}`),
   ]);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ENVELOPEDB_")));
   const node = Bun.spawn(command, { env, stdin: "pipe", stderr: "inherit", signal: stop, killSignal: "SIGKILL" });
@@ -69,17 +61,12 @@ export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSe
 }
 
 async function measure(options: LoadOptions, opCount: number, seconds: number): Promise<Sample> {
-  const load = new Load(new RealNetwork(new RealClock()), options);
+  using load = new Load(new RealNetwork(new RealClock()), options);
   const counts = newCounts();
-  try {
-    await load.connect();
-    const startMs = performance.now();
-    await load.run(counts, opCount, seconds);
-    const [failure] = counts.firstMessages;
-    if (failure !== undefined) throw new EnvelopeError("UNAVAILABLE", `the load failed: ${failure.join(" ")}`);
-    const rate = (counts.opCount * 1000) / (performance.now() - startMs);
-    return { rate, p99Micros: counts.histogram.getValueAtPercentile(99) };
-  } finally {
-    load.close();
-  }
+  await load.connect();
+  const startMs = performance.now();
+  await load.run(counts, opCount, seconds);
+  throwFirstError(counts, "the load failed");
+  const rate = (counts.opCount * 1000) / (performance.now() - startMs);
+  return { rate, p99Micros: counts.histogram.getValueAtPercentile(99) };
 }

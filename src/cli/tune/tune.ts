@@ -53,7 +53,7 @@ export async function runTune(options: TuneOptions): Promise<number> {
   const { config, dryRun } = options;
   checkOptions(options);
   const settings = currentSettings(config);
-  const stop = AbortSignal.any([stopSignals([], (code) => process.exit(code)), AbortSignal.timeout(RUN_MS_MAX)]);
+  const stop = AbortSignal.any([stopSignals(), AbortSignal.timeout(RUN_MS_MAX)]);
   const directory = temporaryDirectory(options.directory ?? besideData(resolve(settings.data)));
   try {
     console.log(`${await describeMachine(directory)}\nThe trials take about ${options.seconds} s, in ${directory}.`);

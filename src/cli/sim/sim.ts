@@ -1,7 +1,7 @@
 /**
- * `sim cluster`: runs simulated clusters, seed after seed, on several threads. A failing run is reduced to the smallest that
- * still fails. Its trace is written to a file, and the command that replays it is printed. The exit code is 0 only if no run
- * failed.
+ * `sim cluster` and `sim engine`: run simulations, seed after seed, and print the command that replays each failure.
+ * The exit code is 0 only if no run failed. Clusters run on several threads. A failing cluster is reduced to the
+ * smallest run that still fails, and its trace is written to a file.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,31 +11,38 @@ import type { Weather } from "../../sim/weathers.ts";
 import { typedCommand } from "../own-command.ts";
 import { ProgressLine } from "../progress.ts";
 import { runPool } from "./sim-pool.ts";
+import { availableParallelism, tmpdir } from "node:os";
+import { type EngineRun, runEngineCampaign } from "../../sim/engine/engine-run.ts";
+import type { EngineProfile } from "../../sim/engine/engine-profiles.ts";
 
 /** Further failures are only counted and listed, because they probably have the same cause. */
 const SHRUNK_MAX = 5;
 /** Real milliseconds that one run may take. */
 const RUN_MS_MAX = 120_000;
 
-export interface ClusterOptions {
+export interface ClusterSimOptions {
   readonly weather: Weather;
-  readonly firstSeed: number;
-  readonly seedCount: number;
-  readonly shortening: Shortening;
-  /** 1: all runs on this thread. */
-  readonly threadCount: number;
-  /** Limit of runs for reducing a failure. */
-  readonly triesMax: number;
-  /** Where traces are written. */
-  readonly traceDirectory: string;
+  /** The first seed. */
+  readonly seed: number;
+  readonly seeds: number;
+  /** The number of threads; true: one per core. By default all runs use this thread. */
+  readonly parallel?: number | true;
+  /** The limit of runs for reducing a failure. */
+  readonly shrink: number;
+  /** The directory for traces. */
+  readonly traces?: string;
+  readonly omit: ReadonlySet<number>;
+  readonly clients?: number;
+  readonly troubleMs?: number;
 }
 
-export async function runSim(options: ClusterOptions): Promise<number> {
+export async function runClusterSim(options: ClusterSimOptions): Promise<number> {
   const startedAt = performance.now();
   const campaign = new Campaign(options);
-  if (options.threadCount > 1) {
+  const threadCount = options.parallel === true ? availableParallelism() : (options.parallel ?? 1);
+  if (threadCount > 1) {
     await runPool({
-      threadCount: Math.min(options.threadCount, options.seedCount),
+      threadCount: Math.min(threadCount, options.seeds),
       next: () => campaign.next(),
       report: (report) => campaign.report(report),
       lost: (order, why) => campaign.lost(order, why),
@@ -51,23 +58,23 @@ export async function runSim(options: ClusterOptions): Promise<number> {
 }
 
 class Campaign {
-  readonly #options: ClusterOptions;
+  readonly #options: ClusterSimOptions;
   readonly #progress = new ProgressLine("sim", "runs", process.stderr);
   readonly #tally = new Tally();
   #orderedCount = 0;
   #doneCount = 0;
   #lostCount = 0;
 
-  constructor(options: ClusterOptions) {
+  constructor(options: ClusterSimOptions) {
     this.#options = options;
   }
 
   next(): RunOrder | null {
-    const { firstSeed, seedCount, weather, shortening, triesMax } = this.#options;
-    if (this.#orderedCount === seedCount) return null;
-    const seed = firstSeed + this.#orderedCount;
-    this.#orderedCount += 1;
-    return { seed, weather, shortening, triesMax: this.#tally.failures.length < SHRUNK_MAX ? triesMax : 0 };
+    const { seeds, weather, shrink, omit, clients = Infinity, troubleMs = Infinity } = this.#options;
+    if (this.#orderedCount === seeds) return null;
+    const seed = this.#options.seed + this.#orderedCount++;
+    const shortening = { omitted: omit, clientsMax: clients, troubledMsMax: troubleMs };
+    return { seed, weather, shortening, triesMax: this.#tally.failures.length < SHRUNK_MAX ? shrink : 0 };
   }
 
   report(report: RunReport): void {
@@ -85,13 +92,13 @@ class Campaign {
   /** Prints the summary and returns the exit code. */
   finish(seconds: number): number {
     this.#progress.finish(this.#doneCount);
-    const { weather, firstSeed } = this.#options;
+    const { weather, seed } = this.#options;
     const tally = this.#tally;
     const failureCount = tally.failures.length + this.#lostCount;
     const undecided = tally.undecidedCount === 0 ? "" : `, ${tally.undecidedCount} histories undecided`;
     const simulatedSeconds = tally.simulatedMs / 1000;
     process.stdout.write(
-      `${this.#doneCount} runs (${weather}) from seed ${firstSeed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
+      `${this.#doneCount} runs (${weather}) from seed ${seed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
         `${tally.misfortuneCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
         `${failureCount} failures${undecided}\n` +
         `${simulatedSeconds.toFixed(0)} simulated seconds, ${(simulatedSeconds / seconds).toFixed(1)} a second; ` +
@@ -102,7 +109,7 @@ class Campaign {
 
   #count(): void {
     this.#doneCount += 1;
-    this.#progress.update(this.#doneCount, this.#doneCount / this.#options.seedCount);
+    this.#progress.update(this.#doneCount, this.#doneCount / this.#options.seeds);
   }
 
   #describe(report: RunReport): string {
@@ -123,8 +130,8 @@ class Campaign {
 
   /** Returns the path. */
   #writeTrace({ order, least }: RunReport): string {
-    const { traceDirectory } = this.#options;
-    const path = join(traceDirectory, `sim-${order.weather}-${order.seed}.trace`);
+    const { traces = tmpdir() } = this.#options;
+    const path = join(traces, `sim-${order.weather}-${order.seed}.trace`);
     if (least === null) return path;
     const { run, shortening, trace } = least;
     const misfortunes = trace.filter((line) => line.includes(" nemesis: "));
@@ -134,7 +141,7 @@ class Campaign {
       ...section("what went wrong before, in virtual milliseconds", misfortunes),
       ...section("everything that happened", trace),
     ];
-    mkdirSync(traceDirectory, { recursive: true });
+    mkdirSync(traces, { recursive: true });
     writeFileSync(path, `${lines.join("\n")}\n`);
     return path;
   }
@@ -150,4 +157,46 @@ function replay({ weather, seed }: RunOrder, { omitted, clientsMax, troubledMsMa
   if (clientsMax !== Infinity) parts.push(`--clients ${clientsMax}`);
   if (troubledMsMax !== Infinity) parts.push(`--trouble-ms ${troubledMsMax}`);
   return parts.join(" ");
+}
+
+export interface EngineSimOptions {
+  readonly profile: EngineProfile;
+  /** The first seed. */
+  readonly seed: number;
+  readonly seeds: number;
+  readonly verbose: boolean;
+}
+
+export async function runEngineSim({ profile, seed, seeds, verbose }: EngineSimOptions): Promise<number> {
+  const startedAt = performance.now();
+  const progress = new ProgressLine("sim engine", "runs", process.stderr);
+  let doneCount = 0;
+  let [operationCount, restartCount, readCount] = [0, 0, 0];
+  const failures = await runEngineCampaign({
+    profile,
+    firstSeed: seed,
+    seedCount: seeds,
+    listener: verbose ? (line) => process.stdout.write(`${line}\n`) : null,
+    report: (run) => {
+      doneCount += 1;
+      operationCount += run.operationCount;
+      restartCount += run.restartCount;
+      readCount += run.readCount;
+      if (run.violations.length > 0) progress.note(describeEngineFailure(profile, run));
+      progress.update(doneCount, doneCount / seeds);
+    },
+  });
+  progress.finish(doneCount);
+  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
+  process.stdout.write(
+    `${seeds} runs (${profile}) from seed ${seed} in ${seconds} s: ${operationCount} operations, ` +
+      `${readCount} reads judged, ${restartCount} restarts, ${failures.length} failures\n`,
+  );
+  return failures.length === 0 ? 0 : 1;
+}
+
+function describeEngineFailure(profile: string, run: EngineRun): string {
+  const again = typedCommand(`sim engine --profile ${profile} --seeds 1 --seed ${run.seed}`);
+  const details = [...run.tail.map((line) => `    ${line}`), ...run.violations.map((what) => `  ${what}`)];
+  return [`seed ${run.seed} failed; again: ${again}`, ...details].join("\n");
 }
