@@ -8,7 +8,7 @@ import { Random } from "../core/random.ts";
 import type { Environment } from "../env/environment.ts";
 import type { Timer } from "../env/clock.ts";
 import type { RaftMessage } from "../raft/messages.ts";
-import type { Result } from "../record/result.ts";
+import type { Done } from "../record/result.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { AccessAdmin } from "./catalog/access-admin.ts";
@@ -28,7 +28,6 @@ import { LeaderCalls } from "./group/leader-calls.ts";
 import { NodeQuestions } from "./peers/node-questions.ts";
 import { SettingsCatalog } from "./catalog/settings-catalog.ts";
 import { LogLimits } from "./members/log-limits.ts";
-import type { MemberAdmin } from "./members/member-admin.ts";
 import { Members } from "./members/members.ts";
 import { Membership } from "./membership.ts";
 import { PeerCalls } from "./peers/peer-calls.ts";
@@ -114,13 +113,12 @@ export class ClusterNode implements NodeParts {
     this.servers = new ForwardServers(transport, this.turns.wakeForPeers);
     this.lanes = Array.from({ length: shardCount }, (_, shard) => this.#newLane(shard, session, openShard));
     this.health = new NodeHealth(nodeId, members, transport, this.lanes, time, log, random, session);
-    this.transfers = new Transfers(nodeId, this.lanes, transport, settings.electionMs, clock);
+    this.transfers = new Transfers(this);
     this.coordinator = new NodeCoordinator(this);
     const system = this.coordinator.dispatcher;
     this.access = new AccessAdmin(this.#accessCatalog, system, features);
     this.health.onLoginFrom = (version) => this.#accessCatalog.expect(version);
-    const parts = { features, system, health: this.health, transfers: this.transfers };
-    this.membership = new Membership(environment, settings, identity, members, transport, parts, this.turns.wake);
+    this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
     this.#ticks = new Ticks(this, system);
     this.turns.start(this.lanes);
@@ -167,10 +165,6 @@ export class ClusterNode implements NodeParts {
 
   get changes(): NodeParts["changes"] {
     return this.coordinator.changes;
-  }
-
-  get memberAdmin(): MemberAdmin {
-    return this.membership.admin;
   }
 
   /** Listens for peers and starts the clock. Returns the peer port. */
@@ -310,7 +304,7 @@ export class ClusterNode implements NodeParts {
       leadershipChanged: () => {
         this.health.hasNews = true;
       },
-      called: (at: number, { type, body }: LeaderCall, answer: (result: Result) => void) =>
+      called: (at: number, { type, body }: LeaderCall, answer: Done) =>
         this.calls.run(type, { group: this.lanes[at]!.group, body, answer }),
       failed: (failed: number, code: ErrorCode, message: string) => {
         log.error("shard failed", { shard: failed, code, message });

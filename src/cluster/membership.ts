@@ -3,90 +3,61 @@
  * notices its own removal. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
-import type { Environment } from "../env/environment.ts";
 import { decodeMemberList, encodeMemberList, type MemberRecord } from "../record/system/member-format.ts";
-import { errorResult, OK, type Result } from "../record/result.ts";
+import { type Done, errorResult, OK, type Result } from "../record/result.ts";
 import { FrameType, NO_SHARD } from "../wire/peer-frame-format.ts";
 import type { SystemAccess } from "./catalog/bucket-admin.ts";
-import type { ClusterSettings } from "./api/cluster-settings.ts";
-import type { FeatureAgreement } from "./members/feature-agreement.ts";
-import type { Identity } from "./members/identity.ts";
 import { JoinServer } from "./members/join-server.ts";
-import { MemberAdmin } from "./members/member-admin.ts";
-import type { Members } from "./members/members.ts";
+import { MemberAdmin, type MemberParts } from "./members/member-admin.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
 import { removalObjection } from "./members/removal.ts";
-import { ReplicationAdmin } from "./members/replication-admin.ts";
 import type { Transfers } from "./routing/transfers.ts";
-
-type Done = (result: Result) => void;
+import type { Turns } from "./turns.ts";
 
 const STAYS_ALONE = errorResult(
   "INVALID_ARGUMENT",
   "a database inside a process is alone; to let others join, start a server on its directory",
 );
 
-interface MembershipParts {
-  readonly features: FeatureAgreement;
-  readonly system: SystemAccess;
+interface MembershipParts extends MemberParts {
+  readonly transport: PeerTransport;
   readonly health: NodeHealth;
   readonly transfers: Transfers;
+  readonly turns: Pick<Turns, "wake">;
 }
 
 export class Membership {
-  readonly #self: NodeId;
-  readonly #members: Members;
-  readonly #transport: PeerTransport;
-  readonly #health: NodeHealth;
-  readonly #transfers: Transfers;
-  readonly #wake: () => void;
+  readonly #node: MembershipParts;
   readonly admin: MemberAdmin;
   readonly joins: JoinServer;
-  readonly replication: ReplicationAdmin;
   /** Whether this node accepts no peers, so that no other node can join. */
   staysAlone = false;
   /** Version of the list that was last sent to the others. */
   #toldVersion = 0;
   #forgotten: (() => void) | null = null;
 
-  constructor(
-    { clock, log }: Environment,
-    settings: ClusterSettings,
-    identity: Identity,
-    members: Members,
-    transport: PeerTransport,
-    { features, system, health, transfers }: MembershipParts,
-    wake: () => void,
-  ) {
-    this.#self = identity.nodeId;
-    this.#members = members;
-    this.#transport = transport;
-    this.#health = health;
-    this.#transfers = transfers;
-    this.#wake = wake;
-    const { rack, requestTimeoutMs } = settings;
-    const own = { incarnation: identity.incarnation, peerAddress: members.ownAddress(settings.peerAddress), rack };
-    this.replication = new ReplicationAdmin(members, features, system, settings.replicationFactor, log);
-    this.admin = new MemberAdmin(identity, members, own, system, log);
-    this.joins = new JoinServer(identity, members, features, this.admin, settings, requestTimeoutMs, clock, log);
-    members.onChange(() => this.#changed());
+  constructor(node: MembershipParts, system: SystemAccess) {
+    this.#node = node;
+    this.admin = new MemberAdmin(node, system);
+    this.joins = new JoinServer(node, this.admin);
+    node.members.onChange(() => this.#changed());
   }
 
   /** `run` is called when this node learns of its removal. */
   onForgotten(run: () => void): void {
     this.#forgotten = run;
-    if (this.#members.get(this.#self) === null) run();
+    if (this.#node.members.get(this.#node.identity.nodeId) === null) run();
   }
 
   /** A list from another node. Throws PROTOCOL. */
   heard(body: Uint8Array): void {
-    this.#members.adopt(decodeMemberList(body));
+    this.#node.members.adopt(decodeMemberList(body));
   }
 
   /** Sends the newer list to a node that reports an older one, because the former frame may have been lost. */
   heardVersion(from: NodeId, version: number): void {
-    if (version < this.#members.version) this.#tell(from);
+    if (version < this.#node.members.version) this.#tell(from);
   }
 
   /** As `Coordinator.members.add`. */
@@ -94,7 +65,7 @@ export class Membership {
     if (this.staysAlone) return done(STAYS_ALONE);
     // A known member has moved. A connected one reports its address itself, and a wrong address would cut it off.
     const known = this.#named(name);
-    if (known !== null && known.peerAddress !== peerAddress && this.#health.isConnected(known.id)) {
+    if (known !== null && known.peerAddress !== peerAddress && this.#node.health.isConnected(known.id)) {
       const why = `${name} is connected at ${known.peerAddress}; it tells the others when it moves`;
       return done(errorResult("MEMBER_EXISTS", why));
     }
@@ -107,7 +78,8 @@ export class Membership {
   remove(name: string, forced: boolean, done: Done): void {
     const member = this.#named(name);
     if (member === null) return done(noMember(name));
-    const objection = removalObjection(member.id, this.#health.shardViews(), (id) => this.#health.isConnected(id));
+    const { health } = this.#node;
+    const objection = removalObjection(member.id, health.shardViews(), (id) => health.isConnected(id));
     if (objection === null || forced) return this.admin.retire(member, forced, done);
     const advice = "wait for the others, or remove it by force";
     done(errorResult("NO_QUORUM", `${name} stays: ${objection}; ${advice}`));
@@ -117,30 +89,30 @@ export class Membership {
   transfer(shard: number, name: string, done: Done): void {
     const member = this.#named(name);
     if (member === null) return done(noMember(name));
-    const { voters } = this.#health.configurationOf(shard);
+    const { voters } = this.#node.health.configurationOf(shard);
     if (voters.length > 0 && !voters.includes(member.id)) {
       return done(errorResult("INVALID_ARGUMENT", `${name} has no vote in shard ${shard}`));
     }
-    this.#transfers.ask(shard, member.id, done);
+    this.#node.transfers.ask(shard, member.id, done);
   }
 
   #named(name: string): MemberRecord | null {
-    return this.#members.list().find((member) => member.name === name) ?? null;
+    return this.#node.members.list().find((member) => member.name === name) ?? null;
   }
 
   /** Sends the list to all connected nodes, which pass it on if it is new to them. */
   #changed(): void {
-    const { version, catalogList } = this.#members;
+    const { version, catalogList } = this.#node.members;
     if (version === this.#toldVersion) return;
     this.#toldVersion = version;
     for (const { id } of catalogList.members) this.#tell(id);
-    this.#wake();
-    if (this.#members.get(this.#self) === null) this.#forgotten?.();
+    this.#node.turns.wake();
+    if (this.#node.members.get(this.#node.identity.nodeId) === null) this.#forgotten?.();
   }
 
   #tell(to: NodeId): void {
-    const list = encodeMemberList(this.#members.catalogList);
-    this.#transport.frame(to, FrameType.members, NO_SHARD, (writer) => writer.raw(list));
+    const list = encodeMemberList(this.#node.members.catalogList);
+    this.#node.transport.frame(to, FrameType.members, NO_SHARD, (writer) => writer.raw(list));
   }
 }
 

@@ -1,20 +1,29 @@
 /** The order, sessions and back-pressure of a real node's client connections. Main thread only. */
+import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { SESSION_BUCKET } from "../core/ids.ts";
+import { ownedSession } from "../core/sessions.ts";
+import { CommandType, rangeOf } from "../record/command-format.ts";
+import { type Done, errorAmong, integerResult, OK } from "../record/result.ts";
+import { encodeSessionTtl } from "../record/system/session-format.ts";
 import { ConnectionOrdering } from "./api/operation.ts";
 import type { ReadMode, Waiter } from "./api/request.ts";
-import { SessionAdmin } from "./catalog/session-admin.ts";
+import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { PROOF_OF } from "./reads/pending-reads.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 
+/** A session's number is a u32 and this many further bits, which is all that a JavaScript number holds. */
+const SESSION_HIGH_BITS = 21;
+
 export class NodeClients implements Clients {
   readonly #node: NodeParts;
-  readonly #sessions: SessionAdmin;
+  readonly #dispatcher: Dispatcher;
   #lastOrdering = 0;
 
   constructor(node: NodeParts, dispatcher: Dispatcher) {
     this.#node = node;
-    this.#sessions = new SessionAdmin(node.lanes.length, node.random, (...command) => dispatcher.submitOwn(...command));
+    this.#dispatcher = dispatcher;
   }
 
   newOrdering(): ConnectionOrdering {
@@ -33,11 +42,15 @@ export class NodeClients implements Clients {
   }
 
   openSession(owner: string, ttlMs: number, waiter: Waiter, tag: number): void {
-    this.#sessions.open(owner, ttlMs, (result) => waiter.resolve(tag, result));
+    const { random } = this.#node;
+    const session = random.below(2 ** SESSION_HIGH_BITS) * 2 ** 32 + random.u32();
+    this.#everywhere(CommandType.openSession, ownedSession(owner, session), encodeSessionTtl(ttlMs), (result) =>
+      waiter.resolve(tag, result.kind === "error" ? result : integerResult(session)),
+    );
   }
 
   closeSession(session: number, waiter: Waiter, tag: number): void {
-    this.#sessions.close(session, (result) => waiter.resolve(tag, result));
+    this.#everywhere(CommandType.closeSession, session, EMPTY_BYTES, (result) => waiter.resolve(tag, result));
   }
 
   executeReads(): void {
@@ -55,5 +68,13 @@ export class NodeClients implements Clients {
 
   get isTurnAhead(): boolean {
     return this.#node.turns.isScheduled;
+  }
+
+  /** A session is opened and closed in every shard, because any of them may own a key that it writes. */
+  #everywhere(type: CommandType, session: number, value: Uint8Array, done: Done): void {
+    const command = new Write().set(type, NO_BYTES, rangeOf(value));
+    command.bucket = SESSION_BUCKET;
+    command.once = { session, sequence: 0 };
+    this.#dispatcher.submitEverywhere(command, (results) => done(errorAmong(results) ?? OK));
   }
 }

@@ -110,7 +110,7 @@ function membersOf(node: NodeParts): Members {
       node.membership.transfer(shard, name, resolving(waiter, tag));
       node.turns.wake();
     },
-    setReplicas: (count, waiter, tag) => node.membership.replication.change(count, resolving(waiter, tag)),
+    setReplicas: (count, waiter, tag) => node.membership.admin.setReplicas(count, resolving(waiter, tag)),
   };
 }
 

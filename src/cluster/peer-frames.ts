@@ -2,7 +2,7 @@
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { NodeId } from "../core/ids.ts";
 import { type Frame, FrameType } from "../wire/peer-frame-format.ts";
-import { decodeFarewell } from "./group/farewell-format.ts";
+import { FAREWELL } from "./group/farewell-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { decodeRaftMessage } from "./peers/raft-message-format.ts";
@@ -17,9 +17,11 @@ export class PeerFrames {
   constructor(to: NodeParts) {
     this.#to = to;
     to.peerCalls.serve(SNAPSHOT_CALL, (ask, { node, shard }, answer) =>
-      to.lanes[shard]?.group.snapshots?.asked(node, ask, answer),
+      to.lanes[shard]?.group.catchUp?.snapshotAsked(node, ask, answer),
     );
-    to.peerCalls.serve(REPAIR_CALL, (ask, { shard }, answer) => to.lanes[shard]?.group.repair?.asked(ask, answer));
+    to.peerCalls.serve(REPAIR_CALL, (ask, { shard }, answer) =>
+      to.lanes[shard]?.group.catchUp?.repairAsked(ask, answer),
+    );
   }
 
   /** `session`: the sender's process. Throws PROTOCOL if the frame does not parse. */
@@ -41,7 +43,7 @@ export class PeerFrames {
       case FrameType.membershipAsk:
         return lane?.group.members?.asked(from);
       case FrameType.farewell:
-        return lane?.group.members?.dismissed(from, decodeFarewell(this.#farewellReader.over(body)));
+        return lane?.group.members?.dismissed(from, FAREWELL.read(this.#farewellReader.over(body)));
       case FrameType.handOver:
         if (lane !== undefined) to.transfers.asked(lane, body);
         return to.turns.wake();

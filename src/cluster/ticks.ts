@@ -93,7 +93,6 @@ export class Ticks {
     const leadsCatalog = lanes[0]?.group.accepting === true;
     if (leadsCatalog) this.#dispatcher.buckets.resume();
     membership.admin.tend(leadsCatalog, leadsCatalog ? health.departed : []);
-    membership.replication.tend(leadsCatalog);
     for (const { group } of lanes) {
       if (group.accepting) limits.tend(group.shard, features, this.#dispatcher, environment.log);
     }

@@ -107,3 +107,13 @@ export function isErrorCode(code: string): code is ErrorCode {
 export function corruption(file: string, offset: number, what: string): EnvelopeError {
   return new EnvelopeError("CORRUPTION", `${what} in ${file} at offset ${offset}`, { file, offset, what });
 }
+
+/** Returns the EnvelopeError that `work` throws, instead of its value. Any other error is a defect and is rethrown. */
+export function caught<Value>(work: () => Value): Value | EnvelopeError {
+  try {
+    return work();
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return cause;
+    throw cause;
+  }
+}

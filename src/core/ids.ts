@@ -26,6 +26,8 @@ export type LogPosition = Branded<"LogPosition">;
 
 export const NO_NODE = 0 as NodeId;
 export const SYSTEM_BUCKET = 0 as BucketId;
+/** The shard whose system bucket holds the catalog of buckets, users, members and settings. */
+export const CATALOG_SHARD = 0;
 /** Never has a key. A session's command on it only records or finds an outcome. */
 export const EMPTY_BUCKET = 0xffff_ff00 as BucketId;
 /** Holds the client sessions of a shard (record/system/session-format.ts). */

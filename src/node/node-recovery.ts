@@ -224,7 +224,7 @@ async function forgetOthers(claim: Claim, environment: Environment): Promise<voi
     node.startAlone();
     await core.until(() => node.hasLeaders && node.members.version > 0);
     for (const member of node.members.list()) {
-      if (member.id !== claim.identity.nodeId) node.memberAdmin.retire(member, true, () => undefined);
+      if (member.id !== claim.identity.nodeId) node.membership.admin.retire(member, true, () => undefined);
     }
     await core.until(() => node.members.list().length === 1);
   } finally {

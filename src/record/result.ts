@@ -20,6 +20,9 @@ export type Result =
   | WrittenResult
   | ErrorResult;
 
+/** Gets the result of a request, once. */
+export type Done = (result: Result) => void;
+
 export interface ErrorResult {
   readonly kind: "error";
   readonly code: ErrorCode;

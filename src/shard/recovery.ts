@@ -8,7 +8,7 @@ import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { EMPTY_BYTES, equalBytes, text } from "../core/bytes/bytes.ts";
-import { type LogIndex, logIndex, SYSTEM_BUCKET, type Term, term } from "../core/ids.ts";
+import { CATALOG_SHARD, type LogIndex, logIndex, SYSTEM_BUCKET, type Term, term } from "../core/ids.ts";
 import { compareStamps, stampMilliseconds, type Stamp } from "../core/stamp.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { LostEnd, ShardBoot, SystemChange } from "../bridge/shard-protocol.ts";
@@ -62,8 +62,6 @@ export interface Recovered {
   /** The one in force where the tables end, if there is one, and those applied behind it, ascending. */
   readonly configurations: readonly LoggedConfiguration[];
 }
-
-const CATALOG_SHARD = 0;
 
 export function recover(env: ShardEnvironment, options: ShardOptions, memory: ShardMemory): Recovered {
   const { disk } = env;

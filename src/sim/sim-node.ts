@@ -146,7 +146,7 @@ export class SimNode {
   }
 
   get memberAdmin(): MemberAdmin | null {
-    return this.#life?.node?.memberAdmin ?? null;
+    return this.#life?.node?.membership.admin ?? null;
   }
 
   /** Starts a new life on the disk's content. A planned fault may end it at once; then `onDeath` is called. */

@@ -3,7 +3,7 @@
  * continues after each finding, so that one run shows all damage, and changes nothing. The caller locks the directory.
  * Composition: each part checks its own files, and this file checks them together. Any thread.
  */
-import { decodeIdentity, type NodeIdentity } from "../cluster/members/identity-format.ts";
+import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { attempt, type Finding, type FindingVisitor } from "../core/reports/file-report.ts";
 import { shardId } from "../core/ids.ts";
@@ -26,7 +26,6 @@ export interface VerifySummary {
   readonly noteCount: number;
 }
 
-const IDENTITY_NAME = "node.meta";
 const SHARD_NAME = /^shard-(\d{4,})$/;
 const SHARD_FILE =
   /^(\d{8,}\.(((values\.)?evp|sst)(\.quarantine)?|kept\.evp|hint|manifest)|(sessions|keys-\d+)\.quarantine|(hard-state\.[01]|generation|snapshot)\.meta)$/;
@@ -37,7 +36,7 @@ const NODE_FILE =
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
-  return !disk.exists(`${directory}/${IDENTITY_NAME}`) && disk.list(directory).some((name) => SHARD_FILE.test(name));
+  return !disk.exists(`${directory}/${IDENTITY_FILE}`) && disk.list(directory).some((name) => SHARD_FILE.test(name));
 }
 
 /**
@@ -78,8 +77,8 @@ interface Counted {
 function verifyNode(disk: Disk, directory: string, isShallow: boolean, visit: FindingVisitor): Counted[] {
   const names = disk.list(directory);
   const shardNames = names.filter((name) => SHARD_NAME.test(name));
-  const path = `${directory}/${IDENTITY_NAME}`;
-  const hasIdentity = names.includes(IDENTITY_NAME);
+  const path = `${directory}/${IDENTITY_FILE}`;
+  const hasIdentity = names.includes(IDENTITY_FILE);
   if (!hasIdentity && shardNames.length === 0) {
     throw new EnvelopeError("INVALID_ARGUMENT", `${directory} holds neither a node's data nor a shard's`);
   }

@@ -12,8 +12,8 @@
  * A connection carries frames in one direction: the node that dialed sends, and receives only one `welcome` or `refused`. Both
  * sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
-import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { plainBytes } from "../core/bytes/bytes.ts";
+import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { EMPTY_BYTES, plainBytes } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
 
@@ -98,6 +98,15 @@ export function beginFrame(writer: ByteWriter, type: FrameType, shard: number): 
 export function endFrame(writer: ByteWriter, start: number): void {
   writer.patchU32(start + 4, writer.length - start);
   writer.patchU32(start, crc32Range(writer.bytes, start + 4, writer.length));
+}
+
+/** A whole frame that concerns no shard. */
+export function nodeFrame(type: FrameType, body: Uint8Array = EMPTY_BYTES): Uint8Array {
+  const writer = new ByteWriter();
+  const start = beginFrame(writer, type, NO_SHARD);
+  writer.raw(body);
+  endFrame(writer, start);
+  return writer.copy();
 }
 
 /**

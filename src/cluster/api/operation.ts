@@ -150,3 +150,20 @@ export function keyOf(work: Work): ByteRange | null {
   if (work.read.type === "past") return "key" in work.read.query ? rangeOf(work.read.query.key) : null;
   return work.read.type === "get" || work.read.type === "stamped" ? rangeOf(work.read.key) : null;
 }
+
+// The types of leader calls (leader-calls.ts). They are on the wire: never reuse one. Each belongs to a feature.
+
+export const CallType = {
+  /** Feature.twoPhaseCommit; see commit/lock-calls.ts. */
+  hold: 1,
+  release: 2,
+  listLocks: 3,
+  /** Feature.interactiveTransactions; see interactive/lock-call-format.ts. */
+  lockKeys: 5,
+  renewKeys: 6,
+  unlockKeys: 7,
+  listKeyLocks: 8,
+  /** Feature.moments; see moments/taker.ts. */
+  takeMoment: 10,
+} as const;
+export type CallType = (typeof CallType)[keyof typeof CallType];

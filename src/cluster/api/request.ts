@@ -2,7 +2,7 @@
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 
 /** What a bucket may hold; 0: without a limit. */
 export interface BucketQuota {
@@ -30,6 +30,11 @@ export interface BucketRef extends BucketPlace {
 /** Gets the result of the operation it tagged. Views in the result are valid only during the call. */
 export interface Waiter {
   resolve(tag: number, result: Result): void;
+}
+
+/** A waiter for a single request, which needs no tag. */
+export function waiterOf(done: Done): Waiter {
+  return { resolve: (_, result) => done(result) };
 }
 
 /**

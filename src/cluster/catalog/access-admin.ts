@@ -3,7 +3,9 @@
  * sees every change as it is applied; another node asks once a second whether there was one. Before the first answer the node
  * does not know whether there are any users. Main thread only.
  */
-import { text, utf8, viewOf } from "../../core/bytes/bytes.ts";
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
 import {
   ACCESS_CENSUS_KEY,
   type AccessKind,
@@ -17,14 +19,10 @@ import {
 } from "../../record/system/access-format.ts";
 import { gather } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorAmong, OK, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, OK, type Result } from "../../record/result.ts";
 import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 import type { Features } from "../api/features.ts";
-
-type Done = (result: Result) => void;
-
-const CATALOG_SHARD = 0;
 
 const PREFIX_OF: Readonly<Record<AccessKind, string>> = {
   users: USER_PREFIX,
@@ -62,19 +60,16 @@ export class AccessAdmin {
   }
 
   remove(kind: AccessKind, name: string, revision: number, done: Done): void {
-    const value = new Uint8Array(4);
-    viewOf(value).setUint32(0, revision, true);
-    this.#command(CommandType.removeAccess, kind, name, value, done);
+    this.#command(CommandType.removeAccess, kind, name, encodeWhole(u32, revision), done);
   }
 
   /** Reads the entries of shard 0 if they have changed; ok, or the error. */
   refresh(done: Done): void {
     this.#census((before) => {
-      if (before instanceof AccessContent) {
-        this.#isConfirmed = true;
-        if (before.version <= this.catalog.version) done(OK);
-        else this.#readAll(before, done);
-      } else done(before);
+      if (!(before instanceof AccessContent)) return done(before);
+      this.#isConfirmed = true;
+      if (before.version <= this.catalog.version) done(OK);
+      else this.#readAll(before, done);
     });
   }
 

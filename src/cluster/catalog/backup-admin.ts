@@ -1,21 +1,16 @@
 /** A node's part in backups, which run in another process: it reads their pages, and keeps their reports. Main thread only. */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
 import { gather } from "../../core/waiting.ts";
 import { decodeRunList, RUN_LIST_KEY, runKey } from "../../record/system/backup-runs-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorAmong, type Result } from "../../record/result.ts";
-
-const CATALOG_SHARD = 0;
-
-type Done = (result: Result) => void;
+import { type Done, errorAmong, type Result } from "../../record/result.ts";
+import type { SystemAccess } from "./bucket-admin.ts";
 
 /** The dispatcher. */
-interface Shards {
-  readonly shardCount: number;
+interface Shards extends SystemAccess {
   submitOwn(shard: number, work: { readonly kind: "read"; readonly read: BackupRead }, done: Done): void;
-  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
-  get(shard: number, key: Uint8Array, done: Done): void;
 }
 
 /** All methods except `runs` need Feature.backups. */

@@ -5,30 +5,29 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { BUCKET_SETTINGS, type BucketSettings } from "../../core/bucket-settings.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
 import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
-import { gather } from "../../core/waiting.ts";
+import { gather, SharedRun } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
 import type { Catalog } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
-import { SharedRun } from "./shared-run.ts";
 
 /** Access to shards: linearizable, wherever their leaders are. */
 export interface SystemAccess {
   readonly shardCount: number;
   /** A command on the system bucket of a shard. */
-  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: (result: Result) => void): void;
+  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
   /** A key of the system bucket of a shard. */
-  get(shard: number, key: Uint8Array, done: (result: Result) => void): void;
+  get(shard: number, key: Uint8Array, done: Done): void;
   /** A page of the system bucket's keys. */
-  page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: (result: Result) => void): void;
+  page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void;
 }
 
-const CATALOG_SHARD = 0;
 const FOLLOW_PAUSE_FACTOR = 50;
 const FOLLOW_PAUSE_MS_MAX = 10_000;
 
@@ -67,7 +66,7 @@ export class BucketAdmin {
     );
   }
 
-  create(name: string, settings: Partial<BucketSettings>, done: (result: Result) => void): void {
+  create(name: string, settings: Partial<BucketSettings>, done: Done): void {
     const place = settings.placement === "single" ? { shard: this.#emptiestShard() } : null;
     const profile = { consistency: "raft", ...settings, ...place };
     if (place !== null) this.#placing.add(place);
@@ -97,7 +96,7 @@ export class BucketAdmin {
     return counts.lastIndexOf(Math.min(...counts));
   }
 
-  alter(name: string, changes: Profile, done: (result: Result) => void): void {
+  alter(name: string, changes: Profile, done: Done): void {
     const concernsShards = BUCKET_SETTINGS.some((row) => row.isCopiedToShards && row.field in changes);
     this.#access.command(CATALOG_SHARD, CommandType.alterBucket, utf8(name), encode(changes), (result) => {
       if (result.kind !== "integer") return done(result);
@@ -109,12 +108,12 @@ export class BucketAdmin {
     });
   }
 
-  drop(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+  drop(name: string, done: Done, terms: Retirement = {}): void {
     this.#retire(CommandType.dropBucket, name, done, terms);
   }
 
   /** Calls that arrive while the bucket is being emptied share the next run, unless they have a condition. */
-  renew(name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+  renew(name: string, done: Done, terms: Retirement = {}): void {
     if (terms.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, terms);
     const renewal =
       this.#renewals.get(name) ?? new SharedRun<Result>((ended) => this.#retire(CommandType.renewBucket, name, ended));
@@ -126,7 +125,7 @@ export class BucketAdmin {
   }
 
   /** Reads a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
-  lookUp(name: string, done: (result: Result) => void): void {
+  lookUp(name: string, done: Done): void {
     const { id } = this.#catalog.ref(name);
     this.#access.get(CATALOG_SHARD, bucketKey(name), (result) => {
       if (result.kind === "error") return done(result);
@@ -137,7 +136,7 @@ export class BucketAdmin {
   }
 
   /** Updates the whole view: all names of shard 0, and no others. */
-  refresh(done: (result: Result) => void): void {
+  refresh(done: Done): void {
     const known = this.#catalog.list().map(({ name, id }) => ({ name, id }));
     this.#list(BUCKET_PREFIX, null, [], (names) => {
       if (!isList(names)) return done(names);
@@ -167,12 +166,7 @@ export class BucketAdmin {
   }
 
   /** The keys of the catalog that begin with a prefix, without it. */
-  #list(
-    prefix: string,
-    after: Uint8Array | null,
-    found: readonly string[],
-    done: (names: readonly string[] | Result) => void,
-  ): void {
+  #list(prefix: string, after: Uint8Array | null, found: string[], done: (names: string[] | Result) => void): void {
     this.#access.page(CATALOG_SHARD, after, utf8(`${prefix}*`), (result) => {
       if (result.kind !== "page") return done(result);
       const names = [...found, ...result.keys.map((key) => text(key).slice(prefix.length))];
@@ -187,7 +181,7 @@ export class BucketAdmin {
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 
-  #retire(type: CommandType, name: string, done: (result: Result) => void, terms: Retirement = {}): void {
+  #retire(type: CommandType, name: string, done: Done, terms: Retirement = {}): void {
     this.#access.command(CATALOG_SHARD, type, utf8(name), encodeRetirement(terms), (result) => {
       if (result.kind !== "integer") return done(result);
       const id = Number(result.value);
@@ -208,22 +202,19 @@ export class BucketAdmin {
    * fences were everywhere, and a node that is far behind would still read them. A node without a current replica of
    * the catalog asks for all ids that are not fenced everywhere.
    */
-  #fenceWithOlder(id: number, done: (result: Result) => void): void {
+  #fenceWithOlder(id: number, done: Done): void {
     this.#fence(id, ({ result, older }) => {
       if (result.kind === "error") return done(result);
       if (older !== null) return this.#fenceEach(older, done);
       this.#pendingIds.join((ids) => {
-        if (isList(ids))
-          this.#fenceEach(
-            ids.filter((other) => other !== id),
-            done,
-          );
-        else done(ids);
+        if (!isList(ids)) return done(ids);
+        const others = ids.filter((other) => other !== id);
+        this.#fenceEach(others, done);
       });
     });
   }
 
-  #fenceEach(ids: readonly number[], done: (result: Result) => void): void {
+  #fenceEach(ids: readonly number[], done: Done): void {
     gather<Fenced>(
       ids.length,
       (at, answer) => this.#fence(ids[at]!, answer),
@@ -255,7 +246,7 @@ export class BucketAdmin {
     });
   }
 
-  #fenceShards(id: number, done: (result: Result) => void): void {
+  #fenceShards(id: number, done: Done): void {
     gather<Result>(
       this.#access.shardCount,
       (shard, answer) => this.#access.command(shard, CommandType.fence, utf8(`fence/${id}`), encodeFence(id), answer),

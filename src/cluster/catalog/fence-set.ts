@@ -8,8 +8,9 @@
  *
  * Main thread only.
  */
-import { text, viewOf } from "../../core/bytes/bytes.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { errorResult } from "../../record/result.ts";
 
 export const FENCE_PREFIX = "fence/";
@@ -51,7 +52,5 @@ export class FenceSet {
 
 /** The value of a fence command: the id of the bucket, u32. */
 export function encodeFence(bucket: number): Uint8Array {
-  const value = new Uint8Array(4);
-  viewOf(value).setUint32(0, bucket, true);
-  return value;
+  return encodeWhole(u32, bucket);
 }

@@ -5,6 +5,7 @@
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
 import { CommandType } from "../../record/command-format.ts";
 import {
   decodeSettings,
@@ -14,8 +15,6 @@ import {
   type SettingChanges,
 } from "../../record/system/cluster-settings-format.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
-
-const CATALOG_SHARD = 0;
 
 export class SettingsCatalog {
   onChange: (() => void) | null = null;

@@ -6,10 +6,8 @@
 import { gather } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
-
-type Done = (result: Result) => void;
 
 interface ShardCommands {
   readonly shardCount: number;

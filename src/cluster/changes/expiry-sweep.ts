@@ -5,7 +5,7 @@
 import { gather } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
-import { errorAmong, type Result } from "../../record/result.ts";
+import { type Done, errorAmong } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Answer } from "../link/shard-questions.ts";
@@ -40,7 +40,7 @@ export class ExpirySweep {
   #propose(answer: Answer): void {
     if (answer.type !== "swept") return this.#end(false);
     this.#group.hasFeeds = answer.hasFeeds;
-    const note = (place: number, done: (result: Result) => void): void => {
+    const note = (place: number, done: Done): void => {
       const write = new Write().set(CommandType.noteExpiry, rangeOf(answer.keys[place]!), NO_BYTES);
       write.bucket = answer.bucket;
       this.#dispatcher.submitOwn(this.#group.shard, write.copy(), done);

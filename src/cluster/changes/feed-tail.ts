@@ -6,7 +6,7 @@
 import type { FeedRequest } from "../../bridge/shard-protocol.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { type Prefixed, PrefixIndex } from "../../core/prefix-index.ts";
 import type { Clock } from "../../env/clock.ts";
 import { FEED_PAGE, type FeedPage, type NumberedChange } from "../../record/feed-format.ts";
@@ -154,10 +154,5 @@ function sharesOf(reads: readonly FeedRead[], page: FeedPage): readonly Share[] 
 export function feedPageOf(result: Result): FeedPage | EnvelopeError {
   if (result.kind === "error") return new EnvelopeError(result.code, result.message);
   const bytes = result.kind === "bytes" ? result.bytes : EMPTY_BYTES;
-  try {
-    return FEED_PAGE.read(new ByteReader("PROTOCOL", "a page of changes").over(bytes));
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return cause;
-    throw cause;
-  }
+  return caught(() => FEED_PAGE.read(new ByteReader("PROTOCOL", "a page of changes").over(bytes)));
 }

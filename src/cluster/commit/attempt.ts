@@ -30,9 +30,8 @@ import {
 } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import { keptForm, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
-import { CallType } from "../api/call-type.ts";
+import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
-import type { ConnectionOrdering } from "../api/operation.ts";
 import { type Part, partBytes } from "./plan.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
 import {

@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
-import { errorResult, type Result } from "../../record/result.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -54,20 +54,20 @@ export class Commits {
     this.#dispatcher = dispatcher;
   }
 
-  run(ordering: ConnectionOrdering, job: CommitJob, answer: (result: Result) => void): void {
+  run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
     const { buckets, keyCount, isUnlogged, options } = job;
     const steps = (attempt: Attempt): Steps<Ending> => runJob(attempt, job);
     runSteps(this.#dispatcher, this.#run(ordering, { buckets, keyCount, isUnlogged, options, steps }, answer));
   }
 
-  runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: (result: Result) => void): void {
+  runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {
     const isUnlogged = bulk.operationAt(0).kind === "read";
     const steps = (attempt: Attempt): Steps<Ending> => runBulk(attempt, bucket, bulk);
     const task = { buckets: new Set([bucket.name]), keyCount: bulk.count, isUnlogged, options: undefined, steps };
     runSteps(this.#dispatcher, this.#run(ordering, task, answer));
   }
 
-  runBucketWork(ordering: ConnectionOrdering, work: BucketWork, answer: (result: Result) => void): void {
+  runBucketWork(ordering: ConnectionOrdering, work: BucketWork, answer: Done): void {
     const steps = (attempt: Attempt): Steps<Ending> => runBucketWork(attempt, work);
     const task = { buckets: work.buckets, keyCount: 0, isUnlogged: false, options: undefined, steps };
     runSteps(this.#dispatcher, this.#run(ordering, task, answer));
@@ -83,7 +83,7 @@ export class Commits {
     };
   }
 
-  *#run(ordering: ConnectionOrdering, task: Task, answer: (result: Result) => void): Steps<void> {
+  *#run(ordering: ConnectionOrdering, task: Task, answer: Done): Steps<void> {
     if (!this.#node.features.isAgreed(Feature.twoPhaseCommit)) return answer(NOT_AGREED);
     if (isLarge(task) && this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
     this.#openKeys += task.keyCount;

@@ -22,7 +22,7 @@ import {
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
-import { CallType } from "../api/call-type.ts";
+import { CallType } from "../api/operation.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupState } from "../group/group-state.ts";

@@ -14,11 +14,11 @@ import { EMPTY_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, encodedBytes, fencedBucket, rangeOf } from "../../record/command-format.ts";
 import { endsCommit, isCommitStep } from "../../record/system/commit-format.ts";
-import { errorResult, integerResult, type Result } from "../../record/result.ts";
+import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
 import { StepAdmission } from "./step-admission.ts";
-import type { Waiter } from "../api/request.ts";
+import { type Waiter, waiterOf } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
@@ -169,9 +169,9 @@ export class Admission implements UsageGroup {
   }
 
   /** Answers an integer once a majority has confirmed that this node leads at the time of this call, or else an error. */
-  confirm(answer: (result: Result) => void): void {
+  confirm(answer: Done): void {
     const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
-    this.read({ kind: "index" }, terms, { resolve: (_, result) => answer(result) }, 0);
+    this.read({ kind: "index" }, terms, waiterOf(answer), 0);
   }
 
   /** Whether a transaction could be applied between two reads that are made now. */

@@ -8,7 +8,7 @@ import type { Logger } from "../../env/environment.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import type { RaftOptions } from "../../raft/ready.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done } from "../../record/result.ts";
 import type { FrameType } from "../../wire/peer-frame-format.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { UsageLimits } from "../writes/bucket-usage.ts";
@@ -47,7 +47,7 @@ export interface GroupEvents {
   /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
   systemChanged(shard: number, changes: readonly SystemChange[], isWhole: boolean): void;
   /** A leader call has arrived, and this node accepts operations. */
-  called(shard: number, call: LeaderCall, answer: (result: Result) => void): void;
+  called(shard: number, call: LeaderCall, answer: Done): void;
   failed(shard: number, code: ErrorCode, message: string): void;
 }
 

@@ -29,7 +29,7 @@ import { type ConfigurationMember, encodeConfiguration } from "../../record/conf
 import { configurationEntry } from "../../record/entry-format.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
-import { encodeFarewell, type Farewell } from "./farewell-format.ts";
+import { type Farewell, FAREWELL } from "./farewell-format.ts";
 import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts";
 import { type Aim, nextStep, type Standing } from "../members/reconciler.ts";
 import type { ShardQuestions } from "../link/shard-questions.ts";
@@ -151,7 +151,7 @@ export class GroupMembers {
     const isSure = raft.leads(raft.commitIndex) && raft.commitIndex >= index && index > 0;
     if (!isSure || isMember(configuration, from)) return;
     this.#events.frame(from, FrameType.farewell, this.#options.shard, (writer) =>
-      encodeFarewell({ index, term: raft.term }, writer),
+      FAREWELL.write({ index, term: raft.term }, writer),
     );
     this.#events.wake();
   }

@@ -4,9 +4,9 @@
  * serves it may have been deposed; `Admission.confirm` rules that out. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import { errorResult, type Result } from "../../record/result.ts";
-import type { CallType } from "../api/call-type.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
+import { type Done, errorResult } from "../../record/result.ts";
+import type { CallType } from "../api/operation.ts";
 import type { ShardGroup } from "./shard-group.ts";
 
 export interface ArrivedCall {
@@ -14,7 +14,7 @@ export interface ArrivedCall {
   readonly group: ShardGroup;
   readonly body: Uint8Array;
   /** To be called once, now or later. */
-  readonly answer: (result: Result) => void;
+  readonly answer: Done;
 }
 
 /** It may throw an EnvelopeError before it has answered. */
@@ -31,11 +31,7 @@ export class LeaderCalls {
   run(type: number, call: ArrivedCall): void {
     const handler = this.#handlers.get(type);
     if (handler === undefined) return call.answer(errorResult("PROTOCOL", `a leader call of unknown type ${type}`));
-    try {
-      handler(call);
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      call.answer(errorResult(cause.code, cause.message));
-    }
+    const failure = caught(() => handler(call));
+    if (failure instanceof EnvelopeError) call.answer(errorResult(failure.code, failure.message));
   }
 }

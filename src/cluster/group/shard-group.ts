@@ -11,15 +11,14 @@ import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done } from "../../record/result.ts";
 import { Admission } from "./admission.ts";
 import { beginAnswers, endAnswers } from "../api/answer-times.ts";
 import type { Waiter } from "../api/request.ts";
+import { GroupCatchUp } from "./group-catch-up.ts";
 import { openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
-import { GroupRepair } from "./group-repair.ts";
-import { GroupSnapshots } from "./group-snapshots.ts";
 import { GroupState } from "./group-state.ts";
 import { raftEntry } from "../peers/raft-message-format.ts";
 import type { KeyRead } from "../reads/read-batch.ts";
@@ -36,8 +35,7 @@ export class ShardGroup extends GroupState {
   /** Whether a bucket may have a change feed here. The sweep clears it. */
   hasFeeds = false;
   /** The parts are null until the shard has recovered. */
-  snapshots: GroupSnapshots | null = null;
-  repair: GroupRepair | null = null;
+  catchUp: GroupCatchUp | null = null;
   members: GroupMembers | null = null;
   succession: Succession | null = null;
   #admission: Admission | null = null;
@@ -87,7 +85,7 @@ export class ShardGroup extends GroupState {
   }
 
   /** Has everything flushed or compacted. */
-  maintain(what: "flush" | "compact", done: (result: Result) => void): void {
+  maintain(what: "flush" | "compact", done: Done): void {
     this.#questions.ask({ type: what }, (answer) => {
       assert(answer.type === "done", "a shard says when it is done");
       done(answer.result);
@@ -120,8 +118,7 @@ export class ShardGroup extends GroupState {
       proposer.expire(nowMs, longAgo);
       reader.expire(longAgo);
     }
-    this.snapshots?.tick();
-    this.repair?.tick(this.quarantinedCount > 0 && !this.isLeaving);
+    this.catchUp?.tick(this.quarantinedCount > 0 && !this.isLeaving);
     if (hasWork || hasReleased || isAwaited) this.#events.wake();
   }
 
@@ -192,7 +189,7 @@ export class ShardGroup extends GroupState {
       if (hasEntries && !isAlone) this.latency.begun(nowMs);
       disk.send(ready, wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
-      this.snapshots?.carryOut(ready);
+      this.catchUp?.carryOut(ready);
       // Entries that stay longer are freed only by a full collection.
       raft.evictReleased();
       beginAnswers("round", nowMs);
@@ -323,8 +320,10 @@ export class ShardGroup extends GroupState {
     this.#learn(boot.system, true);
     this.#admission = new Admission(this, core, context);
     this.succession = succession;
-    this.snapshots = new GroupSnapshots(raft, context, questions, this.port.link, (next) => this.#onInstalled(next));
-    this.repair = new GroupRepair(raft, context, questions, this.port.link, (node) => succession.handToWhole(node));
+    this.catchUp = new GroupCatchUp(raft, context, questions, {
+      installed: (next) => this.#onInstalled(next),
+      handTo: (node) => succession.handToWhole(node),
+    });
     const closesEntry = (): boolean => {
       this.propose();
       return this.openIndex === raft.lastIndex;

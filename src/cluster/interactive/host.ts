@@ -1,7 +1,7 @@
 /** What the parts of an interactive transaction share: their node, their errors, and a way to wait for it. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
-import { errorAmong, type Result } from "../../record/result.ts";
+import { type Done, errorAmong, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { Waiter } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -21,7 +21,7 @@ export function* askAll(
   ask: (waiter: Waiter, tag: number) => void,
   take?: (result: Result, tag: number) => void,
 ): Waiting {
-  const start = (tag: number, answer: (result: Result) => void): void => {
+  const start = (tag: number, answer: Done): void => {
     const resolve = (_: number, result: Result): void => {
       if (result.kind !== "error") take?.(result, tag);
       answer(result);

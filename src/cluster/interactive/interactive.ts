@@ -1,10 +1,8 @@
 /** Interactive transactions as the protocols see them. The caller checks the rights to each key. Types only. Main thread only. */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Once } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-
-export type Done = (result: Result) => void;
 
 /** `limit` 0: as many as a page takes. */
 export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {

@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type BucketKey, nameOf } from "../../keys/overlay.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
-import { CallType } from "../api/call-type.ts";
+import { CallType } from "../api/operation.ts";
 import type { Steps } from "../commit/steps.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
 import { LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";

@@ -1,27 +1,20 @@
 /** A node's part in interactive transactions: begins those of its clients, and serves the locks of its shards. Main thread only. */
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
 import { awaited } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import { errorResult, integerResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, integerResult, OK, type Result } from "../../record/result.ts";
 import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
-import { CallType } from "../api/call-type.ts";
+import { CallType } from "../api/operation.ts";
 import type { LockReport } from "../locks/lock-report-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
 import { Feature } from "../api/features.ts";
 import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 import { type Host, throwIfError } from "./host.ts";
-import type {
-  Done,
-  Interactive,
-  InteractiveTransaction,
-  KeyHold,
-  ListedLock,
-  TransactionTerms,
-} from "./interactive.ts";
+import type { Interactive, InteractiveTransaction, KeyHold, ListedLock, TransactionTerms } from "./interactive.ts";
 import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { ShardLocks } from "./shard-locks.ts";
@@ -116,8 +109,8 @@ export class NodeTransactions implements Interactive {
       : [];
     const reports = yield* awaited<readonly LockReport[] | Result>((take) => coordinator.status.locks(take));
     if ("kind" in reports) return done(reports);
-    const own = interactiveLocks(answers, node.time.wallMs());
-    done("kind" in own ? own : [...own, ...reports.flatMap(commitLocks)]);
+    const own = caught(() => interactiveLocks(answers, node.time.wallMs()));
+    done(own instanceof EnvelopeError ? errorResult(own.code, own.message) : [...own, ...reports.flatMap(commitLocks)]);
   }
 
   #locksOf({ group }: ArrivedCall): ShardLocks {
@@ -132,21 +125,16 @@ function isCommitted(outcome: Result): boolean {
   return outcome.kind === "error" ? outcome.message === NOT_KEPT_TEXT : outcome.kind !== "nil";
 }
 
-function interactiveLocks(answers: readonly Result[], nowMs: number): readonly ListedLock[] | Result {
-  try {
-    return answers.flatMap((answer, shard) => {
-      throwIfError(answer);
-      return (answer.kind === "bytes" ? decodeBody(LOCK_ROWS, answer.bytes) : []).map(
-        ({ name, owner, isExclusive, waitsFor }): ListedLock => {
-          const ageMs = Math.max(0, nowMs - owner.beganMs);
-          return { kind: "interactive", transaction: owner.id, shard, ...keyIn(name), isExclusive, waitsFor, ageMs };
-        },
-      );
+/** Throws the error of a shard. */
+function interactiveLocks(answers: readonly Result[], nowMs: number): readonly ListedLock[] {
+  return answers.flatMap((answer, shard) => {
+    throwIfError(answer);
+    const rows = answer.kind === "bytes" ? decodeBody(LOCK_ROWS, answer.bytes) : [];
+    return rows.map(({ name, owner, isExclusive, waitsFor }): ListedLock => {
+      const ageMs = Math.max(0, nowMs - owner.beganMs);
+      return { kind: "interactive", transaction: owner.id, shard, ...keyIn(name), isExclusive, waitsFor, ageMs };
     });
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return errorResult(cause.code, cause.message);
-    throw cause;
-  }
+  });
 }
 
 function commitLocks({ shard, owner, isHeld, waitsFor: holder, keys }: LockReport): readonly ListedLock[] {

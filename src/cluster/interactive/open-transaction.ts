@@ -6,7 +6,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Once } from "../../record/command-format.ts";
-import { errorResult, OK, okAt, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, okAt, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { runSteps, type Steps } from "../commit/steps.ts";
@@ -14,7 +14,7 @@ import type { Ordering } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
-import type { Done, InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
+import type { InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";

@@ -13,7 +13,7 @@ import { rangeOf } from "../../record/command-format.ts";
 import type { Result, ScanEntry, StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition } from "../../record/transaction-format.ts";
 import type { Steps } from "../commit/steps.ts";
-import type { Ordering, Waiter } from "../api/request.ts";
+import { type Ordering, type Waiter, waiterOf } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
 import { askAll, type Host, KEY_COST_BYTES, throwIfError } from "./host.ts";
 import type { TransactionTerms } from "./interactive.ts";
@@ -153,9 +153,7 @@ export class ReadSet {
     const { coordinator } = this.#host;
     const bucket = coordinator.buckets.ref(conditions[0]!.bucket);
     const result = yield* awaited<Result>((done) =>
-      coordinator
-        .keysOf(bucket)
-        .transact(this.#ordering, bucket, { conditions, operations: [] }, { resolve: (_, one) => done(one) }, 0),
+      coordinator.keysOf(bucket).transact(this.#ordering, bucket, { conditions, operations: [] }, waiterOf(done), 0),
     );
     if (result.kind === "error" && result.code === "CONFLICT") return false;
     throwIfError(result);

@@ -10,7 +10,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import type { Delay } from "../locks/lock-gate.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import { decodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
@@ -25,7 +25,7 @@ const DIED = errorResult("DEADLOCK", "waiting for an older transaction's lock co
 const FULL = errorResult("OVERLOADED", `a shard has at most ${LOCKS_MAX} locks; nothing was done`);
 const ANY_READ = { type: "get", bucket: SYSTEM_BUCKET, key: EMPTY_BYTES, metadataOnly: true } as const;
 
-type Answer = (result: Result) => void;
+type Answer = Done;
 
 interface Lease {
   renewedMs: number;

@@ -28,7 +28,12 @@ export class ShardQuestions {
   ask(question: Question, done: (answer: Answer) => void): void {
     const requestId = ++this.#last;
     this.#listeners.set(requestId, done);
-    this.#link.send({ ...question, requestId } as Numbered);
+    this.tell({ ...question, requestId } as Numbered);
+  }
+
+  /** Sends a request without waiting for an answer. */
+  tell(request: ShardRequest): void {
+    this.#link.send(request);
     this.#wake();
   }
 

@@ -9,8 +9,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
 import { decodeLock, type Lock, type LockedKey, type LockedRange } from "../../record/system/commit-format.ts";
-import { CallType } from "../api/call-type.ts";
-import { bucketOf, keyOf, type Work } from "../api/operation.ts";
+import { bucketOf, CallType, keyOf, type Work } from "../api/operation.ts";
 
 type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
 

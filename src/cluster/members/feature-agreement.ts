@@ -9,7 +9,7 @@
  * contained it (log-limits.ts). The value of that time is kept, because older parts of a log are replayed with it. Main thread
  * only.
  */
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Logger } from "../../env/environment.ts";
 import {
@@ -151,13 +151,9 @@ export class FeatureAgreement implements Features {
     const isFixed = agreed.includes(FEATURES.limitsInLog) || this.#identity.features.valueBytesMax !== undefined;
     const fixed = isFixed ? { valueBytesMax: this.unloggedValueBytesMax } : {};
     this.#isUnsaved = true;
-    try {
-      this.#identity.saveFeatures({ agreed, announced, ...fixed });
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#log.warn("the features of the members could not be saved; trying again", { why: cause.message });
-      return;
-    }
+    const failure = caught(() => this.#identity.saveFeatures({ agreed, announced, ...fixed }));
+    if (failure instanceof EnvelopeError)
+      return this.#log.warn("the features of the members could not be saved; trying again", { why: failure.message });
     this.#isUnsaved = false;
     this.#agreed = new Set(agreed);
     if (news.length > 0) this.#log.info("every member knows these features now", { features: featureNames(news) });

@@ -9,7 +9,7 @@
  * So as long as one initial member still has its directory, the others cannot start an empty cluster of that name. A directory
  * stays founded. Main thread only.
  */
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Identity } from "./identity.ts";
@@ -59,13 +59,9 @@ export class Founding {
     if (this.isOver || this.#refusals.size > 0 || this.#awaited.length > 0) return;
     // A removed node is welcomed too, to learn of its removal.
     if (this.#members.get(this.#identity.nodeId) === null) return;
-    try {
-      this.#identity.becomeFounded();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#log.warn("that the cluster is founded could not be saved; trying again", { why: cause.message });
-      return;
-    }
+    const failure = caught(() => this.#identity.becomeFounded());
+    if (failure instanceof EnvelopeError)
+      return this.#log.warn("that the cluster is founded could not be saved; trying again", { why: failure.message });
     this.#log.info("every first member knows this node: it takes part in the cluster", {});
     this.#founded();
   }

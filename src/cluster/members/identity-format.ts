@@ -37,6 +37,7 @@ import {
 import { memberListMap, memberListOf } from "../../record/system/member-format.ts";
 import { isFeatureList } from "../api/features.ts";
 
+export const IDENTITY_FILE = "node.meta";
 const MAGIC = 0x4e505645;
 const VERSION = 3;
 /** The version that builds without features read and write. */

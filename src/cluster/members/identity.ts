@@ -17,12 +17,12 @@ import {
   decodeIdentity,
   encodeIdentity,
   type FormerAddress,
+  IDENTITY_FILE,
   NO_FEATURES,
   type NodeIdentity,
   type SavedFeatures,
 } from "./identity-format.ts";
 
-const FILE_NAME = "node.meta";
 /** Digits of a cluster id, and of a branch. */
 const ID_DIGITS = 32;
 
@@ -59,7 +59,7 @@ export class Identity {
 
   /** Throws FOREIGN_DIRECTORY, NEWER_FORMAT or CORRUPTION; the directory must exist and be locked by the caller. */
   static claim(disk: Disk, options: ClaimOptions): Identity {
-    const path = `${options.directory}/${FILE_NAME}`;
+    const path = `${options.directory}/${IDENTITY_FILE}`;
     const names = [...options.memberNames].sort();
     const clusterId = hashHex(`${options.clusterName}\n${names.join("\n")}`);
     if (disk.exists(path)) {
@@ -72,14 +72,12 @@ export class Identity {
     if (disk.list(options.directory).some((name) => name.startsWith("shard-"))) {
       throw new EnvelopeError("MISSING_FILE", `${path} is missing although the directory holds shards`);
     }
-    const identity = new Identity(disk, options.directory, minted(options, names, clusterId));
-    identity.#save(identity.#current);
-    return identity;
+    return Identity.#create(disk, options.directory, minted(options, names, clusterId));
   }
 
   /** Opens an existing directory of any owner. Throws MISSING_FILE, NEWER_FORMAT or CORRUPTION. */
   static open(disk: Disk, directory: string): Identity {
-    const path = `${directory}/${FILE_NAME}`;
+    const path = `${directory}/${IDENTITY_FILE}`;
     const found = decodeIdentity(disk.readWhole(path), path);
     refuseNewer(found, path);
     return new Identity(disk, directory, found);
@@ -92,8 +90,12 @@ export class Identity {
   static #startAnew(disk: Disk, options: ClaimOptions): Identity {
     const { directory } = options;
     for (const name of disk.list(directory)) if (name.startsWith("shard-")) disk.removeTree(`${directory}/${name}`);
-    const identity = new Identity(disk, directory, minted(options, [], ""));
-    identity.#save(identity.#current);
+    return Identity.#create(disk, directory, minted(options, [], ""));
+  }
+
+  static #create(disk: Disk, directory: string, first: NodeIdentity): Identity {
+    const identity = new Identity(disk, directory, first);
+    identity.#save(first);
     return identity;
   }
 
@@ -172,25 +174,19 @@ export class Identity {
 
   /** All initial members know this data directory. */
   becomeFounded(): void {
-    this.#replace({ ...this.#current, isFounded: true });
+    this.#save({ ...this.#current, isFounded: true });
   }
 
   /** The cluster has admitted this node, with an id that never changes. */
-  becomeMember({
-    clusterId: sharedId,
-    nodeId: id,
-    shardCount,
-    pointsPerShard,
-    hasSingleDatabases,
-    members,
-    valueBytesMax,
-  }: Membership): void {
+  becomeMember(membership: Membership): void {
+    const { clusterId: sharedId, nodeId: id, members, valueBytesMax } = membership;
+    const { shardCount, pointsPerShard, hasSingleDatabases } = membership;
     assert(this.#current.nodeId === 0, "a node joins once");
     const clusterId = sharedId.slice(0, ID_DIGITS);
     const branch = sharedId.slice(ID_DIGITS);
     const features = { ...firstFeatures(hasSingleDatabases), ...(valueBytesMax !== undefined && { valueBytesMax }) };
     const shape = { shardCount, pointsPerShard, hasSingleDatabases, features };
-    this.#replace({ ...this.#current, clusterId, branch, nodeId: id, members, ...shape });
+    this.#save({ ...this.#current, clusterId, branch, nodeId: id, members, ...shape });
   }
 
   /**
@@ -198,7 +194,7 @@ export class Identity {
    * still do.
    */
   branchOff(label: string): void {
-    this.#replace({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
+    this.#save({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
   }
 
   /** Addresses of members before they moved. */
@@ -210,26 +206,21 @@ export class Identity {
   saveMembers(members: MemberList, formerAddresses: readonly FormerAddress[]): void {
     const isThere = ({ id }: { readonly id: number }): boolean => members.members.some((member) => member.id === id);
     const heard = this.#current.heard.filter(isThere);
-    this.#replace({ ...this.#current, members, heard, formerAddresses: formerAddresses.filter(isThere) });
+    this.#save({ ...this.#current, members, heard, formerAddresses: formerAddresses.filter(isThere) });
   }
 
   /** Binds a member to a data directory. */
   saveHeard(id: number, incarnation: string): void {
-    this.#replace({ ...this.#current, heard: [...this.#current.heard, { id, incarnation }] });
+    this.#save({ ...this.#current, heard: [...this.#current.heard, { id, incarnation }] });
   }
 
   saveFeatures(features: SavedFeatures): void {
-    this.#replace({ ...this.#current, features });
+    this.#save({ ...this.#current, features });
   }
 
-  /** On disk first, because a binding that a restart forgets would be useless. */
-  #replace(identity: NodeIdentity): void {
-    this.#save(identity);
-    this.#current = identity;
-  }
-
+  /** Writes to disk first, because a binding that a restart forgets would be useless. */
   #save(identity: NodeIdentity): void {
-    const path = `${this.#directory}/${FILE_NAME}`;
+    const path = `${this.#directory}/${IDENTITY_FILE}`;
     const draft = `${path}.new`;
     if (this.#disk.exists(draft)) this.#disk.remove(draft);
     const file = this.#disk.open(draft, "create");
@@ -238,50 +229,36 @@ export class Identity {
     file.close();
     this.#disk.rename(draft, path);
     this.#disk.syncDirectory(this.#directory);
+    this.#current = identity;
   }
 }
 
+/** The identity of a new directory. A node that joins gets its cluster, id and shards later, in `becomeMember`. */
 function minted(options: ClaimOptions, names: readonly string[], clusterId: string): NodeIdentity {
   const { nodeName, shardCount, randomHex, joins } = options;
   const incarnation = hashHex(`${randomHex}\n${nodeName}\n${joins ? "" : clusterId}`);
-  if (joins) {
-    const members = { version: 0, nextId: 1, members: [] };
-    const unknown = {
-      clusterId: "",
-      branch: "",
-      nodeId: 0,
-      shardCount: 0,
-      pointsPerShard: POINTS_PER_SHARD,
-      hasSingleDatabases: false,
-      founders: [],
-      members,
-      heard: [],
-      formerAddresses: [],
-    };
-    return { ...unknown, nodeName, incarnation, features: NO_FEATURES, isFounded: true };
-  }
-  const members = names.map((name, position): MemberRecord => {
+  const members = (joins ? [] : names).map((name, position): MemberRecord => {
     const rest = { incarnation: "", peerAddress: "", rack: "", state: "member" } as const;
     return { id: nodeId(position + 1), name, ...rest };
   });
-  const own = names.indexOf(nodeName) + 1;
-  // Several founders decide this without each other, and one may run an older build. They get one shard by default.
+  const own = members.findIndex(({ name }) => name === nodeName) + 1;
+  // Several founders decide this independently, and one may run an older build. They get one shard by default.
   const hasSingleDatabases = !options.areShardsSaid && members.length === 1;
   return {
-    clusterId,
+    clusterId: joins ? "" : clusterId,
     branch: "",
     nodeName,
     nodeId: own,
     incarnation,
-    shardCount,
+    shardCount: joins ? 0 : shardCount,
     pointsPerShard: POINTS_PER_SHARD,
     hasSingleDatabases,
     founders: members.map(({ id }) => id),
     members: { version: 0, nextId: members.length + 1, members },
-    heard: [{ id: own, incarnation }],
+    heard: joins ? [] : [{ id: own, incarnation }],
     formerAddresses: [],
     features: firstFeatures(hasSingleDatabases),
-    isFounded: members.length === 1,
+    isFounded: joins || members.length === 1,
   };
 }
 

@@ -6,13 +6,12 @@
  * crash anywhere it asks again and gets the same answer. If another directory was admitted under its name first, it never gets
  * an id, and therefore never votes. Main thread only.
  */
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
-import { beginFrame, endFrame, type Frame, FrameReader, FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
+import { type Frame, FrameReader, FrameType, nodeFrame } from "../../wire/peer-frame-format.ts";
 import { decodeJoinAnswer, encodeJoin, type JoinRequest, type Membership } from "./join-format.ts";
 
 const RETRY_MS_MIN = 100;
@@ -53,8 +52,7 @@ export class Joiner {
   }
 
   #ask(): void {
-    const { network } = this.#environment;
-    network.dial(
+    this.#environment.network.dial(
       this.#options.seed,
       (connection) => this.#opened(connection),
       (reason) => this.#failed(reason),
@@ -62,11 +60,8 @@ export class Joiner {
   }
 
   #opened(connection: Connection): ConnectionHandler {
-    const writer = new ByteWriter();
-    const start = beginFrame(writer, FrameType.join, NO_SHARD);
-    writer.raw(encodeJoin(this.#request));
-    endFrame(writer, start);
-    connection.write(writer.bytes, 0, writer.length);
+    const request = nodeFrame(FrameType.join, encodeJoin(this.#request));
+    connection.write(request, 0, request.length);
     const reader = new FrameReader();
     let isOver = false;
     let impatience: Timer | null = null;
@@ -82,12 +77,8 @@ export class Joiner {
     );
     return {
       onData: (bytes) => {
-        try {
-          reader.push(bytes, (frame) => end(() => this.#answered(frame)));
-        } catch (error) {
-          if (!(error instanceof EnvelopeError)) throw error;
-          end(() => this.#failed(error.message));
-        }
+        const failure = caught(() => reader.push(bytes, (frame) => end(() => this.#answered(frame))));
+        if (failure instanceof EnvelopeError) end(() => this.#failed(failure.message));
       },
       onDrain: () => undefined,
       onClose: () => end(() => this.#failed("it closed the connection")),

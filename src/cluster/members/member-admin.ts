@@ -1,9 +1,14 @@
 /**
- * Changes members by commands of the catalog. The leader of shard 0 stores the initial members and removes those that have left.
- * Every node keeps its own record current: its data directory, address and rack. Main thread only.
+ * Changes members by commands of the catalog. The leader of shard 0 stores the initial members and removes those that
+ * have left. Every node keeps its own record current: its data directory, address and rack.
+ *
+ * The number of replicas of each shard is an entry of the catalog too, so that all leaders agree. Its first value is
+ * the setting of the node that leads shard 0. Settings that differ later have no effect. Main thread only.
  */
-import { utf8, viewOf } from "../../core/bytes/bytes.ts";
-import type { Logger } from "../../env/environment.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
+import type { Environment } from "../../env/environment.ts";
 import { CommandType } from "../../record/command-format.ts";
 import {
   type Admission,
@@ -12,41 +17,46 @@ import {
   encodeRetirement,
   type MemberRecord,
 } from "../../record/system/member-format.ts";
-import type { Result } from "../../record/result.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
+import { Feature } from "../api/features.ts";
 import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { FeatureAgreement } from "./feature-agreement.ts";
 import type { Identity } from "./identity.ts";
 import type { Members } from "./members.ts";
 
-const CATALOG_SHARD = 0;
-
-type Done = (result: Result) => void;
+/** The parts of a node that the administration of members uses. */
+export interface MemberParts {
+  readonly environment: Environment;
+  readonly identity: Identity;
+  readonly settings: ClusterSettings;
+  readonly members: Members;
+  readonly features: FeatureAgreement;
+}
 
 export class MemberAdmin {
-  readonly #identity: Identity;
-  readonly #members: Members;
-  readonly #own: Admission;
+  readonly #node: MemberParts;
   readonly #access: SystemAccess;
-  readonly #log: Logger;
+  /** This node's record as it should be. */
+  readonly #own: Admission;
   #isBusy = false;
+  #isSettingReplicas = false;
+  /** The last logged error, and the last logged number of replicas that differs from the setting. */
   #lastComplaint = "";
+  #loggedReplicas = 0;
 
-  /** `own`: this node's record as it should be. */
-  constructor(identity: Identity, members: Members, own: Admission, access: SystemAccess, log: Logger) {
-    this.#identity = identity;
-    this.#members = members;
-    this.#own = own;
+  constructor(node: MemberParts, access: SystemAccess) {
+    const { identity, members, settings } = node;
+    const peerAddress = members.ownAddress(settings.peerAddress);
+    this.#node = node;
     this.#access = access;
-    this.#log = log;
+    this.#own = { incarnation: identity.incarnation, peerAddress, rack: settings.rack };
   }
 
   /** Called regularly. `leadsCatalog`: this node leads shard 0. `departed`: leaving members without replicas. */
   tend(leadsCatalog: boolean, departed: readonly MemberRecord[]): void {
-    if (this.#isBusy) return;
-    const [gone] = departed;
-    if (this.#members.version === 0) {
-      if (leadsCatalog) this.#found();
-    } else if (leadsCatalog && gone !== undefined) this.#forget(gone);
-    else this.#tendOwn();
+    if (!this.#isBusy) this.#tendRecords(leadsCatalog, departed);
+    this.#tendReplicas(leadsCatalog);
   }
 
   /** Admits a node, or changes the record of a member; integer: its id. */
@@ -60,20 +70,61 @@ export class MemberAdmin {
     this.#access.command(CATALOG_SHARD, CommandType.retireMember, utf8(name), retirement, done);
   }
 
-  /** A leaving member has no replicas any more. */
+  /** Ok when the catalog has the number. Replicas are added or removed afterwards. */
+  setReplicas(count: number, done: Done): void {
+    const { features } = this.#node;
+    if (features.isAgreed(Feature.replicationChange))
+      return this.#access.command(
+        CATALOG_SHARD,
+        CommandType.setReplication,
+        EMPTY_BYTES,
+        encodeWhole(u32, count),
+        done,
+      );
+    const missing = features.missingOn(Feature.replicationChange);
+    const why = `these members have not said yet that their build knows this change: ${missing.join(", ")}`;
+    done(errorResult("UNAVAILABLE", `${why}; upgrade or start them`));
+  }
+
+  #tendRecords(leadsCatalog: boolean, [gone]: readonly MemberRecord[]): void {
+    if (this.#node.members.version === 0) {
+      if (leadsCatalog) this.#found();
+    } else if (leadsCatalog && gone !== undefined) this.#forget(gone);
+    else this.#tendOwn();
+  }
+
+  #tendReplicas(leadsCatalog: boolean): void {
+    const { members, features, settings } = this.#node;
+    const { version, replicationFactor } = members.catalogList;
+    if (replicationFactor !== undefined) return this.#compareReplicas(replicationFactor);
+    if (!leadsCatalog || version === 0 || this.#isSettingReplicas || !features.isAgreed(Feature.replicationChange))
+      return;
+    this.#isSettingReplicas = true;
+    this.setReplicas(settings.replicationFactor, () => {
+      this.#isSettingReplicas = false;
+    });
+  }
+
+  #compareReplicas(cluster: number): void {
+    const setting = this.#node.settings.replicationFactor;
+    if (cluster === setting || cluster === this.#loggedReplicas) return;
+    this.#loggedReplicas = cluster;
+    const advice = "the cluster's number counts; change it with MEMBER REPLICAS";
+    this.#node.environment.log.warn("replicationFactor differs from that of the cluster", { setting, cluster, advice });
+  }
+
+  /** Removes the record of a leaving member that has no replicas any more. */
   #forget({ name, id }: MemberRecord): void {
-    const value = new Uint8Array(4);
-    viewOf(value).setUint32(0, id, true);
     this.#isBusy = true;
-    this.#access.command(CATALOG_SHARD, CommandType.forgetMember, utf8(name), value, (result) => {
-      if (result.kind !== "error") this.#log.info("a member has left the cluster", { name, id });
+    this.#access.command(CATALOG_SHARD, CommandType.forgetMember, utf8(name), encodeWhole(u32, id), (result) => {
+      if (result.kind !== "error") this.#node.environment.log.info("a member has left the cluster", { name, id });
       this.#answered(result);
     });
   }
 
   #found(): void {
-    const { nextId } = this.#members.catalogList;
-    const list = encodeMemberList({ version: 0, nextId, members: this.#members.announcedList });
+    const { nextId } = this.#node.members.catalogList;
+    const list = encodeMemberList({ version: 0, nextId, members: this.#node.members.announcedList });
     this.#isBusy = true;
     this.#access.command(CATALOG_SHARD, CommandType.foundCluster, utf8("members"), list, (result) =>
       this.#answered(result),
@@ -81,9 +132,9 @@ export class MemberAdmin {
   }
 
   #tendOwn(): void {
-    const { nodeId, nodeName } = this.#identity;
+    const { nodeId, nodeName } = this.#node.identity;
     const { incarnation, peerAddress, rack } = this.#own;
-    const record = this.#members.catalogList.members.find(({ id }) => id === nodeId);
+    const record = this.#node.members.catalogList.members.find(({ id }) => id === nodeId);
     if (record === undefined) return;
     if (record.incarnation === incarnation && record.peerAddress === peerAddress && record.rack === rack) return;
     this.#isBusy = true;
@@ -94,6 +145,7 @@ export class MemberAdmin {
     this.#isBusy = false;
     if (result.kind !== "error" || result.message === this.#lastComplaint) return;
     this.#lastComplaint = result.message;
-    this.#log.warn("the catalog does not take what this node knows of members", { why: result.message });
+    const { log } = this.#node.environment;
+    log.warn("the catalog does not take what this node knows of members", { why: result.message });
   }
 }

@@ -12,7 +12,7 @@
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Logger } from "../../env/environment.ts";
 import {
@@ -143,13 +143,10 @@ export class Members {
   }
 
   #save(): void {
-    try {
-      this.#identity.saveMembers(this.#list, this.#former);
-    } catch (cause) {
-      // No error: any member can send the list again. After a restart it only tells which nodes to dial.
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#log.warn("the list of members could not be saved", { why: cause.message });
-    }
+    const failure = caught(() => this.#identity.saveMembers(this.#list, this.#former));
+    // A warning is enough: any member can send the list again, and after a restart it only says which nodes to dial.
+    if (failure instanceof EnvelopeError)
+      this.#log.warn("the list of members could not be saved", { why: failure.message });
   }
 
   /** Applied entries of this node's replica of shard 0. `isWhole`: these are all keys, and no others exist. */

@@ -11,13 +11,13 @@ import { firstStampAt, isAbove, laterStamp, type Stamp } from "../../core/stamp.
 import { gather } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { PinMoment } from "../../record/system/pin-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
+import { waiterOf } from "../api/request.ts";
 import type { Lane } from "../routing/lane.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Turns } from "../turns.ts";
 import type { MomentAsk } from "./barrier-format.ts";
-import type { Done } from "./moments.ts";
 import { pinCommand, worstOf } from "./pin-commands.ts";
 
 export const LEADER_MISSING = errorResult(
@@ -87,10 +87,10 @@ export class Barrier {
     );
     if (!isUnchanged) return answer(LEADER_MISSING);
     const write = pinCommand(moment, this.#node.settings.syncsAllPins);
-    const pin = (place: number, done: (result: Result) => void): void => {
+    const pin = (place: number, done: Done): void => {
       const { group } = reported[place]!;
       group.observeStamp(moment.stamp);
-      const outcome = group.admission!.write(write, { resolve: (_, result) => done(result) }, 0);
+      const outcome = group.admission!.write(write, waiterOf(done), 0);
       if (typeof outcome !== "number") done(outcome);
     };
     gather(reported.length, pin, (results) => answer(worstOf(results)));

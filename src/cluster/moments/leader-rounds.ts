@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { gather } from "../../core/waiting.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 import { NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
@@ -37,7 +37,7 @@ export class LeaderRounds {
     const { time, peerCalls } = this.#node;
     const asked = [...leaders];
     let hasFailed = false;
-    const askOne = (place: number, answer: (result: Result) => void): void => {
+    const askOne = (place: number, answer: Done): void => {
       if (hasFailed) return;
       const [node, shards] = asked[place]!;
       const question = ask.kind === "pause" ? { ...ask, shards } : ask;

@@ -4,10 +4,10 @@
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
+import type { ShardScan, Waiter } from "../api/request.ts";
 
 export type Failure = Extract<Result, { readonly kind: "error" }>;
-export type Done = (result: Result) => void;
 
 /** One holder's share of a moment. Any node can read, renew and release it. */
 export interface Moment {
@@ -32,26 +32,21 @@ export interface TakeOptions {
 /** The end of a millisecond of this node's wall clock, or a version. */
 export type When = number | Stamp;
 
-export type PastScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
 export type PastRange = Pick<ScanRequest, "prefix" | "lower" | "upper">;
 
 export interface NamedBucket {
   readonly name: string;
 }
 
-export interface PastWaiter {
-  resolve(tag: number, result: Result): void;
-}
-
 /** All buckets at one moment. Every read may fail with HISTORY_GONE. */
 export interface PastView {
   readonly shardCount: number;
   /** Result: stamped or nil. */
-  get(bucket: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: PastWaiter, tag: number): void;
+  get(bucket: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number): void;
   /** One page of one shard. Result: entries, with their stamps. */
-  scan(bucket: NamedBucket, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void;
+  scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Result: integer, over all shards. */
-  count(bucket: NamedBucket, range: PastRange, waiter: PastWaiter, tag: number): void;
+  count(bucket: NamedBucket, range: PastRange, waiter: Waiter, tag: number): void;
 }
 
 export interface VersionsPage {
@@ -94,11 +89,11 @@ export interface Moments {
   /** A key of the system bucket of shard 0, at a moment that is held or (null) now. Result: stamped or nil. */
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void;
   /** As `scan` of that view, for a bucket given by its id. */
-  scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void;
+  scanId(stamp: Stamp, bucket: number, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Reads buckets with the setting `history`. */
   history(when: When): PastView;
   /** Scans the keys that differ between two moments of a history: entries as of `to`, with their `change`. */
   differences(from: When, to: When): Pick<PastView, "shardCount" | "scan">;
   /** The versions of a key in its bucket's history, newest first. Result: entries, with their stamps. */
-  versions(bucket: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: PastWaiter, tag: number): void;
+  versions(bucket: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: Waiter, tag: number): void;
 }

@@ -4,22 +4,20 @@ import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
-import { CallType } from "../api/call-type.ts";
+import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
+import { CallType } from "../api/operation.ts";
+import type { ShardScan, Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { waiterBy } from "../routing/own-times.ts";
 import type {
-  Done,
   Failure,
   Moment,
   Moments,
   NamedBucket,
   PastGuard,
-  PastScan,
   PastView,
-  PastWaiter,
   TakeOptions,
   VersionsPage,
   When,
@@ -174,7 +172,7 @@ export class NodeMoments implements Moments {
     this.#routes.catalogEntry(key, stamp, done);
   }
 
-  scanId(stamp: Stamp, bucket: number, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void {
+  scanId(stamp: Stamp, bucket: number, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
     const read: ViewTerms["read"] = (_name, _target, query, done) => this.#routes.send(bucket, shard, query, done);
     new RoutedView({ ...this.#terms(stamp, true), read }).scan({ name: "" }, shard, scan, waiter, tag);
   }
@@ -187,7 +185,7 @@ export class NodeMoments implements Moments {
     return new RoutedView({ ...this.#terms(this.#stampAt(to), false), since: this.#stampAt(from) });
   }
 
-  versions({ name }: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: PastWaiter, tag: number): void {
+  versions({ name }: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: Waiter, tag: number): void {
     const done: Done = (result) => waiterBy(waiter, -this.#node.time.aheadMs).resolve(tag, result);
     const taken = onPage(done, ({ entries, next }) => done({ kind: "entries", entries, isCut: next !== null }));
     this.#routes.read(name, key, { kind: "versions", key, ...page, bytesMax: PAGE_BYTES_MAX }, taken);

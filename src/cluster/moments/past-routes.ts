@@ -8,18 +8,18 @@
  *
  * Main thread only.
  */
-import type { BucketRef } from "../api/request.ts";
+import { type BucketRef, waiterOf } from "../api/request.ts";
 import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import type { PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { ConnectionOrdering } from "../api/operation.ts";
-import { SharedRun } from "../catalog/shared-run.ts";
-import type { Done, PastGuard } from "./moments.ts";
+import { SharedRun } from "../../core/waiting.ts";
+import type { PastGuard } from "./moments.ts";
 import { renewCommand } from "./pin-commands.ts";
 
 /** A moment that is at most this far ahead is waited for, because a client's clock may be ahead. */
@@ -85,8 +85,7 @@ export class PastRoutes {
     const ordering = new ConnectionOrdering(this.#node.lanes.length, 0);
     // A deposed leader that has the pin gives the same answer.
     if (read.type === "past" && "isPinned" in read.query && read.query.isPinned) ordering.readMode = "lease";
-    const waiter = { resolve: (_: number, result: Result) => done(result) };
-    this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter, tag: 0 });
+    this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter: waiterOf(done), tag: 0 });
   }
 
   #shardOf(bucket: PastBucket, target: Target): number {

@@ -1,13 +1,11 @@
 /** The commands about pins, and one result for those of several shards. Main thread only. */
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import { gather } from "../../core/waiting.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";
 import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/system/pin-format.ts";
-import { OK, type Result } from "../../record/result.ts";
+import { type Done, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
-import type { Done } from "./moments.ts";
 
 export function pinCommand(moment: PinMoment, mustSync = false): Write {
   return command(CommandType.pinMoment, encodeWhole(PIN_MOMENT, moment), mustSync || moment.holders.some(isDurable));
@@ -18,11 +16,7 @@ export function renewCommand(renewals: readonly Renewal[], mustSync = false): Wr
 }
 
 export function logEverywhere(dispatcher: Dispatcher, write: Write, done: Done): void {
-  gather<Result>(
-    dispatcher.shardCount,
-    (shard, answer) => dispatcher.submitOwn(shard, write, answer),
-    (results) => done(worstOf(results)),
-  );
+  dispatcher.submitEverywhere(write, (results) => done(worstOf(results)));
 }
 
 /** An error among the results, or else the largest integer. */

@@ -3,9 +3,10 @@ import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read
 import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { gather } from "../../core/waiting.ts";
-import { errorResult, errorAmong, integerResult, OK } from "../../record/result.ts";
+import { type Done, errorAmong, errorResult, integerResult, OK } from "../../record/result.ts";
+import type { ShardScan, Waiter } from "../api/request.ts";
 import { waiterBy } from "../routing/own-times.ts";
-import type { Done, NamedBucket, PastRange, PastScan, PastView, PastWaiter } from "./moments.ts";
+import type { NamedBucket, PastRange, PastView } from "./moments.ts";
 import type { Target } from "./past-routes.ts";
 
 const NO_PAGE = errorResult("PROTOCOL", "a shard has answered a read of the past with something else");
@@ -31,14 +32,14 @@ export class RoutedView implements PastView {
     this.#terms = terms;
   }
 
-  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: PastWaiter, tag: number): void {
+  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number): void {
     const { stamp, isPinned, aheadMs, read } = this.#terms;
     read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, (result) =>
       waiterBy(waiter, -aheadMs).resolve(tag, result),
     );
   }
 
-  scan(bucket: NamedBucket, shard: number, scan: PastScan, waiter: PastWaiter, tag: number): void {
+  scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
     const { stamp, isPinned, since, aheadMs, read } = this.#terms;
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
     if (since !== null && isAbove(since, stamp)) return done(BACKWARDS);
@@ -51,7 +52,7 @@ export class RoutedView implements PastView {
     read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken);
   }
 
-  count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: PastWaiter, tag: number): void {
+  count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: Waiter, tag: number): void {
     const { stamp, isPinned, read } = this.#terms;
     let total = 0;
     const step = (shard: number, ended: Done, from = lower): void => {

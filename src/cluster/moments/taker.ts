@@ -13,12 +13,12 @@
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
 import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
-import type { Done, Failure } from "./moments.ts";
+import type { Failure } from "./moments.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 
 /** A pause ends by itself after this time, or after PAUSE_TRIPS round trips if that is longer. */
@@ -112,19 +112,12 @@ export class Taker {
   /** Gets the newest stamp of these leaders. */
   #report(attempt: Attempt, leaders: Leaders, round: number, pauseMs: number, then: (newest: Stamp) => void): void {
     const { time, settings } = this.#node;
-    this.#rounds.ask(
-      leaders,
-      { kind: "pause", round, shards: [], pauseMs },
-      time.monotonicMs() + settings.electionMs,
-      (results) => {
-        if ("kind" in results) return this.#fail(attempt, results);
-        then(
-          results
-            .map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP))
-            .reduce(laterStamp, ZERO_STAMP),
-        );
-      },
-    );
+    const deadlineMs = time.monotonicMs() + settings.electionMs;
+    this.#rounds.ask(leaders, { kind: "pause", round, shards: [], pauseMs }, deadlineMs, (results) => {
+      if ("kind" in results) return this.#fail(attempt, results);
+      const stamps = results.map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP));
+      then(stamps.reduce(laterStamp, ZERO_STAMP));
+    });
   }
 
   #pin(attempt: Attempt, paused: number, stamp: Stamp): void {
@@ -137,11 +130,8 @@ export class Taker {
         return this.#fail(attempt, results);
       }
       const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
-      if (isOverLimit)
-        this.#unpin(
-          stamp,
-          moment.holders.filter((holder) => !isExempt(holder)),
-        );
+      const limited = moment.holders.filter((holder) => !isExempt(holder));
+      if (isOverLimit) this.#unpin(stamp, limited);
       const taken: Result = { kind: "written", stampHigh: stamp.high, stampLow: stamp.low, result: OK };
       for (const { holder, answer } of askers) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
       this.#next(0);

@@ -17,6 +17,7 @@ import {
   FrameReader,
   FrameType,
   NO_SHARD,
+  nodeFrame,
   STRANGER_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
@@ -69,6 +70,10 @@ export class PeerOutbox {
     this.#log = log;
     this.#options = options;
     this.#dial();
+  }
+
+  get address(): string {
+    return this.#options.address;
   }
 
   get connected(): boolean {
@@ -171,9 +176,7 @@ export class PeerOutbox {
     this.#silentBeats = 0;
     this.#sent = 0;
     this.#pending.reset(KEEP_BYTES_MAX);
-    const start = beginFrame(this.#pending, FrameType.hello, NO_SHARD);
-    this.#pending.raw(encodeHello(this.#options.hello()));
-    endFrame(this.#pending, start);
+    this.#pending.raw(nodeFrame(FrameType.hello, encodeHello(this.#options.hello())));
     this.flush();
     const impatience = this.#clock.after(WELCOME_MS_MAX, () => {
       if (!this.#welcomed) connection.terminate();
@@ -187,8 +190,7 @@ export class PeerOutbox {
           reader.push(bytes, (frame) => this.#answered(connection, frame));
         } catch (error) {
           if (!(error instanceof EnvelopeError)) throw error;
-          this.#complain(String(error));
-          connection.terminate();
+          this.#reject(connection, String(error));
         }
       },
       onDrain: () => {
@@ -204,17 +206,13 @@ export class PeerOutbox {
 
   #answered(connection: Connection, frame: Frame): void {
     if (this.#welcomed && frame.type === FrameType.alive) return;
-    if (frame.type !== FrameType.welcome) {
-      this.#complain(frame.type === FrameType.refused ? text(frame.body) : "an answer that is no welcome");
-      connection.terminate();
-      return;
-    }
+    if (frame.type !== FrameType.welcome)
+      return this.#reject(
+        connection,
+        frame.type === FrameType.refused ? text(frame.body) : "an answer that is no welcome",
+      );
     const complaint = this.#options.check(decodeHello(frame.body), connection);
-    if (complaint !== null) {
-      this.#complain(complaint);
-      connection.terminate();
-      return;
-    }
+    if (complaint !== null) return this.#reject(connection, complaint);
     this.#welcomed = true;
     this.#redialMs = REDIAL_MS_MIN;
     this.#lastComplaint = "";
@@ -232,10 +230,12 @@ export class PeerOutbox {
     this.#redialLater();
   }
 
-  #complain(what: string): void {
-    this.#options.onRefused(what);
-    if (what === this.#lastComplaint) return;
-    this.#lastComplaint = what;
-    this.#log.warn("peer does not take this node", { address: this.#options.address, why: what });
+  /** Closes the connection. A reason is logged once, however often it is repeated. */
+  #reject(connection: Connection, why: string): void {
+    this.#options.onRefused(why);
+    if (why !== this.#lastComplaint)
+      this.#log.warn("peer does not take this node", { address: this.#options.address, why });
+    this.#lastComplaint = why;
+    connection.terminate();
   }
 }

@@ -5,7 +5,7 @@
  * replaces the older one, which is closed, so nothing sent over it can arrive late. At every *beat* both ends send a sign of
  * life, and close the connection if nothing has arrived for several beats. Main thread only.
  */
-import { type ByteWriter, ByteWriter as Writer } from "../../core/bytes/byte-writer.ts";
+import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
@@ -14,13 +14,11 @@ import type { Timer } from "../../env/clock.ts";
 import type { Environment } from "../../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener } from "../../env/network.ts";
 import {
-  beginFrame,
-  endFrame,
-  FRAME_BYTES_MAX,
   type Frame,
+  FRAME_BYTES_MAX,
   FrameReader,
   FrameType,
-  NO_SHARD,
+  nodeFrame,
   STRANGER_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import type { FeatureAgreement } from "../members/feature-agreement.ts";
@@ -35,7 +33,7 @@ import { otherCluster, otherDirectory, otherShape } from "../members/peer-refusa
 const HELLO_MS_MAX = 3000;
 /** Silence, in least election timeouts, after which a connection is closed. */
 const SILENT_ELECTIONS_MAX = 10;
-const ALIVE_FRAME = aliveFrame();
+const ALIVE_FRAME = nodeFrame(FrameType.alive);
 
 /** The options of this process, in addition to the node's identity. */
 export interface TransportOptions {
@@ -92,8 +90,6 @@ export class PeerTransport {
   readonly #clusterName: string;
   readonly #beatMs: number;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
-  /** The address of each outbox. */
-  readonly #dialed = new Map<NodeId, string>();
   readonly #accepted = new Set<Connection>();
   readonly #voices = new Map<NodeId, Voice>();
   #listener: Listener | null = null;
@@ -181,9 +177,8 @@ export class PeerTransport {
   #meetMembers(): void {
     if (this.#stopped) return;
     for (const [id, outbox] of this.#outboxes) {
-      if (this.#members.get(id)?.peerAddress === this.#dialed.get(id)) continue;
+      if (this.#members.get(id)?.peerAddress === outbox.address) continue;
       this.#outboxes.delete(id);
-      this.#dialed.delete(id);
       outbox.stop();
     }
     for (const { peer, incarnation, connection } of this.#voices.values()) {
@@ -196,7 +191,6 @@ export class PeerTransport {
 
   #dial(id: NodeId, address: string): void {
     const { clock, network, log } = this.#environment;
-    this.#dialed.set(id, address);
     this.#outboxes.set(
       id,
       new PeerOutbox(clock, network, log, {
@@ -289,9 +283,8 @@ export class PeerTransport {
   }
 
   #answerJoin(connection: Connection, body: Uint8Array): void {
-    const answer = new Writer();
-    addFrame(answer, FrameType.joined, body);
-    connection.write(answer.bytes, 0, answer.length);
+    const answer = nodeFrame(FrameType.joined, body);
+    connection.write(answer, 0, answer.length);
     connection.shutdown();
   }
 
@@ -299,11 +292,11 @@ export class PeerTransport {
   #welcome(connection: Connection, frame: Frame): Voice | null {
     const hello = frame.type === FrameType.hello ? decodeHello(frame.body) : null;
     const objection = hello === null ? "the first frame is no hello" : this.#objection(hello, connection);
-    const answer = new Writer();
+    const answer = new ByteWriter();
     // A removed node first gets the list that shows its removal, from a member that it knows, and is then refused.
     const wasMember = hello !== null && this.#isFormerMember(hello) && this.#isNamed(connection, hello.nodeName);
-    if (objection === null || wasMember) addFrame(answer, FrameType.welcome, encodeHello(this.#introduction));
-    if (objection !== null) addFrame(answer, FrameType.refused, utf8(objection));
+    if (objection === null || wasMember) answer.raw(nodeFrame(FrameType.welcome, encodeHello(this.#introduction)));
+    if (objection !== null) answer.raw(nodeFrame(FrameType.refused, utf8(objection)));
     connection.write(answer.bytes, 0, answer.length);
     if (hello !== null && objection === null) {
       const { incarnation, session, peerAddress } = hello;
@@ -379,16 +372,4 @@ export class PeerTransport {
     if (nodeName === this.#identity.nodeName) return `${nodeName} is this node's own name`;
     return this.#members.bind(id, incarnation) ? null : otherDirectory(nodeName);
   }
-}
-
-function addFrame(writer: ByteWriter, type: FrameType, body: Uint8Array): void {
-  const start = beginFrame(writer, type, NO_SHARD);
-  writer.raw(body);
-  endFrame(writer, start);
-}
-
-function aliveFrame(): Uint8Array {
-  const writer = new Writer();
-  endFrame(writer, beginFrame(writer, FrameType.alive, NO_SHARD));
-  return writer.copy();
 }

@@ -18,10 +18,19 @@
  */
 import type { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { unreachable } from "../../core/assert.ts";
-import { logIndex, type NodeId, nodeId, term } from "../../core/ids.ts";
+import {
+  type Field,
+  flag,
+  indexField,
+  nodeField,
+  record,
+  termField,
+  u64,
+  variants,
+} from "../../core/bytes/message-fields.ts";
+import { logIndex, type NodeId, term } from "../../core/ids.ts";
 import type { Configuration } from "../../raft/configuration.ts";
-import type { Heartbeat, HeartbeatReply, RaftEntry, RaftMessage, Snapshot } from "../../raft/messages.ts";
+import type { Heartbeat, HeartbeatReply, RaftEntry, RaftMessage } from "../../raft/messages.ts";
 import { type ConfigurationMember, decodeConfiguration } from "../../record/configuration-format.ts";
 import {
   decodeEntries,
@@ -33,131 +42,86 @@ import {
 
 type FramedMessage = Exclude<RaftMessage, Heartbeat | HeartbeatReply>;
 
-const TYPE_NUMBER = {
-  preVote: 1,
-  preVoteReply: 2,
-  vote: 3,
-  voteReply: 4,
-  append: 5,
-  appendReply: 6,
-  timeoutNow: 9,
-  installSnapshot: 10,
-} as const satisfies Record<FramedMessage["type"], number>;
+/** Appends and their replies are frequent, so they are encoded by hand. */
+const APPEND = 5;
+const APPEND_REPLY = 6;
 
-const TYPES = [
-  "",
-  "preVote",
-  "preVoteReply",
-  "vote",
-  "voteReply",
-  "append",
-  "appendReply",
-  "",
-  "",
-  "timeoutNow",
-  "installSnapshot",
-] as const;
+const MEMBER_IDS: Field<readonly NodeId[]> = {
+  write(ids, into) {
+    into.u16(ids.length);
+    for (const id of ids) nodeField.write(id, into);
+  },
+  read: (from) => Array.from({ length: from.u16() }, () => nodeField.read(from)),
+};
+const CONFIGURATION = record({ voters: MEMBER_IDS, learners: MEMBER_IDS });
+const SNAPSHOT = record({ id: u64, index: indexField, term: termField, configuration: CONFIGURATION });
+const RARE_MESSAGE = variants(
+  "type",
+  {},
+  {
+    preVote: [1, { term: termField, lastIndex: indexField, lastTerm: termField }],
+    preVoteReply: [2, { term: termField, granted: flag }],
+    vote: [3, { term: termField, lastIndex: indexField, lastTerm: termField, isTransfer: flag }],
+    voteReply: [4, { term: termField, granted: flag }],
+    timeoutNow: [9, { term: termField }],
+    installSnapshot: [10, { term: termField, snapshot: SNAPSHOT }],
+  },
+);
 
 export function encodeRaftMessage(message: FramedMessage, into: ByteWriter): void {
-  into.u8(TYPE_NUMBER[message.type]);
-  into.u64(message.term);
-  switch (message.type) {
-    case "preVote":
-      into.u64(message.lastIndex);
-      into.u64(message.lastTerm);
-      return;
-    case "vote":
-      into.u64(message.lastIndex);
-      into.u64(message.lastTerm);
-      into.u8(message.isTransfer ? 1 : 0);
-      return;
-    case "preVoteReply":
-    case "voteReply":
-      into.u8(message.granted ? 1 : 0);
-      return;
-    case "append":
-      into.u64(message.previousIndex);
-      into.u64(message.previousTerm);
-      into.u64(message.commitIndex);
-      into.u64(message.readRound);
-      into.u64(message.releaseIndex);
-      for (const entry of message.entries) into.raw(entry.bytes);
-      return;
-    case "appendReply":
-      into.u8(message.rejected ? 1 : 0);
-      into.u64(message.matchIndex);
-      into.u64(message.hintIndex);
-      into.u64(message.hintTerm);
-      into.u64(message.readRound);
-      return;
-    case "timeoutNow":
-      return;
-    case "installSnapshot":
-      encodeSnapshot(message.snapshot, into);
-      return;
-    default:
-      unreachable(message);
-  }
+  if (message.type === "append") {
+    into.u8(APPEND);
+    into.u64(message.term);
+    into.u64(message.previousIndex);
+    into.u64(message.previousTerm);
+    into.u64(message.commitIndex);
+    into.u64(message.readRound);
+    into.u64(message.releaseIndex);
+    for (const entry of message.entries) into.raw(entry.bytes);
+  } else if (message.type === "appendReply") {
+    into.u8(APPEND_REPLY);
+    into.u64(message.term);
+    into.u8(message.rejected ? 1 : 0);
+    into.u64(message.matchIndex);
+    into.u64(message.hintIndex);
+    into.u64(message.hintTerm);
+    into.u64(message.readRound);
+  } else RARE_MESSAGE.write(message, into);
 }
 
 /** Throws PROTOCOL or CORRUPTION; the connection must then be closed. */
 export function decodeRaftMessage(reader: ByteReader, from: NodeId, to: NodeId): FramedMessage {
-  const type = TYPES[reader.u8()];
-  const envelope = { from, to, term: term(reader.u64()) };
-  switch (type) {
-    case "preVote":
-      return { type, ...envelope, lastIndex: logIndex(reader.u64()), lastTerm: term(reader.u64()) };
-    case "vote": {
-      const last = { lastIndex: logIndex(reader.u64()), lastTerm: term(reader.u64()) };
-      return { type, ...envelope, ...last, isTransfer: reader.flag() };
-    }
-    case "preVoteReply":
-    case "voteReply":
-      return { type, ...envelope, granted: reader.flag() };
-    case "append":
-      return {
-        type,
-        ...envelope,
-        previousIndex: logIndex(reader.u64()),
-        previousTerm: term(reader.u64()),
-        commitIndex: logIndex(reader.u64()),
-        readRound: reader.u64(),
-        releaseIndex: logIndex(reader.u64()),
-        entries: readEntries(reader),
-      };
-    case "appendReply":
-      return {
-        type,
-        ...envelope,
-        rejected: reader.flag(),
-        matchIndex: logIndex(reader.u64()),
-        hintIndex: logIndex(reader.u64()),
-        hintTerm: term(reader.u64()),
-        readRound: reader.u64(),
-      };
-    case "timeoutNow":
-      return { type, ...envelope };
-    case "installSnapshot":
-      return { type, ...envelope, snapshot: decodeSnapshot(reader) };
-    default:
-      throw reader.invalid("a Raft message of unknown type");
+  const code = reader.u8();
+  if (code === APPEND) {
+    return {
+      type: "append",
+      from,
+      to,
+      term: term(reader.u64()),
+      previousIndex: logIndex(reader.u64()),
+      previousTerm: term(reader.u64()),
+      commitIndex: logIndex(reader.u64()),
+      readRound: reader.u64(),
+      releaseIndex: logIndex(reader.u64()),
+      entries: readEntries(reader),
+    };
   }
-}
-
-function encodeSnapshot({ id, index, term: lastTerm, configuration }: Snapshot, into: ByteWriter): void {
-  into.u64(id);
-  into.u64(index);
-  into.u64(lastTerm);
-  for (const members of [configuration.voters, configuration.learners]) {
-    into.u16(members.length);
-    for (const member of members) into.u16(member);
+  if (code === APPEND_REPLY) {
+    return {
+      type: "appendReply",
+      from,
+      to,
+      term: term(reader.u64()),
+      rejected: reader.flag(),
+      matchIndex: logIndex(reader.u64()),
+      hintIndex: logIndex(reader.u64()),
+      hintTerm: term(reader.u64()),
+      readRound: reader.u64(),
+    };
   }
-}
-
-function decodeSnapshot(reader: ByteReader): Snapshot {
-  const head = { id: reader.u64(), index: logIndex(reader.u64()), term: term(reader.u64()) };
-  const members = (): NodeId[] => Array.from({ length: reader.u16() }, () => nodeId(reader.u16()));
-  return { ...head, configuration: { voters: members(), learners: members() } };
+  const message = RARE_MESSAGE.readVariant(code, reader);
+  if (message === null) throw reader.invalid("a Raft message of unknown type");
+  return { ...message, from, to };
 }
 
 function readEntries(reader: ByteReader): RaftEntry[] {

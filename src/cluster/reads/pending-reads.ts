@@ -132,11 +132,7 @@ export class PendingReads {
    * to `committedIndex`, which was committed while this node led, all logs are equal, and those reads are answered.
    */
   leaderLost(committedIndex: number): void {
-    for (const [requestId, { waiter, tag, minIndex }] of this.#asked) {
-      if (minIndex <= committedIndex) continue;
-      this.#asked.delete(requestId);
-      waiter.resolve(tag, LEADER_LOST);
-    }
+    this.#failAsked((index) => index > committedIndex, LEADER_LOST);
   }
 
   /**
@@ -144,10 +140,14 @@ export class PendingReads {
    * committed after all, the earlier read would show it, and the later one an older value.
    */
   writesGivenUp(isGivenUp: (index: number) => boolean): void {
-    for (const [requestId, read] of this.#asked) {
-      if (!isGivenUp(read.minIndex)) continue;
+    this.#failAsked(isGivenUp, WRITE_UNKNOWN);
+  }
+
+  #failAsked(isLost: (minIndex: number) => boolean, failure: Result): void {
+    for (const [requestId, { waiter, tag, minIndex }] of this.#asked) {
+      if (!isLost(minIndex)) continue;
       this.#asked.delete(requestId);
-      read.waiter.resolve(read.tag, WRITE_UNKNOWN);
+      waiter.resolve(tag, failure);
     }
   }
 

@@ -11,7 +11,7 @@
  *
  * Main thread only.
  */
-import { errorResult, type Result } from "../../record/result.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 
@@ -22,7 +22,7 @@ const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for the cat
 
 export interface LookUpEvents {
   /** Reads the id of a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
-  ask(name: string, done: (result: Result) => void): void;
+  ask(name: string, done: Done): void;
   /** The id is known: submit this again with it. */
   resubmit(operation: Operation): void;
 }

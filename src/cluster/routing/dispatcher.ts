@@ -6,17 +6,26 @@
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
+import { gather } from "../../core/waiting.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { type Done, errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { waiterOf } from "../api/request.ts";
 import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
-import type { CallType } from "../api/call-type.ts";
+import {
+  bucketOf,
+  type CallType,
+  isAbandoned,
+  keyOf,
+  type Operation,
+  withBucket,
+  type Work,
+} from "../api/operation.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import type { Features } from "../api/features.ts";
 import type { Lane } from "./lane.ts";
-import { bucketOf, isAbandoned, keyOf, type Operation, withBucket, type Work } from "../api/operation.ts";
 import { splitRefusal } from "./transaction-command.ts";
 import { Write } from "../api/write.ts";
 
@@ -26,7 +35,6 @@ const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, n
 
 /** The client's side of an operation. */
 export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag">;
-type Done = (result: Result) => void;
 
 /** The parts of a node that routing needs. */
 export interface RoutingParts {
@@ -84,12 +92,12 @@ export class Dispatcher implements SystemAccess {
 
   /** Submits work of the node itself. */
   submitOwn(shard: number, work: Work, done: Done): void {
-    this.submit(work, shard, {
-      bucket: null,
-      ordering: null,
-      waiter: { resolve: (_, result) => done(result) },
-      tag: 0,
-    });
+    this.submit(work, shard, { bucket: null, ordering: null, waiter: waiterOf(done), tag: 0 });
+  }
+
+  /** Submits a command of the node itself to every shard. */
+  submitEverywhere(write: Write, done: (results: readonly Result[]) => void): void {
+    gather(this.shardCount, (shard, answer) => this.submitOwn(shard, write, answer), done);
   }
 
   /** Sends a request to the main thread of the shard's leader (leader-calls.ts). `body` must not change afterwards. */

@@ -23,9 +23,8 @@ import { type CommandReader, writeCommandBlob } from "../../record/command-forma
 import { checkCommitStep, decodeLock } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";
-import { CallType } from "../api/call-type.ts";
+import { CallType, type Operation, type Work } from "../api/operation.ts";
 import type { Proof, ReadMode } from "../api/request.ts";
-import type { Operation, Work } from "../api/operation.ts";
 import { PROOF_OF } from "../reads/pending-reads.ts";
 import { Write } from "../api/write.ts";
 

@@ -85,10 +85,7 @@ export class Forwarder {
   }
 
   hold(operation: Operation): void {
-    if (this.#heldBytes > HELD_BYTES_MAX) {
-      this.#events.answered(operation, OVERLOADED);
-      return;
-    }
+    if (this.#heldBytes > HELD_BYTES_MAX) return this.#events.answered(operation, OVERLOADED);
     this.#held.push(operation);
     this.#heldBytes += workBytes(operation.work);
   }
@@ -97,10 +94,7 @@ export class Forwarder {
   pump(leader: NodeId, self: boolean): void {
     if (this.#held.length === 0) return;
     if (this.#sent.size > 0 && (self || this.#roundEnded || leader !== this.#target)) return;
-    if (self) {
-      this.#carryOutHeld();
-      return;
-    }
+    if (self) return this.#carryOutHeld();
     if (leader === NO_NODE || !this.#transport.connected(leader)) return;
     if (this.#resting && leader === this.#target) return;
     this.#target = leader;

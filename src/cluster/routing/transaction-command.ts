@@ -1,7 +1,7 @@
 /**
  * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread only.
  */
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodedKeys, transactionKeys } from "../../keys/command-keys.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
@@ -22,7 +22,7 @@ export function checkedKeys(transaction: Transaction): readonly Uint8Array[] | R
       "TOO_LARGE",
       `a transaction has at most ${TRANSACTION_KEYS_MAX} operations and ${RANGES_MAX} ranges; nothing was done`,
     );
-  const keys = keysOf(transaction);
+  const keys = caught(() => transactionKeys(transaction));
   if (keys instanceof EnvelopeError) return errorResult(keys.code, keys.message);
   return keys.length === 0 && ranges.length === 0 ? NOTHING_DONE : keys;
 }
@@ -69,13 +69,4 @@ export function areTogether(tokens: TokenTable, place: BucketPlace, keys: readon
     common = shard;
   }
   return true;
-}
-
-function keysOf(transaction: Transaction): readonly Uint8Array[] | EnvelopeError {
-  try {
-    return transactionKeys(transaction);
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return cause;
-    throw cause;
-  }
 }

@@ -5,7 +5,7 @@
 import { nodeId, type NodeId } from "../../core/ids.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { Clock } from "../../env/clock.ts";
-import { errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { Lane } from "./lane.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
@@ -17,41 +17,35 @@ interface Awaited {
   readonly lane: Lane;
   readonly to: NodeId;
   readonly deadlineMs: number;
-  readonly done: (result: Result) => void;
+  readonly done: Done;
+}
+
+interface TransferParts {
+  readonly lanes: readonly Lane[];
+  readonly transport: Pick<PeerTransport, "frame">;
+  readonly time: Clock;
+  readonly settings: { readonly electionMs: number };
 }
 
 export class Transfers {
-  readonly #self: NodeId;
-  readonly #lanes: readonly Lane[];
-  readonly #transport: Pick<PeerTransport, "frame">;
-  readonly #clock: Clock;
-  readonly #patienceMs: number;
+  readonly #node: TransferParts;
   readonly #reader = new ByteReader("PROTOCOL", "a transfer");
   #awaited: Awaited[] = [];
 
-  constructor(
-    self: NodeId,
-    lanes: readonly Lane[],
-    transport: Pick<PeerTransport, "frame">,
-    electionMs: number,
-    clock: Clock,
-  ) {
-    this.#self = self;
-    this.#lanes = lanes;
-    this.#transport = transport;
-    this.#patienceMs = ELECTIONS_MAX * electionMs;
-    this.#clock = clock;
+  constructor(node: TransferParts) {
+    this.#node = node;
   }
 
   /** Transfers a shard to one of its voters; ok, UNAVAILABLE, or INVALID_ARGUMENT for an invalid shard. */
-  ask(shard: number, to: NodeId, done: (result: Result) => void): void {
-    const lane = this.#lanes[shard];
+  ask(shard: number, to: NodeId, done: Done): void {
+    const { lanes, transport, time, settings } = this.#node;
+    const lane = lanes[shard];
     if (lane === undefined) return done(errorResult("INVALID_ARGUMENT", `there is no shard ${shard}`));
     const { leader, group } = lane;
     if (leader === to) return done(OK);
-    if (leader === this.#self) group.succession?.handOverTo(to);
-    else this.#transport.frame(leader, FrameType.handOver, shard, (writer) => writer.u16(to));
-    this.#awaited.push({ lane, to, deadlineMs: this.#clock.monotonicMs() + this.#patienceMs, done });
+    if (leader === group.self) group.succession?.handOverTo(to);
+    else transport.frame(leader, FrameType.handOver, shard, (writer) => writer.u16(to));
+    this.#awaited.push({ lane, to, deadlineMs: time.monotonicMs() + ELECTIONS_MAX * settings.electionMs, done });
   }
 
   /** Another node asks this one to hand over a shard. Throws PROTOCOL. */
@@ -65,7 +59,7 @@ export class Transfers {
     if (this.#awaited.length === 0) return;
     const awaited = this.#awaited;
     this.#awaited = [];
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#node.time.monotonicMs();
     for (const one of awaited) {
       if (one.lane.leader === one.to) one.done(OK);
       else if (nowMs < one.deadlineMs) this.#awaited.push(one);

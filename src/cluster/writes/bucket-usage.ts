@@ -21,8 +21,8 @@ import type { Clock } from "../../env/clock.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import type { WriteRow } from "../../keys/command.ts";
 import type { Command } from "../../record/command-format.ts";
-import { errorResult, type Result } from "../../record/result.ts";
-import type { BucketQuota, Waiter } from "../api/request.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
+import { type BucketQuota, type Waiter, waiterOf } from "../api/request.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
@@ -198,10 +198,7 @@ export class BucketUsage {
     let usage = this.#usages.get(bucket);
     if (usage === undefined || usage.term !== term) {
       const read: LengthReader = (key, done) =>
-        this.#group.readLatest(
-          { type: "get", bucket, key, metadataOnly: true },
-          { resolve: (_, found) => done(found) },
-        );
+        this.#group.readLatest({ type: "get", bucket, key, metadataOnly: true }, waiterOf(done));
       usage = {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
         ...{ isCounted: false, isCounting: false, pauseUntilMs: 0 },
@@ -257,17 +254,10 @@ export class BucketUsage {
     });
   }
 
-  #readPage(
-    bucket: number,
-    term: number,
-    after: Uint8Array | null,
-    take: (result: Result) => void,
-    giveUp: () => void,
-  ): void {
+  #readPage(bucket: number, term: number, after: Uint8Array | null, take: Done, giveUp: () => void): void {
     const group = this.#group;
     const walk = { type: "page", bucket, after, examineMax: PAGE_KEYS, bytesMax: PAGE_BYTES_MAX } as const;
-    const waiter = { resolve: (_tag: number, result: Result) => take(result) };
-    if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiter)) giveUp();
+    if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiterOf(take))) giveUp();
   }
 }
 

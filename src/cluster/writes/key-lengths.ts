@@ -8,13 +8,13 @@ import type { Clock } from "../../env/clock.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import type { ByteRange, Command } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
 
 const KEPT_MS = 1_000;
 
 /** Reads the metadata of a key after all writes so far. False if that is not possible now. */
-export type LengthReader = (key: Uint8Array, done: (result: Result) => void) => boolean;
+export type LengthReader = (key: Uint8Array, done: Done) => boolean;
 
 interface Length {
   /** Of the value, at most. */

@@ -6,7 +6,7 @@
  */
 import { bucketKey, decodeBucketEntry, PENDING_PREFIX } from "../../record/system/catalog-format.ts";
 import { FENCE_PREFIX } from "../../cluster/catalog/fence-set.ts";
-import type { Done, Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
+import type { Moments, PastGuard, PinnedRead } from "../../cluster/moments/moments.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isAbove, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
@@ -20,7 +20,7 @@ import {
   USER_PREFIX,
 } from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import { errorResult, OK, type StampedResult } from "../../record/result.ts";
+import { type Done, errorResult, OK, type StampedResult } from "../../record/result.ts";
 import type { Access } from "./access.ts";
 import { userIdOf } from "./connection-login.ts";
 import { ANYBODY, NOBODY, Principal } from "./principal.ts";

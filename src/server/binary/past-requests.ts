@@ -1,9 +1,8 @@
 /** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Done } from "../../cluster/moments/moments.ts";
 import { unreachable } from "../../core/assert.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
-import type { Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { PastRequest } from "../../wire/binary-request-format.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../scan/past-points.ts";

@@ -3,11 +3,11 @@
  * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Done, InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
+import type { InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import { OK, type Result } from "../../record/result.ts";
+import { type Done, OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { KeyOperation, Once, OperationReply } from "../../wire/binary-messages.ts";

@@ -4,7 +4,7 @@ import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { logIndex, term } from "../../../src/core/ids.ts";
 import type { Random } from "../../../src/core/random.ts";
-import { decodeFarewell, encodeFarewell } from "../../../src/cluster/group/farewell-format.ts";
+import { FAREWELL } from "../../../src/cluster/group/farewell-format.ts";
 import {
   decodeForwarded,
   decodeForwardOutcome,
@@ -60,8 +60,8 @@ export const PEER_BODIES: readonly PeerBody[] = [
   {
     type: FrameType.farewell,
     make: (random) =>
-      written((writer) => encodeFarewell({ index: logIndex(anySize(random)), term: term(anySize(random)) }, writer)),
-    take: (body) => decodeFarewell(readerOf(body)),
+      written((writer) => FAREWELL.write({ index: logIndex(anySize(random)), term: term(anySize(random)) }, writer)),
+    take: (body) => FAREWELL.read(readerOf(body)),
   },
   { type: FrameType.snapshotAsk, make: anySnapshotAsk, take: (body) => SNAPSHOT_CALL.question.read(readerOf(body)) },
   { type: FrameType.snapshotGiven, make: anySnapshotGiven, take: (body) => SNAPSHOT_CALL.answer.read(readerOf(body)) },

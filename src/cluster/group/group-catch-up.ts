@@ -1,0 +1,110 @@
+/**
+ * Connects the transfers of data between the members of one group with Raft, the shard and the peers. Main thread only.
+ *
+ *   snapshots   the leader provides them (snapshot-source.ts), and a member that is too far behind fetches one
+ *               (snapshot-fetch.ts)
+ *   repairs     a member fetches the ranges that it has lost (range-fetch.ts); the shard of any other member provides them
+ */
+import type { ShardBoot } from "../../bridge/shard-protocol.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Ready } from "../../raft/ready.ts";
+import { RangeFetch } from "../catch-up/range-fetch.ts";
+import type { RepairAsk, RepairGiven } from "../catch-up/repair-frame-format.ts";
+import { SnapshotFetch } from "../catch-up/snapshot-fetch.ts";
+import type { SnapshotAsk, SnapshotGiven } from "../catch-up/snapshot-frame-format.ts";
+import { SnapshotSource } from "../catch-up/snapshot-source.ts";
+import { type Answer, type ShardQuestions, whyNot } from "../link/shard-questions.ts";
+import { configurationIn } from "../peers/raft-message-format.ts";
+import type { GroupContext } from "./group-events.ts";
+
+export interface CatchUpEvents {
+  /** The shard has replaced its data with a snapshot. */
+  installed(boot: ShardBoot): void;
+  /** This node leads and is damaged. It should hand over to that node, if that is a voter. */
+  handTo(node: NodeId): void;
+}
+
+export class GroupCatchUp {
+  readonly #raft: Raft;
+  readonly #questions: ShardQuestions;
+  readonly #source: SnapshotSource;
+  readonly #snapshot: SnapshotFetch;
+  readonly #repair: RangeFetch;
+
+  constructor(raft: Raft, context: GroupContext, questions: ShardQuestions, { installed, handTo }: CatchUpEvents) {
+    const { options, clock, log, events } = context;
+    const { peerCalls } = events;
+    const ask = questions.ask.bind(questions);
+    this.#raft = raft;
+    this.#questions = questions;
+    this.#source = new SnapshotSource(options.shard, clock, log, {
+      ask,
+      drop: (id) => questions.tell({ type: "snapshotDrop", id }),
+      offer: (to, snapshot) => {
+        const body = snapshot.configuration;
+        const configuration = body.length === 0 ? options.firstMembers : configurationIn(body, "a snapshot");
+        raft.offerSnapshot(to, { ...snapshot, configuration });
+        events.wake();
+      },
+      failed: (to) => raft.snapshotFailed(to),
+    });
+    this.#snapshot = new SnapshotFetch(options.shard, clock, log, {
+      ask,
+      peerCalls,
+      leader: () => (raft.isLed ? raft.leader : NO_NODE),
+      startInstall: () => raft.startInstall(),
+      installed,
+      abandoned: () => raft.installAbandoned(),
+    });
+    this.#repair = new RangeFetch(options.shard, clock, log, {
+      ask,
+      tell: (request) => questions.tell(request),
+      peerCalls,
+      others: () => othersOf(raft, options.id),
+      isLeading: () => raft.role === "leader",
+      handTo,
+    });
+  }
+
+  carryOut({ snapshotsWanted, install }: Ready): void {
+    for (const to of snapshotsWanted) this.#source.wanted(to, this.#raft.firstIndex);
+    if (install !== null) this.#snapshot.begin(install);
+  }
+
+  tick(isDamaged: boolean): void {
+    this.#source.tick();
+    this.#repair.tick(isDamaged);
+  }
+
+  snapshotAsked(from: NodeId, ask: SnapshotAsk, give: (given: SnapshotGiven) => void): void {
+    this.#source.asked(from, ask, give);
+  }
+
+  repairAsked(ask: RepairAsk, give: (given: RepairGiven) => void): void {
+    const { number } = ask;
+    const pass = (answer: Answer): void => {
+      if (answer.type === "rangeOpened") give({ ...answer, kind: "opened", number });
+      else if (answer.type === "rangePiece") give({ kind: "piece", number, bytes: answer.bytes });
+      else give({ kind: "refused", number, why: whyNot(answer) });
+    };
+    switch (ask.kind) {
+      case "open": {
+        const ranges = ask.ranges.map((one) => ({ smallest: one.smallest.slice(), largest: one.largest.slice() }));
+        return this.#questions.ask({ type: "rangeOpen", minIndex: ask.minIndex, ranges }, pass);
+      }
+      case "read":
+        return this.#questions.ask({ type: "rangeRead", id: ask.id, ordinal: ask.ordinal }, pass);
+      case "close":
+        return this.#questions.tell({ type: "rangeClose", id: ask.id });
+    }
+  }
+}
+
+/** The other members, the leader first. */
+function othersOf(raft: Raft, self: NodeId): readonly NodeId[] {
+  const { voters, learners } = raft.configuration;
+  const { leader } = raft;
+  const others = [...voters, ...learners].filter((member) => member !== self && member !== leader);
+  return leader === NO_NODE || leader === self ? others : [leader, ...others];
+}
