@@ -1,3 +1,10 @@
+/**
+ * The command line: runs a subcommand and converts errors to exit codes.
+ *
+ *   0  success          1  failure, with the reason in the message          2  an invalid command or setting
+ *
+ * A subcommand is loaded only when it is called, so that `version` need not load a server.
+ */
 import { Argument, Command, CommanderError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
 import { addBackup, addRestore } from "./backup/command.ts";

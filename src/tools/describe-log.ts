@@ -3,7 +3,7 @@
  * CORRUPTION at the first damage. A segment is read group by group. Any thread.
  */
 import { type FilePart, escapeBytes, type PartVisitor } from "../core/reports/file-report.ts";
-import { corruption, EnvelopeError } from "../core/errors.ts";
+import { corruption } from "../core/errors.ts";
 import { stampMilliseconds } from "../core/stamp.ts";
 import type { DiskFile } from "../env/disk.ts";
 import { CommandReader, CommandType } from "../record/command-format.ts";
@@ -28,17 +28,17 @@ import { readSection } from "../log/segments/hint-reader.ts";
 import { decodeQuarantine, QuarantineKind } from "../log/recovery/quarantine-format.ts";
 import type { ScannedGroup } from "../log/segments/segment-scan.ts";
 import { walkSegment } from "../log/segments/segment-walk.ts";
+import { decoded } from "./check.ts";
+import type { LogIdentity } from "../log/log-options.ts";
 
 const COMMAND_NAMES = namesOf(CommandType);
 const ENTRY_NAMES = namesOf(EntryKind);
 
 export function describeSegment(file: DiskFile, visit: PartVisitor): void {
   const block = new Uint8Array(SEGMENT_HEADER_BYTES);
-  const header = decodeSegmentHeader(block.subarray(0, file.read(block, 0)), file.path);
-  if (header instanceof EnvelopeError) throw header;
+  const header = decoded(decodeSegmentHeader(block.subarray(0, file.read(block, 0)), file.path));
   const { shard, clusterId, ...figures } = header;
   visit({ kind: "segment", depth: 0, offset: 0, fields: { shard, clusterId: clusterId.toHex(), ...figures } });
-  let damage: EnvelopeError | null = null;
   let proven = header.provenBytes > SEGMENT_HEADER_BYTES ? header.basePosition + header.provenBytes : 0;
   let broken: { offset: number; why: string } | null = null;
   for (const part of walkSegment(file, header, segmentChecksum(block))) {
@@ -54,11 +54,10 @@ export function describeSegment(file: DiskFile, visit: PartVisitor): void {
     }
   }
   if (broken !== null && header.basePosition + broken.offset < proven) {
-    damage = corruption(file.path, broken.offset, `${broken.why} before what was proven durable`);
+    throw corruption(file.path, broken.offset, `${broken.why} before what was proven durable`);
   }
   const bytes = file.size();
-  if (bytes !== header.segmentBytes) damage ??= corruption(file.path, bytes, "a segment of the wrong length");
-  if (damage !== null) throw damage;
+  if (bytes !== header.segmentBytes) throw corruption(file.path, bytes, "a segment of the wrong length");
 }
 
 function endFields(header: SegmentHeader, offset: number, dirtyEnd: number): FilePart["fields"] {
@@ -69,12 +68,8 @@ function endFields(header: SegmentHeader, offset: number, dirtyEnd: number): Fil
 
 function describeGroup(group: ScannedGroup, bytes: Uint8Array, visit: PartVisitor): void {
   const { number, offset, byteCount, bodyBytes, syncedThrough, commitIndex, previousTerm, entries } = group;
-  visit({
-    kind: "group",
-    depth: 1,
-    offset,
-    fields: { number, byteCount, bodyBytes, syncedThrough, commitIndex, previousTerm, entryCount: entries.length },
-  });
+  const figures = { number, byteCount, bodyBytes, syncedThrough, commitIndex, previousTerm };
+  visit({ kind: "group", depth: 1, offset, fields: { ...figures, entryCount: entries.length } });
   const command = new CommandReader().over(bytes);
   for (const entry of entries) {
     const start = entry.offset - offset;
@@ -111,63 +106,52 @@ function commandFields(command: CommandReader): FilePart["fields"] {
 }
 
 /** `withEntries` adds its entries and keys. */
-export function describeHint(file: DiskFile, withEntries: boolean, visit: PartVisitor): void {
+export function describeHint(file: DiskFile, visit: PartVisitor, withEntries: boolean): void {
   const head = new Uint8Array(HINT_HEADER_BYTES);
-  const header = decodeHintHeader(head.subarray(0, file.read(head, 0)), file.path);
-  if (header instanceof EnvelopeError) throw header;
+  const header = decoded(decodeHintHeader(head.subarray(0, file.read(head, 0)), file.path));
   visit({ kind: "hint", depth: 0, offset: 0, fields: { ...header } });
   const runBytes = header.termRunCount * HINT_TERM_RUN_BYTES;
   const entryBytes = header.entryCount * HINT_ENTRY_BYTES;
   const byteCount = HINT_HEADER_BYTES + runBytes + entryBytes + header.keySectionBytes;
   if (file.size() !== byteCount) throw corruption(file.path, byteCount, "a hint of the wrong length");
-  const runs = sectionOf(file, HINT_HEADER_BYTES, runBytes, header.termRunsChecksum);
+  const runs = decoded(readSection(file, HINT_HEADER_BYTES, runBytes, header.termRunsChecksum));
   for (const [i, { firstIndex, term }] of decodeHintTermRuns(runs).entries()) {
     const offset = HINT_HEADER_BYTES + i * HINT_TERM_RUN_BYTES;
     visit({ kind: "termRun", depth: 1, offset, fields: { firstIndex, term } });
   }
   const entriesStart = HINT_HEADER_BYTES + runBytes;
-  const entries = sectionOf(file, entriesStart, entryBytes, header.entriesChecksum);
+  const entries = decoded(readSection(file, entriesStart, entryBytes, header.entriesChecksum));
   for (let i = 0; withEntries && i < header.entryCount; i++) {
     const offset = entriesStart + i * HINT_ENTRY_BYTES;
     visit({ kind: "entry", depth: 1, offset, fields: { ...hintEntryAt(entries, i) } });
   }
   const keysStart = entriesStart + entryBytes;
-  const keys = sectionOf(file, keysStart, header.keySectionBytes, header.keysChecksum);
+  const keys = decoded(readSection(file, keysStart, header.keySectionBytes, header.keysChecksum));
   for (const { key, type, bucket, offset } of withEntries ? decodeHintKeys(keys) : []) {
-    const fields = {
-      type: COMMAND_NAMES[type] ?? "",
-      bucket,
-      key: escapeBytes(key),
-      inSegment: offset,
-    };
+    const fields = { type: COMMAND_NAMES[type] ?? "", bucket, key: escapeBytes(key), inSegment: offset };
     visit({ kind: "key", depth: 1, offset: keysStart + key.byteOffset - keys.byteOffset, fields });
   }
 }
 
 export function describeHardState(bytes: Uint8Array, path: string, visit: PartVisitor): void {
-  const state = decodeHardState(bytes, null, path);
-  if (state instanceof EnvelopeError) throw state;
-  const { shard, clusterId } = hardStateIdentity(bytes);
-  visit({ kind: "hardState", depth: 0, offset: 0, fields: { shard, clusterId: clusterId.toHex(), ...state } });
+  const state = decoded(decodeHardState(bytes, null, path));
+  visit({ kind: "hardState", depth: 0, offset: 0, fields: { ...ownerFields(hardStateIdentity(bytes)), ...state } });
 }
 
 /** Keys are table keys, which begin with the bucket in four bytes. */
 export function describeQuarantine(bytes: Uint8Array, path: string, visit: PartVisitor): void {
-  const record = decodeQuarantine(bytes, null, path);
-  if (record instanceof EnvelopeError) throw record;
+  const record = decoded(decodeQuarantine(bytes, null, path));
   const { kind, smallest, largest, firstIndex, lastIndex, offset, ...found } = record;
   const held =
     kind === QuarantineKind.segment
       ? { firstIndex, lastIndex }
       : { smallest: escapeBytes(smallest), largest: escapeBytes(largest) };
-  const of = Object.entries(QuarantineKind).find(([, known]) => known === kind)?.[0] ?? "";
+  const of = namesOf(QuarantineKind)[kind] ?? "";
   visit({ kind: "quarantine", depth: 0, offset: 0, fields: { of, damageOffset: offset, ...found, ...held } });
 }
 
-function sectionOf(file: DiskFile, offset: number, byteCount: number, checksum: number): Uint8Array {
-  const bytes = readSection(file, offset, byteCount, checksum);
-  if (bytes instanceof EnvelopeError) throw bytes;
-  return bytes;
+export function ownerFields({ shard, clusterId }: LogIdentity): FilePart["fields"] {
+  return { shard, clusterId: clusterId.toHex() };
 }
 
 function namesOf(numbers: Readonly<Record<string, number>>): Readonly<Record<number, string>> {

@@ -29,6 +29,7 @@ import { readTableBlock, readTableFile, type TableFile } from "../storage/table/
 import { valueFileName } from "../storage/values/value-file-names.ts";
 import { ValuePointer } from "../storage/values/value-pointer-format.ts";
 import { readValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES } from "../storage/values/value-segment-format.ts";
+import { ownerFields } from "./describe-log.ts";
 
 type Position = Pick<ManifestEdit, "nextFileNumber" | "flushed">;
 
@@ -40,32 +41,20 @@ const KIND_NAMES = {
 const FRAME_NAMES = ["", "snapshot", "edit", "proof"] as const;
 
 /** `withEntries` adds the versions in its blocks. */
-export function describeTable(file: DiskFile, withEntries: boolean, visit: PartVisitor): void {
+export function describeTable(file: DiskFile, visit: PartVisitor, withEntries: boolean): void {
   const table = readTableFile(file, null);
   const { header, footer, identity, footerOffset, footerChecksum } = table;
   const { smallest, largest, minStamp, maxStamp, ...figures } = footer;
-  visit({
-    kind: "table",
-    depth: 0,
-    offset: footerOffset,
-    fields: {
-      shard: identity.shard,
-      clusterId: identity.clusterId.toHex(),
-      smallest: shownTableKey(smallest),
-      largest: shownTableKey(largest),
-      minStamp: shownStamp(minStamp),
-      maxStamp: shownStamp(maxStamp),
-      ...figures,
-      footerChecksum,
-    },
-  });
+  const keys = { smallest: shownTableKey(smallest), largest: shownTableKey(largest) };
+  const stamps = { minStamp: shownStamp(minStamp), maxStamp: shownStamp(maxStamp) };
+  const fields = { ...ownerFields(identity), ...keys, ...stamps, ...figures, footerChecksum };
+  visit({ kind: "table", depth: 0, offset: footerOffset, fields });
   const { filterLines, filterProbes, blockCount } = header;
   visit({ kind: "header", depth: 1, offset: 0, fields: { filterLines, filterProbes, blockCount } });
-  const cursor = new BlockCursor();
   let damage: unknown = null;
   for (let block = 0; block < blockCount; block++) {
     try {
-      describeBlock(table, block, cursor, withEntries, visit);
+      describeBlock(table, block, withEntries, visit);
     } catch (cause) {
       damage ??= cause;
     }
@@ -73,32 +62,17 @@ export function describeTable(file: DiskFile, withEntries: boolean, visit: PartV
   if (damage !== null) throw damage;
 }
 
-function describeBlock(
-  table: TableFile,
-  block: number,
-  cursor: BlockCursor,
-  withEntries: boolean,
-  visit: PartVisitor,
-): void {
+function describeBlock(table: TableFile, block: number, withEntries: boolean, visit: PartVisitor): void {
   const { region, anchorOffsets, blockOffsets } = table.header;
   const offset = blockOffsets[block]!;
   const { place, storedBytes, packing } = readTableBlock(table, block);
+  const cursor = new BlockCursor();
   let entryCount = 0;
   for (cursor.first(place); cursor.valid; cursor.next()) entryCount += 1;
   const anchor = shownTableKey(region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!));
-  visit({
-    kind: "block",
-    depth: 1,
-    offset,
-    fields: {
-      number: block,
-      byteCount: storedBytes,
-      packing,
-      entryCount,
-      restartCount: restartCount(place.bytes, place.end),
-      anchor,
-    },
-  });
+  const counts = { entryCount, restartCount: restartCount(place.bytes, place.end) };
+  const fields = { number: block, byteCount: storedBytes, packing, ...counts, anchor };
+  visit({ kind: "block", depth: 1, offset, fields });
   if (!withEntries) return;
   // For an entry in a compressed block this is the offset in the body.
   for (cursor.first(place); cursor.valid; cursor.next()) {
@@ -128,10 +102,9 @@ function pointerFields(value: Uint8Array): FilePart["fields"] {
 }
 
 /** Describes a value segment; `withEntries` adds its commands. Reads the whole file. */
-export function describeValueSegment(bytes: Uint8Array, path: string, withEntries: boolean, visit: PartVisitor): void {
+export function describeValueSegment(bytes: Uint8Array, path: string, visit: PartVisitor, withEntries: boolean): void {
   const { identity, number } = readValueSegmentHeader(bytes, path);
-  const { shard, clusterId } = identity;
-  visit({ kind: "values", depth: 0, offset: 0, fields: { number, shard, clusterId: clusterId.toHex() } });
+  visit({ kind: "values", depth: 0, offset: 0, fields: { number, ...ownerFields(identity) } });
   const command = new CommandReader().over(bytes);
   for (let offset = VALUE_SEGMENT_HEADER_BYTES; offset < bytes.length; ) {
     const next = command.read(offset, bytes.length);
@@ -143,9 +116,9 @@ export function describeValueSegment(bytes: Uint8Array, path: string, withEntrie
   }
 }
 
-/** `number` is the number in the file's name, with which the checksums of frames begin. */
-export function describeManifest(bytes: Uint8Array, number: number, path: string, visit: PartVisitor): void {
-  const parts = walkManifest(bytes, fileNumber(number));
+/** The checksums of frames begin with the number in the file's name. */
+export function describeManifest(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const parts = walkManifest(bytes, fileNumber(Number.parseInt(nameOf(path), 10)));
   const live = new Map<number, TableRecord>();
   const state: { nextFileNumber: number; flushed: ManifestEdit["flushed"] } = { nextFileNumber: 0, flushed: null };
   let version: ManifestVersion = ManifestVersion.tables;
@@ -160,16 +133,12 @@ export function describeManifest(bytes: Uint8Array, number: number, path: string
     const { frame, offset } = part;
     const { syncedThrough, kind, body } = frame;
     const isSnapshot = kind === FrameKind.snapshot;
-    const fields = { syncedThrough, bodyBytes: body.length };
     const snapshot = isSnapshot ? decodeSnapshot(body, null, path) : null;
     version = snapshot?.version ?? version;
     const edit = snapshot?.edit ?? (kind === FrameKind.edit ? decodeEdit(body, version, path) : null);
-    visit({
-      kind: FRAME_NAMES[kind],
-      depth: 0,
-      offset,
-      fields: { ...fields, ...(isSnapshot ? ownerFields(body) : {}), ...(edit === null ? {} : editFields(edit)) },
-    });
+    const owner = isSnapshot ? ownerFields(snapshotIdentity(body)) : {};
+    const fields = { syncedThrough, bodyBytes: body.length, ...owner, ...(edit && editFields(edit)) };
+    visit({ kind: FRAME_NAMES[kind], depth: 0, offset, fields });
     if (edit === null) continue;
     for (const removed of edit.removed) {
       live.delete(removed);
@@ -183,19 +152,12 @@ export function describeManifest(bytes: Uint8Array, number: number, path: string
     state.nextFileNumber = edit.nextFileNumber;
     state.flushed = edit.flushed ?? state.flushed;
   }
-  if (state.nextFileNumber > 0) describeState(live, state, bytes.length, visit);
+  if (state.nextFileNumber > 0) {
+    visit({ kind: "state", depth: 0, offset: bytes.length, fields: { tableCount: live.size, ...editFields(state) } });
+    const ordered = [...live.values()].sort((a, b) => a.level - b.level || b.run - a.run || a.number - b.number);
+    for (const record of ordered) describeRecord("live", record, bytes.length, visit);
+  }
   if (damage !== null) throw damage;
-}
-
-function describeState(
-  live: ReadonlyMap<number, TableRecord>,
-  last: Position,
-  offset: number,
-  visit: PartVisitor,
-): void {
-  visit({ kind: "state", depth: 0, offset, fields: { tableCount: live.size, ...editFields(last) } });
-  const ordered = [...live.values()].sort((a, b) => a.level - b.level || b.run - a.run || a.number - b.number);
-  for (const record of ordered) describeRecord("live", record, offset, visit);
 }
 
 function describeRecord(kind: string, record: TableRecord, offset: number, visit: PartVisitor): void {
@@ -213,11 +175,6 @@ function describeValueFiles({ removed, added }: ValueFileChange, offset: number,
   }
 }
 
-function ownerFields(body: Uint8Array): FilePart["fields"] {
-  const { shard, clusterId } = snapshotIdentity(body);
-  return { shard, clusterId: clusterId.toHex() };
-}
-
 function editFields({ nextFileNumber, flushed }: Position): FilePart["fields"] {
   if (flushed === null) return { nextFileNumber };
   const { sequence, index, term, stampHigh, stampLow, configuration } = flushed;
@@ -231,6 +188,10 @@ function editFields({ nextFileNumber, flushed }: Position): FilePart["fields"] {
     configurationIndex: configuration.index,
     configurationBytes: configuration.body.length,
   };
+}
+
+export function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
 }
 
 function shownTableKey(key: Uint8Array): string {

@@ -8,8 +8,7 @@
 import { at } from "../core/assert.ts";
 import { concatBytes, equalBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { attempt, type FindingVisitor } from "../core/reports/file-report.ts";
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { DiskFile } from "../env/disk.ts";
 import { SEGMENT_HEADER_BYTES, type SegmentHeader, segmentChecksum } from "../record/segment-format.ts";
 import { HintBuilder } from "../log/segments/hint-builder.ts";
 import { readHintSummary } from "../log/segments/hint-reader.ts";
@@ -23,16 +22,13 @@ import { SegmentEntries } from "../log/segments/segment-entries.ts";
 import { SegmentReader } from "../log/segments/segment-reader.ts";
 import type { ScannedGroup } from "../log/segments/segment-scan.ts";
 import { type SegmentPart, walkSegment } from "../log/segments/segment-walk.ts";
-
-/** The range of entries; null if it is unknown because of damage, or because only headers were read. */
-export interface VerifiedLog {
-  readonly entries: { readonly firstIndex: number; readonly lastIndex: number } | null;
-}
+import type { Check } from "./check.ts";
 
 /** A segment with a valid header. */
 interface Candidate {
   readonly header: SegmentHeader;
   readonly checksum: number;
+  readonly directory: string;
   readonly path: string;
 }
 
@@ -49,87 +45,76 @@ interface Walked {
   readonly segment: Segment;
 }
 
+/** Returns the range of entries; null if it is unknown because of damage, or because only headers were read. */
 export function verifyLog(
-  disk: Disk,
+  check: Check,
   directory: string,
   identity: LogIdentity,
-  isShallow: boolean,
-  report: FindingVisitor,
-): VerifiedLog {
-  const files = sortLogFiles(disk.list(directory));
-  let damageCount = 0;
-  const visit: FindingVisitor = (finding) => {
-    if (finding.severity === "damage") damageCount += 1;
-    report(finding);
-  };
-  const candidates = readHeaders(disk, directory, files.segments, identity, visit);
+): Pick<LogEntries, "firstIndex" | "lastIndex"> | null {
+  const files = sortLogFiles(check.disk.list(directory));
+  const earlierDamage = check.counts.damage;
+  const isDamaged = (): boolean => check.counts.damage > earlierDamage;
+  const candidates = readHeaders(check, directory, files.segments, identity);
   const newestHint = files.hints.at(-1) ?? 0;
   if (newestHint > 0 && newestHint >= (files.segments.at(-1) ?? 0)) {
-    visit(missing(segmentPath(directory, newestHint + 1), "the segment before it was sealed"));
+    check.damage(segmentPath(directory, newestHint + 1), "the segment is missing: the segment before it was sealed");
   }
   for (const id of files.hints) {
     if (files.segments.includes(id)) continue;
-    visit({ severity: "note", file: hintPath(directory, id), offset: null, what: "a hint without its segment" });
+    check.note(hintPath(directory, id), "a hint without its segment");
   }
-  if (isShallow || damageCount > 0 || candidates.length === 0) {
-    if (!isShallow && damageCount > 0) for (const one of candidates) verifyAlone(disk, one, visit);
-    return { entries: null };
+  if (check.isShallow || isDamaged() || candidates.length === 0) {
+    if (!check.isShallow && isDamaged()) for (const one of candidates) verifyAlone(check, one);
+    return null;
   }
   const { originIndex, originTerm } = at(candidates, 0).header;
   const log = new LogEntries(originIndex, originTerm);
-  const walked = walkAll(disk, directory, candidates, log, visit);
-  if (damageCount === 0) askChain(walked, visit);
-  if (damageCount > 0) return { entries: null };
-  const reader = new SegmentReader(disk);
+  const walked = walkAll(check, candidates, log);
+  // A start checks the group numbers over all segments in the same way.
+  if (!isDamaged()) check.attempt(at(candidates, 0).path, () => resolveChain(walked.map(({ evidence }) => evidence)));
+  if (isDamaged()) return null;
+  const reader = new SegmentReader(check.disk);
   for (const { segment } of walked) {
-    if (files.hints.includes(segment.id)) verifyHint(disk, directory, segment, log, reader, visit);
+    if (files.hints.includes(segment.id)) verifyHint(check, hintPath(directory, segment.id), segment, log, reader);
   }
   reader.release(null);
-  return { entries: { firstIndex: log.firstIndex, lastIndex: log.lastIndex } };
+  return log;
 }
 
-function readHeaders(
-  disk: Disk,
-  directory: string,
-  ids: readonly number[],
-  identity: LogIdentity,
-  visit: FindingVisitor,
-): Candidate[] {
+function readHeaders(check: Check, directory: string, ids: readonly number[], identity: LogIdentity): Candidate[] {
   const found: Candidate[] = [];
   for (const [i, id] of ids.entries()) {
     const path = segmentPath(directory, id);
     const before = ids[i - 1];
     if (before !== undefined && before + 1 !== id) {
-      visit(missing(segmentPath(directory, before + 1), "there are segments on both sides of it"));
+      check.damage(
+        segmentPath(directory, before + 1),
+        "the segment is missing: there are segments on both sides of it",
+      );
     }
     const previous = found.at(-1)?.header ?? null;
-    attempt(path, visit, () => {
-      const block = readHeaderBlock(disk, path);
+    check.attempt(path, () => {
+      const block = readHeaderBlock(check.disk, path);
       const isNext = previous?.segmentId === id - 1;
-      const header = checkHeader(block, path, id, isNext ? previous : null, identity, disk);
-      found.push({ header, checksum: segmentChecksum(block), path });
+      const header = checkHeader(block, path, id, isNext ? previous : null, identity, check.disk);
+      found.push({ header, checksum: segmentChecksum(block), directory, path });
     });
   }
   return found;
 }
 
 /** If segments are missing, each of the others is still checked on its own. */
-function verifyAlone(disk: Disk, { header, checksum, path }: Candidate, visit: FindingVisitor): void {
-  attempt(path, visit, () => {
-    const file = disk.open(path, "read");
-    try {
-      for (const part of walkSegment(file, header, checksum)) {
-        if (part.kind !== "break") continue;
-        visit({ severity: "damage", file: path, offset: part.offset, what: `${part.why}; whole groups follow it` });
-      }
-    } finally {
-      file.close();
+function verifyAlone(check: Check, { header, checksum, path }: Candidate): void {
+  check.read(path, (file) => {
+    for (const part of walkSegment(file, header, checksum)) {
+      if (part.kind !== "break") continue;
+      check.damage(path, `${part.why}; whole groups follow it`, part.offset);
     }
   });
 }
 
 /** State that is collected over all segments. */
-interface Hearing {
+interface Walk {
   readonly log: LogEntries;
   readonly breaks: Break[];
   /** The last group; null if there is none, or if something is known to be missing after it. */
@@ -141,42 +126,22 @@ interface Hearing {
 }
 
 /** Walks all segments in order. Judges the breaks at the end, when all proofs of durability are known. */
-function walkAll(
-  disk: Disk,
-  directory: string,
-  candidates: readonly Candidate[],
-  log: LogEntries,
-  visit: FindingVisitor,
-): Walked[] {
+function walkAll(check: Check, candidates: readonly Candidate[], log: LogEntries): Walked[] {
   const cuts = voidOffsets(candidates);
   const walked: Walked[] = [];
-  const hearing: Hearing = { log, breaks: [], last: null, isWhole: true, proven: 0 };
+  const walk: Walk = { log, breaks: [], last: null, isWhole: true, proven: 0 };
   for (const [i, candidate] of candidates.entries()) {
     const { header, path } = candidate;
-    const heard = Math.max(header.cutPosition, provenByHeader(header), provenByHint(disk, directory, candidate));
-    hearing.proven = Math.max(hearing.proven, heard);
-    attempt(path, visit, () => {
-      const file = disk.open(path, "read");
-      try {
-        walked.push(walkOne(file, directory, candidate, at(cuts, i), hearing, visit));
-      } finally {
-        file.close();
-      }
-    });
+    const provenHere = Math.max(header.cutPosition, provenByHeader(header), provenByHint(check, candidate));
+    walk.proven = Math.max(walk.proven, provenHere);
+    check.read(path, (file) => walked.push(walkOne(check, file, candidate, at(cuts, i), walk)));
   }
-  for (const broken of hearing.breaks) judge(broken, hearing.proven, visit);
+  for (const broken of walk.breaks) judge(check, broken, walk.proven);
   return walked;
 }
 
 /** `cut`: the offset from which the segment's bytes are void. */
-function walkOne(
-  file: DiskFile,
-  directory: string,
-  candidate: Candidate,
-  cut: number,
-  hearing: Hearing,
-  visit: FindingVisitor,
-): Walked {
+function walkOne(check: Check, file: DiskFile, candidate: Candidate, cut: number, walk: Walk): Walked {
   const { header, path, checksum } = candidate;
   const entries = new SegmentEntries();
   const groups: ScannedGroup[] = [];
@@ -188,39 +153,36 @@ function walkOne(
       if (end === null) groups.push({ ...group, entries: [] });
       else provenByLater = Math.max(provenByLater, group.syncedThrough);
       if (group.offset >= cut) continue;
-      hearing.proven = Math.max(hearing.proven, group.syncedThrough);
-      noteMissing(group.number, hearing);
-      hearing.last = { candidate, number: group.number, endOffset: group.offset + group.byteCount };
-      if (hearing.isWhole) hearing.isWhole = attempt(path, visit, () => addGroup(hearing.log, entries, group, path));
+      walk.proven = Math.max(walk.proven, group.syncedThrough);
+      noteMissing(group.number, walk);
+      walk.last = { candidate, number: group.number, endOffset: group.offset + group.byteCount };
+      walk.isWhole &&= check.attempt(path, () => addGroup(walk.log, entries, group, path)) !== null;
       continue;
     }
     end ??= part;
     if (part.offset < cut && isSuspect(part, header)) {
-      hearing.isWhole = false;
-      hearing.last = null;
-      hearing.breaks.push({ path, part, position: header.basePosition + part.offset });
+      walk.isWhole = false;
+      walk.last = null;
+      walk.breaks.push({ path, part, position: header.basePosition + part.offset });
     }
   }
   const endOffset = end?.offset ?? SEGMENT_HEADER_BYTES;
   const dirtyEnd = end === null ? endOffset : endOf(end);
   const scan = { groups, endOffset, provenByLater, dirtyEnd };
   const evidence: SegmentEvidence = { header, checksum, path, content: { kind: "scan", scan } };
-  return { evidence, segment: segmentOf(directory, candidate, groups, cut, entries) };
+  return { evidence, segment: segmentOf(candidate, groups, cut, entries) };
 }
 
 /** Missing groups that left no bytes: they belong after the last group. */
-function noteMissing(number: number, hearing: Hearing): void {
-  const { last } = hearing;
+function noteMissing(number: number, walk: Walk): void {
+  const { last } = walk;
   if (last === null || number === last.number + 1) return;
   const { header, path } = last.candidate;
   const offset = last.endOffset;
   const why = `group ${number} follows group ${last.number}`;
-  hearing.isWhole = false;
-  hearing.breaks.push({
-    path,
-    part: { kind: "break", offset, end: offset, why },
-    position: header.basePosition + offset,
-  });
+  walk.isWhole = false;
+  const part = { kind: "break", offset, end: offset, why } as const;
+  walk.breaks.push({ path, part, position: header.basePosition + offset });
 }
 
 type Gap = Exclude<SegmentPart, { kind: "group" }>;
@@ -241,30 +203,29 @@ function addGroup(log: LogEntries, entries: SegmentEntries, group: ScannedGroup,
   }
 }
 
-function judge({ path, part, position }: Break, proven: number, visit: FindingVisitor): void {
+function judge(check: Check, { path, part, position }: Break, proven: number): void {
   const { offset, why } = part;
   const isDamage = position < proven;
   const what = isDamage
     ? `${why}, where bytes were durable`
     : `${why}: a torn tail of ${endOf(part) - offset} bytes, never proven durable; the next start drops it`;
-  visit({ severity: isDamage ? "damage" : "note", file: path, offset, what });
+  check.report({ severity: isDamage ? "damage" : "note", file: path, offset, what });
 }
 
 function provenByHeader({ basePosition, provenBytes }: SegmentHeader): number {
   return provenBytes > SEGMENT_HEADER_BYTES ? basePosition + provenBytes : 0;
 }
 
-function provenByHint(disk: Disk, directory: string, { header, checksum }: Candidate): number {
+function provenByHint(check: Check, { directory, header, checksum }: Candidate): number {
   const path = hintPath(directory, header.segmentId);
-  if (!disk.exists(path)) return 0;
-  const hint = readHintSummary(disk, path, header, checksum);
+  if (!check.disk.exists(path)) return 0;
+  const hint = readHintSummary(check.disk, path, header, checksum);
   if (hint instanceof EnvelopeError || hint.header.groupCount === 0) return 0;
   return header.basePosition + hint.header.endOffset;
 }
 
 function segmentOf(
-  directory: string,
-  { header, checksum }: Candidate,
+  { directory, header, checksum }: Candidate,
   groups: readonly ScannedGroup[],
   cut: number,
   entries: SegmentEntries,
@@ -280,40 +241,19 @@ function segmentOf(
   return new Segment(directory, header, checksum, summary, entries, true);
 }
 
-/** Checks the group numbers over all segments as a start does. */
-function askChain(walked: readonly Walked[], visit: FindingVisitor): void {
-  const [first] = walked;
-  if (first === undefined) return;
-  attempt(first.evidence.path, visit, () => {
-    resolveChain(walked.map(({ evidence }) => evidence));
-  });
-}
-
 /** A hint must be identical to one that is built from its segment now. */
-function verifyHint(
-  disk: Disk,
-  directory: string,
-  segment: Segment,
-  log: LogEntries,
-  reader: SegmentReader,
-  visit: FindingVisitor,
-): void {
-  const path = hintPath(directory, segment.id);
-  attempt(path, visit, () => {
+function verifyHint(check: Check, path: string, segment: Segment, log: LogEntries, reader: SegmentReader): void {
+  check.attempt(path, () => {
     const { entries } = segment;
     const previousTerm = entries.count === 0 ? 0 : (log.termAt(entries.firstIndex - 1) ?? 0);
     const builder = new HintBuilder(reader, segment, previousTerm);
     while (builder.step());
     const expected = concatBytes(builder.encode());
-    const found = disk.readWhole(path);
+    const found = check.disk.readWhole(path);
     if (equalBytes(expected, found)) return;
     let offset = 0;
     while (offset < found.length && found[offset] === expected[offset]) offset++;
     const what = "a hint that does not say what is in its segment; the next start makes it again";
-    visit({ severity: "damage", file: path, offset, what });
+    check.damage(path, what, offset);
   });
-}
-
-function missing(path: string, why: string) {
-  return { severity: "damage", file: path, offset: null, what: `the segment is missing: ${why}` } as const;
 }

@@ -5,11 +5,9 @@
 import { at } from "../core/assert.ts";
 import { compareBytes } from "../core/bytes/bytes.ts";
 import { corruption } from "../core/errors.ts";
-import { attempt, type FindingVisitor } from "../core/reports/file-report.ts";
 import type { FileNumber } from "../core/ids.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../core/stamp.ts";
-import type { Disk } from "../env/disk.ts";
 import { VersionKind } from "../record/version.ts";
 import { BlockCursor } from "../storage/table/block-cursor.ts";
 import { type BlockPlace, BUCKET_BYTES, writeTableKey } from "../storage/table/block-format.ts";
@@ -21,70 +19,50 @@ import { PROLOGUE_BYTES, tableName } from "../storage/table/table-format.ts";
 import { readTableBlock, readTableFile, type TableFile } from "../storage/table/table-file.ts";
 import type { TreeIdentity } from "../storage/tree-options.ts";
 import { verifyReferences, verifyValueFiles } from "./verify-values.ts";
+import type { Check } from "./check.ts";
 
-export interface VerifiedTables {
-  /** Null if the manifest does not tell. */
-  readonly flushed: FlushedPosition | null;
-  readonly tableCount: number;
-}
-
-export function verifyTables(
-  disk: Disk,
-  directory: string,
-  identity: TreeIdentity,
-  isShallow: boolean,
-  report: FindingVisitor,
-): VerifiedTables {
-  const files = storageFiles(disk, directory);
+/** Returns the position up to which the tables hold the log; null if the manifest does not tell. */
+export function verifyTables(check: Check, directory: string, identity: TreeIdentity): FlushedPosition | null {
+  const files = storageFiles(check.disk, directory);
   const newest = files.filter((file) => file.kind === "manifest").at(-1);
-  let manifest: Manifest | null = null;
-  if (newest !== undefined) verifyManifest(disk, `${directory}/${newest.name}`, newest.number, report);
-  attempt(directory, onlyNew(report, newest === undefined), () => {
-    manifest = Manifest.open(disk, directory, identity);
-  });
-  // The compiler does not see the assignment in the closure above.
-  const state = manifest as Manifest | null;
+  if (newest !== undefined) verifyManifest(check, `${directory}/${newest.name}`, newest.number);
+  // The manifest is read again as a start reads it. A bad frame has been reported already.
+  const second = check.again(({ what }) => newest === undefined || what !== BAD_FRAME);
+  const state = second.attempt(directory, () => Manifest.open(check.disk, directory, identity));
   const records = state === null ? null : state.records;
   for (const { name, number, kind } of files) {
     const isLive = kind === "sst" ? records === null || records.has(number) : name === newest?.name;
     const file = `${directory}/${name}`;
-    if (!isLive) report({ severity: "note", file, offset: null, what: "part of no state; the next start removes it" });
-    if (kind === "sst" && records === null) verifyTable(disk, file, null, identity, isShallow, report);
+    if (!isLive) check.note(file, "part of no state; the next start removes it");
+    if (kind === "sst" && records === null) verifyTable(check, file, null, identity);
   }
-  if (state !== null) verifyValueFiles(disk, directory, state, identity, report);
+  if (state !== null) verifyValueFiles(check, directory, state, identity);
   const tables: PlacedTable[] = [];
   for (const record of records?.values() ?? []) {
     const path = `${directory}/${tableName(record.number)}`;
-    const table = verifyTable(disk, path, record, identity, isShallow, report);
+    const table = verifyTable(check, path, record, identity);
     if (table !== null) tables.push({ record, path, table });
-    if (table !== null && !isShallow) verifyReferences(disk, path, record, identity, report);
+    if (table !== null && !check.isShallow) verifyReferences(check, path, record, identity);
   }
-  verifyLevels(tables, report);
-  return { flushed: state?.flushed ?? null, tableCount: files.filter(({ kind }) => kind === "sst").length };
-}
-
-/** Skips damage that the frame-by-frame check has already reported, when the manifest is read again as by a start. */
-function onlyNew(report: FindingVisitor, isUnheard: boolean): FindingVisitor {
-  return (finding) => {
-    if (isUnheard || finding.what !== BAD_FRAME) report(finding);
-  };
+  verifyLevels(check, tables);
+  return state?.flushed ?? null;
 }
 
 const BAD_FRAME = "a frame with a wrong checksum";
 
-function verifyManifest(disk: Disk, path: string, number: FileNumber, report: FindingVisitor): void {
-  attempt(path, report, () => {
-    const parts = walkManifest(disk.readWhole(path), number);
+function verifyManifest(check: Check, path: string, number: FileNumber): void {
+  check.attempt(path, () => {
+    const parts = walkManifest(check.disk.readWhole(path), number);
     const [first] = parts;
     const hasSnapshot = first?.kind === "frame" && first.frame.kind === FrameKind.snapshot;
     for (const part of parts) {
       // A start reports a missing snapshot itself.
       if (part.kind === "frame" || (part.offset === 0 && !hasSnapshot)) continue;
       if (isProven(parts, part.offset)) {
-        report({ severity: "damage", file: path, offset: part.offset, what: BAD_FRAME });
+        check.damage(path, BAD_FRAME, part.offset);
       } else {
         const what = "an edit that was being written, never proven durable; the next start drops it";
-        report({ severity: "note", file: path, offset: part.offset, what });
+        check.note(path, what, part.offset);
       }
     }
   });
@@ -97,27 +75,13 @@ interface PlacedTable {
 }
 
 /** Null if footer or header cannot be read, or differ from the manifest. */
-function verifyTable(
-  disk: Disk,
-  path: string,
-  record: TableRecord | null,
-  identity: TreeIdentity,
-  isShallow: boolean,
-  report: FindingVisitor,
-): TableFile | null {
-  let found: TableFile | null = null;
-  attempt(path, report, () => {
-    const file = disk.open(path, "read");
-    try {
-      const table = readTableFile(file, identity);
-      if (record !== null) compareWithRecord(table, record);
-      found = table;
-      if (!isShallow) verifyBlocks(table, report);
-    } finally {
-      file.close();
-    }
+function verifyTable(check: Check, path: string, record: TableRecord | null, identity: TreeIdentity): TableFile | null {
+  return check.read(path, (file) => {
+    const table = readTableFile(file, identity);
+    if (record !== null) compareWithRecord(table, record);
+    if (!check.isShallow) verifyBlocks(check, table);
+    return table;
   });
-  return found;
 }
 
 function compareWithRecord({ file, footer, footerOffset, footerChecksum }: TableFile, record: TableRecord): void {
@@ -132,25 +96,24 @@ function compareWithRecord({ file, footer, footerOffset, footerChecksum }: Table
 }
 
 /** Verifies every block, and the figures of all versions. */
-function verifyBlocks(table: TableFile, report: FindingVisitor): void {
+function verifyBlocks(check: Check, table: TableFile): void {
   const { file, header, footer, footerOffset } = table;
-  const tally = new TableTally(table, report);
+  const tally = new TableTally(table);
   let isWhole = true;
   for (let block = 0; block < header.blockCount; block++) {
-    const isSound = attempt(file.path, report, () => tally.addBlock(block, readTableBlock(table, block).place));
+    const isSound = check.attempt(file.path, () => tally.addBlock(block, readTableBlock(table, block).place)) !== null;
     if (!isSound) tally.forgetNeighbour();
     isWhole &&= isSound;
   }
   if (header.blockOffsets[0] !== footer.headerBytes || header.blockOffsets[header.blockCount] !== footerOffset) {
-    report({ severity: "damage", file: file.path, offset: 0, what: "blocks that do not fill the table" });
+    check.damage(file.path, "blocks that do not fill the table", 0);
   }
-  if (isWhole) tally.compareWithFooter();
+  if (isWhole) tally.compareWithFooter(check);
 }
 
 /** Verifies order, anchors, filter and figures of a table, version by version. */
 class TableTally {
   readonly #table: TableFile;
-  readonly #report: FindingVisitor;
   readonly #cursor = new BlockCursor();
   /** Key of the last version; null if there is none to compare with. */
   #lastKey: Uint8Array | null = null;
@@ -162,9 +125,8 @@ class TableTally {
   #entryCount = 0;
   #tombstoneCount = 0;
 
-  constructor(table: TableFile, report: FindingVisitor) {
+  constructor(table: TableFile) {
     this.#table = table;
-    this.#report = report;
   }
 
   /** Skips the comparison of the next version with the last one. */
@@ -185,7 +147,7 @@ class TableTally {
     for (; cursor.valid; cursor.next()) this.#take(start + cursor.entryOffset);
   }
 
-  compareWithFooter(): void {
+  compareWithFooter(check: Check): void {
     const { footer, footerOffset, file } = this.#table;
     const wrong: string[] = [];
     if (footer.entryCount !== this.#entryCount) wrong.push(`${footer.entryCount} entries, found ${this.#entryCount}`);
@@ -196,9 +158,7 @@ class TableTally {
     if (!isSameStamp(footer.maxStamp, this.#maxStamp)) wrong.push("another largest stamp");
     if (this.#smallest === null || compareBytes(footer.smallest, this.#smallest) !== 0) wrong.push("another first key");
     if (this.#lastKey === null || compareBytes(footer.largest, this.#lastKey) !== 0) wrong.push("another last key");
-    if (wrong.length === 0) return;
-    const what = `a footer that names ${wrong.join(", ")}`;
-    this.#report({ severity: "damage", file: file.path, offset: footerOffset, what });
+    if (wrong.length > 0) check.damage(file.path, `a footer that names ${wrong.join(", ")}`, footerOffset);
   }
 
   /** A copy of the current table key. */
@@ -246,7 +206,7 @@ function isSameStamp(a: Stamp, b: Stamp): boolean {
 }
 
 /** Tables of one run do not overlap, and a level below the first is one run. */
-function verifyLevels(tables: readonly PlacedTable[], report: FindingVisitor): void {
+function verifyLevels(check: Check, tables: readonly PlacedTable[]): void {
   const ordered = [...tables].sort(
     (a, b) =>
       a.record.level - b.record.level ||
@@ -255,12 +215,12 @@ function verifyLevels(tables: readonly PlacedTable[], report: FindingVisitor): v
   );
   for (const [i, { record, table, path }] of ordered.entries()) {
     if (record.level > 0 && record.run !== 0) {
-      report({ severity: "damage", file: path, offset: null, what: `run ${record.run} on level ${record.level}` });
+      check.damage(path, `run ${record.run} on level ${record.level}`);
     }
     const before = i === 0 ? null : at(ordered, i - 1);
     if (before === null || before.record.level !== record.level || before.record.run !== record.run) continue;
     if (compareBytes(before.table.footer.largest, table.footer.smallest) < 0) continue;
     const what = `a table that overlaps ${tableName(before.record.number)} on level ${record.level}`;
-    report({ severity: "damage", file: path, offset: null, what });
+    check.damage(path, what);
   }
 }

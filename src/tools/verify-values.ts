@@ -4,114 +4,75 @@
  * Memory: one block, one value.
  */
 import { corruption } from "../core/errors.ts";
-import { attempt, type FindingVisitor } from "../core/reports/file-report.ts";
 import type { ValueFileId } from "../core/ids.ts";
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { DiskFile } from "../env/disk.ts";
 import { VersionKind } from "../record/version.ts";
 import { BlockCursor } from "../storage/table/block-cursor.ts";
-import type { BlockPlace } from "../storage/table/block-format.ts";
 import type { Manifest } from "../storage/manifest.ts";
 import type { TableRecord } from "../storage/manifest-format.ts";
-import { readTableBlock, readTableFile } from "../storage/table/table-file.ts";
+import { readTableBlock, readTableFile, type TableFile } from "../storage/table/table-file.ts";
 import type { TreeIdentity } from "../storage/tree-options.ts";
 import { checkInFile, describeValueFile } from "../storage/values/value-file.ts";
 import { findValueFile, valueFileOfName } from "../storage/values/value-file-names.ts";
 import { ValuePointer } from "../storage/values/value-pointer-format.ts";
+import { type Check, withFile } from "./check.ts";
 
-export function verifyValueFiles(
-  disk: Disk,
-  directory: string,
-  manifest: Manifest,
-  identity: TreeIdentity,
-  report: FindingVisitor,
-): void {
+export function verifyValueFiles(check: Check, directory: string, manifest: Manifest, identity: TreeIdentity): void {
   for (const listed of manifest.valueFiles.values()) {
-    attempt(directory, report, () => {
-      const path = findValueFile(disk, directory, listed.id);
-      const { fileBytes, checksum } = describeValueFile(disk, path, listed.id, identity);
+    check.attempt(directory, () => {
+      const path = findValueFile(check.disk, directory, listed.id);
+      const { fileBytes, checksum } = describeValueFile(check.disk, path, listed.id, identity);
       if (fileBytes === listed.fileBytes && checksum === listed.checksum) return;
       throw corruption(path, 0, "a value file that is not the one in the manifest");
     });
   }
-  for (const name of disk.list(directory)) {
+  for (const name of check.disk.list(directory)) {
     const id = valueFileOfName(name);
     if (id === null || manifest.valueFiles.has(id)) continue;
     const what = "values that no table points to; the next start removes it";
-    report({ severity: "note", file: `${directory}/${name}`, offset: null, what });
+    check.note(`${directory}/${name}`, what);
   }
 }
 
 /** Checks the pointers of a table with a valid footer and header. Its damaged blocks have already been reported. */
-export function verifyReferences(
-  disk: Disk,
-  path: string,
-  record: TableRecord,
-  identity: TreeIdentity,
-  report: FindingVisitor,
-): void {
-  const directory = path.slice(0, path.lastIndexOf("/"));
-  const walk = new PointerWalk(disk, directory, report);
-  const file = disk.open(path, "read");
-  try {
-    const table = readTableFile(file, identity);
-    for (let block = 0; block < table.header.blockCount; block++) {
-      if (!attempt(path, IGNORED, () => walk.takeBlock(readTableBlock(table, block).place))) return;
-    }
-  } finally {
-    file.close();
-    walk.close();
-  }
+export function verifyReferences(check: Check, path: string, record: TableRecord, identity: TreeIdentity): void {
+  const byteCounts = withFile(check.disk, path, (file) => followPointers(check, readTableFile(file, identity)));
+  if (byteCounts === null) return;
   const references = record.references ?? [];
   const isSame =
-    references.length === walk.byteCounts.size &&
-    references.every(({ file: id, byteCount }) => walk.byteCounts.get(id) === byteCount);
+    references.length === byteCounts.size &&
+    references.every(({ file: id, byteCount }) => byteCounts.get(id) === byteCount);
   const what = "pointers that do not come to what the manifest says";
-  if (!isSame) report({ severity: "damage", file: path, offset: null, what });
+  if (!isSame) check.damage(path, what);
 }
 
-const IGNORED: FindingVisitor = () => undefined;
-
-class PointerWalk {
-  /** Bytes to which tables point, for each file. */
-  readonly byteCounts = new Map<ValueFileId, number>();
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #report: FindingVisitor;
-  /** Null if it cannot be opened, which has been reported. */
-  readonly #files = new Map<ValueFileId, DiskFile | null>();
-  readonly #cursor = new BlockCursor();
-  readonly #pointer = new ValuePointer();
-
-  constructor(disk: Disk, directory: string, report: FindingVisitor) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#report = report;
-  }
-
-  takeBlock(block: BlockPlace): void {
-    const cursor = this.#cursor;
-    const pointer = this.#pointer;
-    for (cursor.first(block); cursor.valid; cursor.next()) {
+/** Checks the value of each pointer. Returns the bytes pointed to in each file, or null if a block is damaged. */
+function followPointers(check: Check, table: TableFile): Map<ValueFileId, number> | null {
+  const { disk } = check;
+  const { path } = table.file;
+  const directory = path.slice(0, path.lastIndexOf("/"));
+  const silent = check.again();
+  const byteCounts = new Map<ValueFileId, number>();
+  /** Null for a file that cannot be opened, which has been reported. */
+  const files = new Map<ValueFileId, DiskFile | null>();
+  const open = (id: ValueFileId) => silent.attempt(path, () => disk.open(findValueFile(disk, directory, id), "read"));
+  const cursor = new BlockCursor();
+  const pointer = new ValuePointer();
+  const followBlock = (block: number): void => {
+    for (cursor.first(readTableBlock(table, block).place); cursor.valid; cursor.next()) {
       if (cursor.entry.kind !== VersionKind.pointer) continue;
       const id = pointer.read(cursor.value, 0).file;
-      this.byteCounts.set(id, (this.byteCounts.get(id) ?? 0) + pointer.commandBytes);
-      const file = this.#fileOf(id);
-      if (file !== null) attempt(file.path, this.#report, () => checkInFile(file, pointer));
+      byteCounts.set(id, (byteCounts.get(id) ?? 0) + pointer.commandBytes);
+      const file = files.getOrInsertComputed(id, open);
+      if (file !== null) check.attempt(file.path, () => checkInFile(file, pointer));
     }
-  }
-
-  close(): void {
-    for (const file of this.#files.values()) file?.close();
-  }
-
-  #fileOf(id: ValueFileId): DiskFile | null {
-    const known = this.#files.get(id);
-    if (known !== undefined) return known;
-    let file: DiskFile | null = null;
-    attempt(this.#directory, IGNORED, () => {
-      file = this.#disk.open(findValueFile(this.#disk, this.#directory, id), "read");
-    });
-    this.#files.set(id, file);
-    return file;
+  };
+  try {
+    for (let block = 0; block < table.header.blockCount; block++) {
+      if (silent.attempt(path, () => followBlock(block)) === null) return null;
+    }
+    return byteCounts;
+  } finally {
+    for (const file of files.values()) file?.close();
   }
 }

@@ -5,7 +5,7 @@
  */
 import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { attempt, type Finding, type FindingVisitor } from "../core/reports/file-report.ts";
+import type { FindingVisitor } from "../core/reports/file-report.ts";
 import { shardId } from "../core/ids.ts";
 import type { Disk } from "../env/disk.ts";
 import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
@@ -17,6 +17,7 @@ import { verifyLog } from "./verify-log.ts";
 import { currentGeneration, dataDirectory, isDirectoryName, rootDataFiles } from "../storage/shard-directories.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import { verifyTables } from "./verify-tables.ts";
+import { Check, decoded, withFile } from "./check.ts";
 
 export interface VerifySummary {
   readonly shardCount: number;
@@ -49,63 +50,43 @@ export function verifyDirectory(
   isShallow: boolean,
   report: FindingVisitor,
 ): VerifySummary {
-  let damageCount = 0;
-  let noteCount = 0;
-  const visit = (finding: Finding): void => {
-    if (finding.severity === "damage") damageCount += 1;
-    else noteCount += 1;
-    report(finding);
-  };
-  const directories = isShardDirectory(disk, directory)
-    ? [verifyShard(disk, directory, null, isShallow, visit)]
-    : verifyNode(disk, directory, isShallow, visit);
+  const check = new Check(disk, isShallow, report);
+  const isShard = isShardDirectory(disk, directory);
+  const { shardCount, files } = isShard
+    ? { shardCount: 1, files: verifyShard(check, directory, null) }
+    : verifyNode(check, directory);
+  const byteCount = files.reduce((sum, path) => sum + withFile(disk, path, (file) => file.size()), 0);
   return {
-    shardCount: directories.filter(({ isShard }) => isShard).length,
-    fileCount: directories.reduce((sum, one) => sum + one.fileCount, 0),
-    byteCount: directories.reduce((sum, one) => sum + one.byteCount, 0),
-    damageCount,
-    noteCount,
+    shardCount,
+    fileCount: files.length,
+    byteCount,
+    damageCount: check.counts.damage,
+    noteCount: check.counts.note,
   };
 }
 
-interface Counted {
-  readonly isShard: boolean;
-  readonly fileCount: number;
-  readonly byteCount: number;
-}
-
-function verifyNode(disk: Disk, directory: string, isShallow: boolean, visit: FindingVisitor): Counted[] {
-  const names = disk.list(directory);
+function verifyNode(check: Check, directory: string): { shardCount: number; files: string[] } {
+  const names = check.disk.list(directory);
   const shardNames = names.filter((name) => SHARD_NAME.test(name));
   const path = `${directory}/${IDENTITY_FILE}`;
   const hasIdentity = names.includes(IDENTITY_FILE);
   if (!hasIdentity && shardNames.length === 0) {
     throw new EnvelopeError("INVALID_ARGUMENT", `${directory} holds neither a node's data nor a shard's`);
   }
-  let identity: NodeIdentity | null = null;
-  if (hasIdentity) {
-    attempt(path, visit, () => {
-      identity = decodeIdentity(disk.readWhole(path), path);
-    });
-  } else {
-    visit({ severity: "damage", file: path, offset: null, what: "missing, although the directory holds shards" });
-  }
+  if (!hasIdentity) check.damage(path, "missing, although the directory holds shards");
+  const identity = hasIdentity ? check.attempt(path, () => decodeIdentity(check.disk.readWhole(path), path)) : null;
   const own = names.filter((name) => !SHARD_NAME.test(name));
-  noteStrays(directory, own, NODE_FILE, visit);
-  const known = identity as NodeIdentity | null;
-  const wanted = known === null ? shardNames : shardNamesOf(known.shardCount);
+  const files = listFiles(check, directory, own, NODE_FILE);
+  const wanted = identity === null ? shardNames : shardNamesOf(identity.shardCount);
   for (const name of wanted) {
-    if (shardNames.includes(name)) continue;
-    visit({ severity: "damage", file: `${directory}/${name}`, offset: null, what: "the shard's directory is missing" });
+    if (!shardNames.includes(name)) check.damage(`${directory}/${name}`, "the shard's directory is missing");
   }
-  const counted: Counted[] = [count(disk, directory, own, false)];
-  for (const name of shardNames) {
+  const ofShards = shardNames.flatMap((name) => {
     const shard = `${directory}/${name}`;
-    if (!wanted.includes(name))
-      visit({ severity: "note", file: shard, offset: null, what: "a shard the node has not" });
-    counted.push(verifyShard(disk, shard, known === null ? null : ownerOf(known, name), isShallow, visit));
-  }
-  return counted;
+    if (!wanted.includes(name)) check.note(shard, "a shard the node has not");
+    return verifyShard(check, shard, identity && ownerOf(identity, name));
+  });
+  return { shardCount: shardNames.length, files: [...files, ...ofShards] };
 }
 
 function shardNamesOf(shardCount: number): string[] {
@@ -117,101 +98,72 @@ function ownerOf(identity: NodeIdentity, name: string): LogIdentity {
   return { shard, clusterId: Uint8Array.fromHex(identity.clusterId) };
 }
 
-/** With a null `owner` the shard is identified by its hard state. */
-function verifyShard(
-  disk: Disk,
-  directory: string,
-  owner: LogIdentity | null,
-  isShallow: boolean,
-  visit: FindingVisitor,
-): Counted {
+/** Returns the paths of its files, read or not. With a null `owner` the shard is identified by its hard state. */
+function verifyShard(check: Check, directory: string, owner: LogIdentity | null): string[] {
+  const { disk } = check;
   const all = disk.list(directory);
   const names = all.filter((name) => !isDirectoryName(name));
-  noteStrays(directory, names, SHARD_FILE, visit);
-  const identity = verifyHardState(disk, directory, owner, visit);
-  const counted = count(disk, directory, names, true);
+  const files = listFiles(check, directory, names, SHARD_FILE);
+  const identity = verifyHardState(check, directory, owner);
   if (identity === null) {
-    const what = "whose shard it is cannot be found out: nothing else in it was checked";
-    visit({ severity: "damage", file: directory, offset: null, what });
-    return counted;
+    check.damage(directory, "whose shard it is cannot be found out: nothing else in it was checked");
+    return files;
   }
-  const generation = verifyPointer(disk, directory, identity, visit);
-  if (generation === null) return counted;
-  noteUnused(disk, directory, all, generation, visit);
+  const generation = check.attempt(directory, () => currentGeneration(disk, directory, identity));
+  if (generation === null) return files;
+  noteUnused(check, directory, all, generation);
   const data = dataDirectory(directory, generation);
-  verifyData(disk, data, identity, isShallow, visit);
-  if (generation === 0) return counted;
-  const inGeneration = disk.list(data);
-  noteStrays(data, inGeneration, SHARD_FILE, visit);
-  const { fileCount, byteCount } = count(disk, data, inGeneration, true);
-  return { isShard: true, fileCount: counted.fileCount + fileCount, byteCount: counted.byteCount + byteCount };
-}
-
-/** The generation that holds the data; null if it is unknown or missing, which has been reported to the visitor. */
-function verifyPointer(disk: Disk, directory: string, identity: LogIdentity, visit: FindingVisitor): number | null {
-  let generation: number | null = null;
-  attempt(directory, visit, () => {
-    generation = currentGeneration(disk, directory, identity);
-  });
-  return generation;
+  verifyData(check, data, identity);
+  return generation === 0 ? files : [...files, ...listFiles(check, data, disk.list(data), SHARD_FILE)];
 }
 
 /** Reports files that are not part of the shard's data: snapshots, other generations, and replaced data. */
-function noteUnused(
-  disk: Disk,
-  directory: string,
-  names: readonly string[],
-  generation: number,
-  visit: FindingVisitor,
-): void {
+function noteUnused(check: Check, directory: string, names: readonly string[], generation: number): void {
   const current = dataDirectory(directory, generation);
   for (const name of names.filter(isDirectoryName)) {
     const file = `${directory}/${name}`;
     if (file === current) continue;
-    const isComing = disk.exists(`${file}/${SNAPSHOT_DESCRIPTION_NAME}`) && name.startsWith("generation");
+    const isComing = check.disk.exists(`${file}/${SNAPSHOT_DESCRIPTION_NAME}`) && name.startsWith("generation");
     const what = isComing
       ? "a snapshot of another member that was being installed; a start goes on with it or removes it"
       : "a snapshot for another member, or a former generation; the next start removes it";
-    visit({ severity: "note", file, offset: null, what });
+    check.note(file, what);
   }
   if (generation === 0) return;
-  for (const name of rootDataFiles(disk, directory)) {
+  for (const name of rootDataFiles(check.disk, directory)) {
     const what = "a file of a former generation; the next start removes it";
-    visit({ severity: "note", file: `${directory}/${name}`, offset: null, what });
+    check.note(`${directory}/${name}`, what);
   }
 }
 
-function verifyData(
-  disk: Disk,
-  directory: string,
-  identity: LogIdentity,
-  isShallow: boolean,
-  visit: FindingVisitor,
-): void {
-  for (const name of disk.list(directory)) noteQuarantine(disk, directory, name, identity, visit);
-  const tables = verifyTables(disk, directory, identity, isShallow, visit);
-  const log = verifyLog(disk, directory, identity, isShallow, visit);
-  if (tables.flushed !== null && sortLogFiles(disk.list(directory)).segments.length === 0) {
-    visit({ severity: "damage", file: directory, offset: null, what: "there is a manifest, and the log is gone" });
+function verifyData(check: Check, directory: string, identity: LogIdentity): void {
+  for (const name of check.disk.list(directory)) noteQuarantine(check, directory, name, identity);
+  const flushed = verifyTables(check, directory, identity);
+  const entries = verifyLog(check, directory, identity);
+  if (flushed === null) return;
+  if (sortLogFiles(check.disk.list(directory)).segments.length === 0) {
+    check.damage(directory, "there is a manifest, and the log is gone");
   }
-  const index = tables.flushed?.index ?? null;
-  if (index !== null && log.entries !== null) verifyContinuity(directory, index, log.entries, visit);
+  if (entries === null) return;
+  // Tables and log must belong to one history, without a gap between them.
+  const { firstIndex, lastIndex } = entries;
+  if (lastIndex < flushed.index) {
+    check.damage(directory, `the log ends at entry ${lastIndex}, its tables hold all up to ${flushed.index}`);
+  }
+  if (firstIndex > flushed.index + 1) {
+    const ends = `the log begins at entry ${firstIndex}, its tables end at ${flushed.index}`;
+    check.damage(directory, `${ends}: entries are missing`);
+  }
 }
 
 /** Checks both copies and returns their owner. A shard without a hard state has no other data either. */
-function verifyHardState(
-  disk: Disk,
-  directory: string,
-  owner: LogIdentity | null,
-  visit: FindingVisitor,
-): LogIdentity | null {
+function verifyHardState(check: Check, directory: string, owner: LogIdentity | null): LogIdentity | null {
   let identity = owner;
   const generations: number[] = [];
   for (const path of hardStatePaths(directory)) {
-    attempt(path, visit, () => {
-      const bytes = disk.readWhole(path);
-      const state = decodeHardState(bytes, identity, path);
-      if (state instanceof EnvelopeError) throw state;
+    check.attempt(path, () => {
+      const bytes = check.disk.readWhole(path);
+      const state = decoded(decodeHardState(bytes, identity, path));
       identity ??= hardStateIdentity(bytes);
       generations.push(state.generation);
     });
@@ -219,60 +171,29 @@ function verifyHardState(
   const [first, second] = generations;
   if (first !== undefined && second !== undefined && first !== second) {
     const what = `two copies of different generations, ${first} and ${second}; the newer one counts`;
-    visit({ severity: "note", file: directory, offset: null, what });
+    check.note(directory, what);
   }
   return identity;
 }
 
 /** Reports a record of damage that the shard has found itself. The check of the file tells whether it is still damaged. */
-function noteQuarantine(
-  disk: Disk,
-  directory: string,
-  name: string,
-  identity: LogIdentity,
-  visit: FindingVisitor,
-): void {
+function noteQuarantine(check: Check, directory: string, name: string, identity: LogIdentity): void {
   const path = `${directory}/${name}`;
   const damagedName = quarantinedName(name);
   if (damagedName === null) return;
-  attempt(path, visit, () => {
-    const record = decodeQuarantine(disk.readWhole(path), identity, path);
-    if (record instanceof EnvelopeError) throw record;
+  check.attempt(path, () => {
+    const record = decoded(decodeQuarantine(check.disk.readWhole(path), identity, path));
     const file = `${directory}/${damagedName}`;
-    visit({ severity: "note", file, offset: record.offset, what: `quarantined: ${record.reason}` });
+    check.note(file, `quarantined: ${record.reason}`, record.offset);
   });
 }
 
-/** Tables and log must belong to one history, without a gap between them. */
-function verifyContinuity(
-  directory: string,
-  flushedIndex: number,
-  { firstIndex, lastIndex }: { readonly firstIndex: number; readonly lastIndex: number },
-  visit: FindingVisitor,
-): void {
-  const damaged = (what: string): void => visit({ severity: "damage", file: directory, offset: null, what });
-  if (lastIndex < flushedIndex)
-    damaged(`the log ends at entry ${lastIndex}, its tables hold all up to ${flushedIndex}`);
-  if (firstIndex > flushedIndex + 1) {
-    damaged(`the log begins at entry ${firstIndex}, its tables end at ${flushedIndex}: entries are missing`);
-  }
-}
-
-function noteStrays(directory: string, names: readonly string[], known: RegExp, visit: FindingVisitor): void {
+/** Notes the files with unknown names, and returns the paths of all. */
+function listFiles(check: Check, directory: string, names: readonly string[], known: RegExp): string[] {
   for (const name of names) {
     if (known.test(name)) continue;
     const what = UNFINISHED.test(name) ? "unfinished or spare; the next start removes it" : "not a file of EnvelopeDB";
-    visit({ severity: "note", file: `${directory}/${name}`, offset: null, what });
+    check.note(`${directory}/${name}`, what);
   }
-}
-
-/** Counts the files, read or not, without subdirectories. */
-function count(disk: Disk, directory: string, names: readonly string[], isShard: boolean): Counted {
-  let byteCount = 0;
-  for (const name of names) {
-    const file = disk.open(`${directory}/${name}`, "read");
-    byteCount += file.size();
-    file.close();
-  }
-  return { isShard, fileCount: names.length, byteCount };
+  return names.map((name) => `${directory}/${name}`);
 }

@@ -11,6 +11,7 @@ import { decodeGroupHeader, encodeGroupHeader, GroupHeader } from "../../src/rec
 import { decodeSegmentHeader, segmentChecksum } from "../../src/record/segment-format.ts";
 import { append, contents, DIRECTORY, entriesOf, entryOf, openLog, optionsOf, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
+import { Check } from "../../src/tools/check.ts";
 
 setDefaultTimeout(60_000);
 
@@ -41,9 +42,10 @@ function groupsOf(disk: MemoryDisk): { offset: number; byteCount: number }[] {
 
 function damageIn(disk: MemoryDisk): string[] {
   const found: string[] = [];
-  verifyLog(disk, DIRECTORY, optionsOf(SEGMENT), false, (finding) => {
+  const check = new Check(disk, false, (finding) => {
     if (finding.severity === "damage") found.push(`${finding.file}:${finding.offset} ${finding.what}`);
   });
+  verifyLog(check, DIRECTORY, optionsOf(SEGMENT));
   return found;
 }
 

@@ -2,8 +2,6 @@
  * Reports of the offline tools: the parts of one file in reading order (`inspect`), and findings about many
  * (`verify`). All values are plain, so that they can be printed as text or as JSON. Any thread.
  */
-import { EnvelopeError } from "../errors.ts";
-
 /** One part of a file: a header, a group, a block, an entry. Names of fields carry their units. */
 export interface FilePart {
   readonly kind: string;
@@ -26,20 +24,6 @@ export interface Finding {
 }
 
 export type FindingVisitor = (finding: Finding) => void;
-
-/** Runs a check of a file and turns an error into a finding. True if there was none. */
-export function attempt(file: string, visit: FindingVisitor, check: () => void): boolean {
-  try {
-    check();
-    return true;
-  } catch (cause) {
-    if (!(cause instanceof EnvelopeError)) throw cause;
-    const { place, message } = cause;
-    if (place === null) visit({ severity: "damage", file, offset: null, what: message });
-    else visit({ severity: "damage", ...place });
-    return false;
-  }
-}
 
 /** Longer keys and values are cut to this when shown. */
 const SHOWN_BYTES_MAX = 64;

@@ -8,6 +8,7 @@ import { beginLogBehind } from "../../../src/log/recovery/log-origin.ts";
 import { verifyLog } from "../../../src/tools/verify-log.ts";
 import { append, at, contents, DIRECTORY, drain, entriesOf, openLog, optionsOf, segmentFile } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
+import { Check } from "../../../src/tools/check.ts";
 
 const SEGMENT = 7;
 const INDEX = 100;
@@ -26,9 +27,10 @@ function placeOf(log: Log): number[] {
 
 function damageIn(disk: MemoryDisk): string[] {
   const found: string[] = [];
-  verifyLog(disk, DIRECTORY, optionsOf(), false, ({ severity, what }) => {
+  const check = new Check(disk, false, ({ severity, what }) => {
     if (severity === "damage") found.push(what);
   });
+  verifyLog(check, DIRECTORY, optionsOf());
   return found;
 }
 
