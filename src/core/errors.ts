@@ -117,3 +117,7 @@ export function caught<Value>(work: () => Value): Value | EnvelopeError {
     throw cause;
   }
 }
+
+export function invalidArgument(message: string): EnvelopeError {
+  return new EnvelopeError("INVALID_ARGUMENT", message);
+}

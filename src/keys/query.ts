@@ -14,9 +14,9 @@ import { isReadRow, type NamedRow, readRow } from "./command-table.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import type { ErrorResult, Result } from "../record/result.ts";
 import type { FoundValue } from "./key-context.ts";
-import { parseCounter } from "./strings/counters.ts";
 import type { Call, CommandWords, ReadFunction } from "./command.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
+import { parseI64 } from "../core/text/integer.ts";
 
 /** A shorter value is cheap to send, and the asker may keep it in its row cache. */
 const QUERIED_BYTES_MIN = 64 * 1024;
@@ -59,7 +59,7 @@ export class WordList implements CommandWords {
 
   integer(index: number): bigint | null {
     const bytes = this.view(index);
-    return parseCounter(bytes, 0, bytes.length);
+    return parseI64(bytes, 0, bytes.length);
   }
 }
 

@@ -18,11 +18,10 @@ import { realPasswords } from "../env/real-passwords.ts";
 import { replaceFile } from "../log/replace-file.ts";
 import type { UserRecord } from "../record/system/access-format.ts";
 import { Access } from "../server/access/access.ts";
-import { AuditLog } from "../server/access/audit-log.ts";
+import { AuditLog, RecordedAct } from "../server/access/audit-log.ts";
 import { FormerRights } from "../server/access/former-rights.ts";
-import { RecordedAct } from "../server/access/recorded-act.ts";
 import { passwordProblem } from "../server/access/user-options.ts";
-import { errorOf } from "../server/command/error-reply.ts";
+import { errorOf } from "../server/command/texts.ts";
 
 const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";

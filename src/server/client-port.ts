@@ -25,7 +25,7 @@ import { ClientMemory } from "./port/client-memory.ts";
 import type { CommandTable } from "./command/command-table.ts";
 import { commandTable } from "./commands.ts";
 import { NO_CONTROL, type NodeControl } from "./port/node-control.ts";
-import type { PortClient } from "./connection/connection-port.ts";
+import { type PortClient, refusingWith } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./command/scan-cursors.ts";
@@ -33,14 +33,10 @@ import { Scripts } from "./scripts/scripts.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";
 import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";
+import { utf8 } from "../core/bytes/bytes.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
 const SWEEP_MS_MIN = 5;
-/**
- * Number of refused clients that get a reason at the same time. Others are disconnected at once, because they would occupy
- * descriptors.
- */
-const REFUSING_MAX = 4;
 /** A scratch array grown beyond this is not kept. */
 const SCRATCH_BYTES_KEPT = 256 * 1024;
 
@@ -81,11 +77,9 @@ export class ClientPort implements BinaryPort, RespPort {
   otherConnectionCount = 0;
   /** All connections of the HTTP port. */
   httpConnectionCount = 0;
-  #refusingCount = 0;
-  /** Commands of closed connections. */
+  readonly #refuse = refusingWith(utf8("-ERR max number of clients reached\r\n"), this.traffic);
+  /** The commands of closed connections, minus all commands before the last reset of the counters. */
   #pastCommandCount = 0;
-  /** Commands before the last reset of the counters. */
-  #countedBefore = 0;
 
   readonly #network: Network;
   readonly #connections = new Map<number, PortConnection>();
@@ -169,7 +163,7 @@ export class ClientPort implements BinaryPort, RespPort {
 
   resetCounters(): void {
     this.traffic.reset();
-    this.#countedBefore = this.#allCommands();
+    this.#pastCommandCount -= this.commandCount;
   }
 
   get connectionCount(): number {
@@ -186,13 +180,7 @@ export class ClientPort implements BinaryPort, RespPort {
   }
 
   get commandCount(): number {
-    return this.#allCommands() - this.#countedBefore;
-  }
-
-  #allCommands(): number {
-    let total = this.#pastCommandCount;
-    for (const connection of this.#connections.values()) total += connection.commandCount;
-    return total;
+    return this.connections().reduce((sum, { commandCount }) => sum + commandCount, this.#pastCommandCount);
   }
 
   connections(): readonly PortConnection[] {
@@ -205,7 +193,7 @@ export class ClientPort implements BinaryPort, RespPort {
     this.#notifications.configure("");
     for (const listener of this.#listeners) listener.close();
     this.#listeners.length = 0;
-    for (const connection of [...this.#connections.values()]) connection.finish();
+    for (const connection of this.connections()) connection.finish();
   }
 
   /**
@@ -288,26 +276,6 @@ export class ClientPort implements BinaryPort, RespPort {
     this.log.debug("client connected", { client: client.id, address: client.remoteAddress });
     if (this.#sweep === null) this.#sweepLater();
     return client;
-  }
-
-  #refuse(connection: Connection): ConnectionHandler {
-    this.traffic.refusedCount += 1;
-    const isTold = this.#refusingCount < REFUSING_MAX;
-    if (isTold) this.#tellRefusal(connection);
-    else connection.terminate();
-    const onClose = (): void => {
-      if (isTold) this.#refusingCount -= 1;
-    };
-    return { onData: () => undefined, onDrain: () => undefined, onClose };
-  }
-
-  #tellRefusal(connection: Connection): void {
-    this.#refusingCount += 1;
-    const reply = new RespWriter(this.pool);
-    reply.error("ERR max number of clients reached");
-    connection.write(reply.bytes, 0, reply.length);
-    reply.release();
-    connection.shutdown();
   }
 
   #sweepLater(): void {

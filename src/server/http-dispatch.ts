@@ -3,14 +3,12 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { GrpcCalls } from "./grpc/grpc-calls.ts";
 import type { Exchange } from "./http/exchange.ts";
 import type { Gate } from "./http/calls/gate.ts";
-import { errorResponse, HttpError } from "./http/http-error.ts";
+import { errorResponse, HttpError, HttpReply, jsonReply } from "./http/http-reply.ts";
 import type { HttpNode } from "./http/http-node.ts";
-import { HttpReply, jsonReply } from "./http/http-reply.ts";
 import { refuseUnknownTags } from "./http/preconditions.ts";
 import { bodyBytesMax, bodyOf, queryOf } from "./http/request-input.ts";
-import { parseTarget, type RequestTarget } from "./http/request-target.ts";
+import { parseTarget, type RequestTarget, RouteTable } from "./http/route-table.ts";
 import { isApiPath } from "./http/route.ts";
-import { RouteTable } from "./http/route-table.ts";
 import { ROUTES } from "./routes.ts";
 import { reconnectionReply } from "./http/routes/changes.ts";
 import { PREFLIGHT } from "./http/login/site-rules.ts";
@@ -70,6 +68,7 @@ export class Dispatch {
     // The rights may have changed while the body arrived.
     this.#gate.checkAccess(exchange, caller, purpose);
     refuseUnknownTags(route, headers);
+    caller.setDeadline(query.timeoutMs);
     const { sessions } = this.#gate;
     const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
     if (result instanceof HttpReply) return result;

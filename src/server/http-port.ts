@@ -12,16 +12,16 @@ import { Dispatch } from "./http-dispatch.ts";
 import type { Exchange } from "./http/exchange.ts";
 import { Gate } from "./http/calls/gate.ts";
 import { type ConnectionHome, HttpConnection, lastReply } from "./http/http-connection.ts";
-import { HttpError } from "./http/http-error.ts";
+import { HttpError } from "./http/http-reply.ts";
 import type { HttpNode } from "./http/http-node.ts";
 import { HttpParsers } from "./http/http-parsers.ts";
 import type { LongValue } from "./http/calls/long-values.ts";
 import { ReadRoom } from "./http/calls/read-room.ts";
+import { refusingWith } from "./connection/connection-port.ts";
 
 /** Accepted beyond `connectionsMax`, so that supervisors reach a node whose client port is full. */
 const SPARE_CONNECTIONS = 8;
-/** Refused clients that get a reason at the same time. Others are disconnected, because they would occupy descriptors. */
-const REFUSING_MAX = 4;
+const FULL = new HttpError(503, "OVERLOADED", "the node has too many connections (connectionsMax)");
 const LAST_REPLIES_MS = 500;
 const SWEEP_MS_MAX = 500;
 const SWEEPS_PER_IDLE_TIME = 4;
@@ -37,7 +37,7 @@ export class HttpPort implements ConnectionHome {
   readonly #dispatch: Dispatch;
   readonly #listener: Listener;
   readonly #connections = new Set<HttpConnection>();
-  #refusingCount = 0;
+  readonly #refuse: (socket: Connection) => ConnectionHandler;
   #onLastClosed: (() => void) | null = null;
   #sweep: Timer | null = null;
 
@@ -45,6 +45,7 @@ export class HttpPort implements ConnectionHome {
   constructor(address: string, network: Network, node: HttpNode) {
     this.port = node.port;
     this.readRoom = new ReadRoom(node.port.clock);
+    this.#refuse = refusingWith(lastReply(FULL), node.port.traffic);
     this.#gate = new Gate(node);
     this.#dispatch = new Dispatch(node, this.#gate);
     this.#listener = network.listen(address, (connection) => this.#accept(connection));
@@ -93,21 +94,6 @@ export class HttpPort implements ConnectionHome {
   #count(): void {
     this.port.httpConnectionCount = this.#connections.size;
     this.port.otherConnectionCount = Math.max(0, this.#connections.size - SPARE_CONNECTIONS);
-  }
-
-  #refuse(socket: Connection): ConnectionHandler {
-    this.port.traffic.refusedCount += 1;
-    this.#refusingCount += 1;
-    if (this.#refusingCount > REFUSING_MAX) socket.terminate();
-    else {
-      const reply = lastReply(new HttpError(503, "OVERLOADED", "the node has too many connections (connectionsMax)"));
-      socket.write(reply, 0, reply.length);
-      socket.shutdown();
-    }
-    const onClose = (): void => {
-      this.#refusingCount -= 1;
-    };
-    return { onData: () => undefined, onDrain: () => undefined, onClose };
   }
 
   #sweepLater(): void {

@@ -30,10 +30,7 @@ export const ROUTES: readonly Route[] = [
   ...HEALTH_ROUTES,
   ...GRPC_HEALTH_ROUTES,
   ...MONITOR_ROUTES,
-  route({
-    id: "getOpenApi",
-    method: "GET",
-    path: "/v1/openapi.json",
+  route("getOpenApi", "GET /v1/openapi.json", {
     summary: "This document",
     access: "public",
     reply: z.looseObject({ openapi: z.string() }),
@@ -42,10 +39,7 @@ export const ROUTES: readonly Route[] = [
       return document;
     },
   }),
-  route({
-    id: "getProto",
-    method: "GET",
-    path: "/v1/envelopedb.proto",
+  route("getProto", "GET /v1/envelopedb.proto", {
     summary: "The definition of the gRPC service on this port",
     access: "public",
     replyType: "text/plain",

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES, text } from "../core/bytes/bytes.ts";
 import { freeBytes } from "../core/bytes/slab-bytes.ts";
-import { parseI64 } from "./resp-integer.ts";
+import { parseI64 } from "../core/text/integer.ts";
 
 const ARGUMENTS_AT_FIRST = 8;
 const FREED_AT_ONCE = 1024;
@@ -71,6 +71,15 @@ export class RequestArguments {
 
   text(index: number): string {
     return text(this.view(index));
+  }
+
+  /** The texts of the arguments from `first` on. */
+  texts(first: number): string[] {
+    return Array.from({ length: this.count - first }, (_, i) => this.text(first + i));
+  }
+
+  copies(first: number): Uint8Array[] {
+    return Array.from({ length: this.count - first }, (_, i) => this.copy(first + i));
   }
 
   /** Lower-case text, for options and subcommands. */

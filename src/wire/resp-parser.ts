@@ -20,7 +20,7 @@ import { ChunkQueue } from "./chunk-queue.ts";
 import { splitInline } from "./inline.ts";
 import { RequestArguments } from "./request-arguments.ts";
 import { CR, DOLLAR, LF, NINE, readWholeFrame, type RespLimits, STAR, ZERO } from "./resp-frame.ts";
-import { parseI64 } from "./resp-integer.ts";
+import { parseI64 } from "../core/text/integer.ts";
 
 /** Redis's own limits: larger lengths are invalid. */
 const MULTIBULK_COUNT_MAX = 1024 * 1024;

@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { commandTable } from "../../src/server/commands.ts";
-import { detailsOf } from "../../src/server/command/command-facts.ts";
+import { detailsOf } from "../../src/server/commands/connection/command.ts";
 import { rowsUnder } from "./pages.ts";
 import groups from "./redis-7.0-commands.json" with { type: "json" };
 

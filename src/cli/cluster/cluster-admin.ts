@@ -11,7 +11,7 @@ import { textTable } from "../text-table.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 
-/** The words of Redis's protocol for errors of such changes (server/command/error-reply.ts). */
+/** The words of Redis's protocol for errors of such changes (server/command/texts.ts). */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   ERR: "INVALID_ARGUMENT",
   UNKNOWN: "UNKNOWN_OUTCOME",

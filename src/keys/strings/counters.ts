@@ -17,13 +17,10 @@ import { errorResult, type ErrorResult, integerResult, type Result } from "../..
 import { Right } from "../../record/system/access-format.ts";
 import { ALWAYS, type CommandWords, NEVER, NO_INTEGER, VALUE_TOO_LONG, type WriteRow } from "../command.ts";
 import type { KeyContext } from "../key-context.ts";
+import { I64_MAX, I64_MIN, parseI64 } from "../../core/text/integer.ts";
 
-const I64_MIN = -(2n ** 63n);
-const I64_MAX = 2n ** 63n - 1n;
 /** "-9223372036854775808" */
 const TEXT_BYTES_MAX = 20;
-/** Digits that a double holds exactly. */
-const SAFE_DIGITS = 15;
 const EXPONENT = 0x65;
 const LOWER_CASE = 0x20;
 const ZERO: ExtendedFloat = { mantissa: 0n, exponent: 0 };
@@ -74,7 +71,7 @@ function applyIncrement(context: KeyContext): Result | null {
   if (context.isPresent()) {
     // A long text is no integer. It is not examined, because that may require reading or copying its bytes.
     const isLong = store.valueEnd - store.valueStart > TEXT_BYTES_MAX;
-    old = isLong ? null : parseCounter(store.valueBytes, store.valueStart, store.valueEnd);
+    old = isLong ? null : parseI64(store.valueBytes, store.valueStart, store.valueEnd);
     if (old === null) return NO_INTEGER;
     expiryMs = store.expiryMs;
   }
@@ -84,32 +81,6 @@ function applyIncrement(context: KeyContext): Result | null {
   const digits = sum.toString();
   for (let i = 0; i < digits.length; i++) scratch[i] = digits.charCodeAt(i);
   return context.put(scratch, 0, digits.length, expiryMs) ? integerResult(sum) : null;
-}
-
-/** The integer in these bytes, or null. */
-export function parseCounter(bytes: Uint8Array, start: number, end: number): bigint | null {
-  if (end - start > TEXT_BYTES_MAX) return null;
-  const isNegative = bytes[start] === 0x2d;
-  const first = isNegative ? start + 1 : start;
-  if (first >= end) return null;
-  if (bytes[first] === 0x30) return end - start === 1 ? 0n : null;
-  let magnitude = 0;
-  for (let i = first; i < end; i++) {
-    const digit = bytes[i]! - 0x30;
-    if (digit < 0 || digit > 9) return null;
-    magnitude = magnitude * 10 + digit;
-  }
-  if (end - first <= SAFE_DIGITS) return BigInt(isNegative ? -magnitude : magnitude);
-  const exact = exactMagnitude(bytes, first, end);
-  const value = isNegative ? -exact : exact;
-  return value < I64_MIN || value > I64_MAX ? null : value;
-}
-
-/** The value of a range that contains only digits. */
-function exactMagnitude(bytes: Uint8Array, start: number, end: number): bigint {
-  let magnitude = 0n;
-  for (let i = start; i < end; i++) magnitude = magnitude * 10n + BigInt(bytes[i]! - 0x30);
-  return magnitude;
 }
 
 function applyIncrementFloat(context: KeyContext): Result | null {

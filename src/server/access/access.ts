@@ -54,8 +54,8 @@ export interface AccessOptions {
   readonly checksMax: number;
 }
 
-/** The name under which a token is shown. */
-const TOKEN_USER = "token";
+/** The user name that announces a token in a login. */
+export const TOKEN_USER = "token";
 const BUSY_WAIT_MS = 1_000;
 const WRONG = { kind: "wrong" } as const;
 
@@ -287,4 +287,13 @@ export class Access {
 export function hostOf(address: string): string {
   const colon = address.lastIndexOf(":");
   return colon < 0 ? address : address.slice(0, colon);
+}
+
+export function portOf(address: string): string {
+  return address.slice(address.lastIndexOf(":") + 1);
+}
+
+/** The message for a login that must wait. Each node counts the failures separately. */
+export function tooManyLogins(waitMs: number): string {
+  return `too many failed logins, try again in ${Math.ceil(waitMs / 1000)} s`;
 }

@@ -6,6 +6,7 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rightsText } from "./roles.ts";
 import { isTokenId } from "./tokens.ts";
 import { parseGrants, parseUserOptions, type UserOptions } from "./user-options.ts";
+import { exactText } from "./bucket-name.ts";
 
 /** How a command that changes the node or the cluster is recorded in the audit log. */
 export interface Audit {
@@ -15,7 +16,6 @@ export interface Audit {
   readonly hidesTarget?: boolean;
 }
 
-const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Modifiers of ACL SETUSER that hold no secret. */
 const PLAIN_RULE =
   /^(?:on|off|reset|resetpass|allkeys|resetkeys|allcommands|nocommands|[+-]@[a-z]+|~.*|bucket=.*|nobucket)$/i;
@@ -42,15 +42,16 @@ export const ISSUE_AUDIT: Audit = {
 export const REVOKE_AUDIT: Audit = { details: revocationDetails, hidesTarget: true };
 export const SET_AUDIT: Audit = { details: settingDetails };
 export const UNSET_AUDIT: Audit = {
-  details: (request) => ({ settings: restOf(request, 2).slice(0, SETTINGS_MAX).map(bounded) }),
+  details: (request) => ({ settings: request.texts(2).slice(0, SETTINGS_MAX).map(bounded) }),
 };
 export const RULES_AUDIT: Audit = {
-  details: (request) => ({ rules: restOf(request, 3).filter((rule) => PLAIN_RULE.test(rule)) }),
+  details: (request) => ({ rules: request.texts(3).filter((rule) => PLAIN_RULE.test(rule)) }),
 };
 
 /** Nothing if any argument names a secret, because the others may be misplaced. */
 function settingDetails(request: RequestArguments): AuditDetails | null {
-  const words = restOf(request, 2)
+  const words = request
+    .texts(2)
     .slice(0, 2 * SETTINGS_MAX)
     .map(bounded);
   if (words.some((word) => SECRET_SETTING.test(word))) return null;
@@ -85,20 +86,12 @@ export function grantDetails(grants: readonly Grant[] | EnvelopeError | null): A
 
 /** Bytes that are no text must not look like another prefix. */
 function prefixOf(prefix: Uint8Array): AuditDetails {
-  try {
-    return { prefix: UTF8.decode(prefix) };
-  } catch (cause) {
-    if (cause instanceof TypeError) return { prefixHex: prefix.toHex() };
-    throw cause;
-  }
+  const text = exactText(prefix);
+  return text === null ? { prefixHex: prefix.toHex() } : { prefix: text };
 }
 
 function revocationDetails(request: RequestArguments): AuditDetails | null {
   if (request.count === 4) return { user: request.text(3) };
   const id = request.text(2);
   return isTokenId(id) ? { token: id } : null;
-}
-
-function restOf(request: RequestArguments, first: number): readonly string[] {
-  return Array.from({ length: Math.max(0, request.count - first) }, (_, at) => request.text(first + at));
 }

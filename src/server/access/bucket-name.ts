@@ -2,17 +2,20 @@
  * Valid names of buckets: 1 to 255 bytes of UTF-8 in normal form C, without control characters and slashes, and not "."
  * or "..". So names that look alike are equal, and a name can be part of a path or a log line.
  */
+import { isUtf8 } from "node:buffer";
 import { utf8 } from "../../core/bytes/bytes.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { invalidArgument } from "../../core/errors.ts";
 
 const NAME_BYTES_MAX = 255;
-const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+export const INVALID_BUCKET = invalidArgument("invalid bucket name");
 const FORBIDDEN = /[/\p{Cc}]/u;
 
 /** The name, or null if it is invalid. */
 export function bucketName(bytes: Uint8Array): string | null {
-  if (bytes.length === 0 || bytes.length > NAME_BYTES_MAX) return null;
-  const name = decode(bytes);
-  return name === null || !isBucketName(name) ? null : name;
+  const name = bytes.length > NAME_BYTES_MAX ? null : exactText(bytes);
+  return name !== null && isBucketName(name) ? name : null;
 }
 
 /** The same for a name that is already text. */
@@ -22,11 +25,16 @@ export function isBucketName(name: string): boolean {
   return isSafe && utf8(name).length <= NAME_BYTES_MAX;
 }
 
-function decode(bytes: Uint8Array): string | null {
-  try {
-    return DECODER.decode(bytes);
-  } catch (cause) {
-    if (cause instanceof TypeError) return null;
-    throw cause;
-  }
+/** The name of the bucket that SELECT of this number chooses, as far as this node knows. */
+export function selectedName({ buckets }: Pick<Coordinator, "buckets">, number: string): string {
+  return buckets.ref(number).selects ?? number;
+}
+
+export function numberedBucket(coordinator: Coordinator, number: string): BucketRef {
+  return coordinator.buckets.ref(selectedName(coordinator, number));
+}
+
+/** Null if the bytes are not UTF-8. A byte order mark is kept. */
+export function exactText(bytes: Uint8Array): string | null {
+  return isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString() : null;
 }

@@ -9,7 +9,7 @@ import type { Grant } from "../../record/system/access-format.ts";
 import { tenantOf, userTenant } from "../port/turn-shares.ts";
 import { type Access, hostOf, type Identity, type LoginOutcome } from "./access.ts";
 import { ANYBODY, type Principal } from "./principal.ts";
-import { RecordedAct } from "./recorded-act.ts";
+import { RecordedAct } from "./audit-log.ts";
 
 /** Refused requests before the login until the connection is closed, and the size of unread replies before it. */
 const STRANGER_REQUESTS_MAX = 100;

@@ -13,10 +13,10 @@
  *
  * An option replaces the previous value: the GRANTs of a command replace all earlier grants.
  */
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { Grant } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { bucketName } from "./bucket-name.ts";
+import { bucketName, INVALID_BUCKET } from "./bucket-name.ts";
 import { parseRights, rightsText } from "./roles.ts";
 
 export interface UserOptions {
@@ -56,11 +56,7 @@ const PASSWORD_BYTES_MAX = 1_024;
 const RATE_MAX = 10_000_000;
 const GRANT_ARGUMENTS = 4;
 const STAR = 0x2a;
-export const BAD_SYNTAX = invalid("syntax error");
-
-function invalid(message: string): EnvelopeError {
-  return new EnvelopeError("INVALID_ARGUMENT", message);
-}
+export const BAD_SYNTAX = invalidArgument("syntax error");
 
 /** The options from `first` on, or what is wrong with them. */
 export function parseUserOptions(request: RequestArguments, first: number): UserOptions | EnvelopeError {
@@ -94,7 +90,7 @@ function takeWithValue(request: RequestArguments, i: number, options: UserOption
     return 2;
   }
   if (word !== "grant" || i + GRANT_ARGUMENTS > request.count) {
-    return invalid(`syntax error at '${request.text(i).slice(0, 32)}'`);
+    return invalidArgument(`syntax error at '${request.text(i).slice(0, 32)}'`);
   }
   const grant = parseGrant(request, i + 1);
   if (grant instanceof EnvelopeError) return grant;
@@ -126,9 +122,10 @@ function parseGrant(request: RequestArguments, first: number): Grant | EnvelopeE
   const bucket = request.text(first);
   const pattern = request.view(first + 1);
   const rights = parseRights(request.word(first + 2));
-  if (bucket === "") return invalid("a grant names a bucket, or a pattern for some");
-  if (pattern.at(-1) !== STAR) return invalid("the keys of a grant are a prefix with a star behind it, as user:*");
-  if (rights === null) return invalid("the rights of a grant are read,write,admin,cluster or all");
+  if (bucket === "") return invalidArgument("a grant names a bucket, or a pattern for some");
+  if (pattern.at(-1) !== STAR)
+    return invalidArgument("the keys of a grant are a prefix with a star behind it, as user:*");
+  if (rights === null) return invalidArgument("the rights of a grant are read,write,admin,cluster or all");
   return { bucket, prefix: new Uint8Array(pattern.subarray(0, -1)), rights };
 }
 
@@ -140,7 +137,7 @@ export function grantText({ bucket, prefix, rights }: Grant): string {
 /** Why a new password of this length is refused, or null. Any bytes are allowed. */
 export function passwordProblem(byteCount: number): EnvelopeError | null {
   const isValid = byteCount >= PASSWORD_BYTES_MIN && byteCount <= PASSWORD_BYTES_MAX;
-  return isValid ? null : invalid(`a password has ${PASSWORD_BYTES_MIN} to ${PASSWORD_BYTES_MAX} bytes`);
+  return isValid ? null : invalidArgument(`a password has ${PASSWORD_BYTES_MIN} to ${PASSWORD_BYTES_MAX} bytes`);
 }
 
 /** Sets the option, or returns why the value is invalid. `takeRate` and `takeBucket` do the same. */
@@ -151,14 +148,14 @@ export function takePassword(password: Uint8Array, options: UserOptions): Envelo
 }
 
 export function takeRate(rate: number, options: UserOptions): EnvelopeError | null {
-  if (rate < 0 || rate > RATE_MAX) return invalid(`a rate is 0 to ${RATE_MAX} commands a second`);
+  if (rate < 0 || rate > RATE_MAX) return invalidArgument(`a rate is 0 to ${RATE_MAX} commands a second`);
   options.rate = rate;
   return null;
 }
 
 export function takeBucket(name: Uint8Array, options: UserOptions): EnvelopeError | null {
   options.bucket = bucketName(name);
-  return options.bucket === null ? invalid("invalid bucket name") : null;
+  return options.bucket === null ? INVALID_BUCKET : null;
 }
 
 /** The roles in a list with commas. */

@@ -2,17 +2,18 @@
  * What the administration of users, roles and tokens shares: writes to the catalog, and its rules. Main thread only.
  */
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
-import { type AccessKind, type AccessRecord, Right } from "../../record/system/access-format.ts";
+import { type AccessKind, type AccessRecord, Right, type UserRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { Principal } from "../access/principal.ts";
 import { allGrants } from "../access/roles.ts";
-import { type Done, failureOf, invalid, NotFound } from "./actor.ts";
+import { type Done, failureOf, NotFound } from "./actor.ts";
+import { invalidArgument } from "../../core/errors.ts";
 
 export const NO_USER = new NotFound("there is no such user");
-export const INVALID_NAME = invalid(
+export const INVALID_NAME = invalidArgument(
   "a name has 1 to 64 letters, digits, '.', '_', '@' or '-', and begins with a letter or digit",
 );
-export const NO_MANAGER = invalid(
+export const NO_MANAGER = invalidArgument(
   "nobody would be left who may manage users: some enabled user needs the right cluster on every bucket (role cluster)",
 );
 
@@ -37,13 +38,11 @@ export function putEntry(
   access.admin.change(kind, name, revision, record, (result) => done(failureOf(result)));
 }
 
-export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number, done: Done): void {
-  access.admin.remove(kind, name, revision, (result) => done(failureOf(result)));
+/** Replaces a user, unless it has changed since `user` was read. */
+export function putUserEntry(access: Access, name: string, user: UserRecord, done: Done): void {
+  putEntry(access, "users", name, user.revision, user, done);
 }
 
-/** Runs `step` for one item after another, and stops at the first error. */
-export function inSequence<Item>(items: readonly Item[], step: (item: Item, next: Done) => void, done: Done): void {
-  let index = 0;
-  const next: Done = (error) => (error !== null || index === items.length ? done(error) : step(items[index++]!, next));
-  next(null);
+export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number, done: Done): void {
+  access.admin.remove(kind, name, revision, (result) => done(failureOf(result)));
 }

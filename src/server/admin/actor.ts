@@ -10,7 +10,7 @@ import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Principal } from "../access/principal.ts";
-import type { RecordedAct } from "../access/recorded-act.ts";
+import type { RecordedAct } from "../access/audit-log.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 /** Called once with the value or the error, during the call or later. */
@@ -82,10 +82,6 @@ export function isLoggedIn(principal: Principal): boolean {
   return principal.isLoggedIn;
 }
 
-export function invalid(message: string): EnvelopeError {
-  return new EnvelopeError("INVALID_ARGUMENT", message);
-}
-
 /** The user or role does not exist. No code says so; HTTP answers with status 404. */
 export class NotFound extends EnvelopeError {
   constructor(message: string) {
@@ -100,8 +96,8 @@ export class InUse extends EnvelopeError {
   }
 }
 
-export function failureOf(result: Result): EnvelopeError | null {
-  return result.kind === "error" ? new EnvelopeError(result.code, result.message) : null;
+export function failureOf(result: Result | null): EnvelopeError | null {
+  return result?.kind === "error" ? new EnvelopeError(result.code, result.message) : null;
 }
 
 /** Passes the error of one result to `done`. The code `accepted` counts as success. */
@@ -109,4 +105,11 @@ export function waiterFor(done: Done, accepted: ErrorCode | null = null): Waiter
   return {
     resolve: (_tag, result) => done(result.kind === "error" && result.code === accepted ? null : failureOf(result)),
   };
+}
+
+/** Runs `step` for one item after another, and stops at the first error. */
+export function inSequence<Item>(items: readonly Item[], step: (item: Item, next: Done) => void, done: Done): void {
+  let index = 0;
+  const next: Done = (error) => (error !== null || index === items.length ? done(error) : step(items[index++]!, next));
+  next(null);
 }

@@ -9,14 +9,13 @@ import {
   parseSettings,
   settingsWhere,
 } from "../../core/bucket-settings.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { type BucketOperationName, bucketRights } from "../access/operation-rights.ts";
-import { type Actor, type Done, failureOf, invalid, isOperator, perform, type Task, waiterFor } from "./actor.ts";
-import { isBucketName } from "../access/bucket-name.ts";
-import { countBucket } from "./bucket-steps.ts";
+import { type Actor, type Done, failureOf, isOperator, perform, type Task, waiterFor } from "./actor.ts";
+import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
+import { countBucket } from "../scan/key-walk.ts";
 
-export const INVALID_NAME = invalid("invalid bucket name");
 /** What a report of the hottest keys costs its user's share of the node. */
 const REPORT_COST_MICROS = 1000;
 
@@ -34,7 +33,7 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
   const { buckets } = actor.coordinator;
   onBucket(actor, name, act("bucket|create", "createBucket", name), done, (done) => {
     const settings = parseSettings(given);
-    if (typeof settings === "string") return done(invalid(settings));
+    if (typeof settings === "string") return done(invalidArgument(settings));
     const created: Done = (error) => {
       const limits = settingsWhere(settings, (row, wanted) => {
         const present = Number(buckets.ref(name).settings[row.field]);
@@ -45,12 +44,8 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, d
       if (error !== null || Object.keys(limits).length === 0) done(error);
       else buckets.alter(name, limits, waiterFor(done), 0);
     };
-    buckets.create(
-      name,
-      settingsWhere(settings, (row) => !isLimit(row)),
-      waiterFor(created),
-      0,
-    );
+    const others = settingsWhere(settings, (row) => !isLimit(row));
+    buckets.create(name, others, waiterFor(created), 0);
   });
 }
 
@@ -62,8 +57,8 @@ export function alterBucket(actor: Actor, name: string, given: GivenSettings, do
   const work = (done: Done): void => {
     const changes = parseSettings(given);
     const fixed = rows.find(({ isChangeable }) => !isChangeable);
-    if (typeof changes === "string") done(invalid(changes));
-    else if (fixed !== undefined) done(invalid(`${fixed.name} cannot be changed after the bucket is created`));
+    if (typeof changes === "string") done(invalidArgument(changes));
+    else if (fixed !== undefined) done(invalidArgument(`${fixed.name} cannot be changed after the bucket is created`));
     else actor.coordinator.buckets.alter(name, changes, waiterFor(done), 0);
   };
   if (!rows.some(isLimit)) onBucket(actor, name, alter, done, work);
@@ -104,8 +99,8 @@ export function measureBucket(actor: Actor, name: string, done: Done<CountedBuck
   onBucket(actor, name, need("bucket|info", "countKeys", name), done, (done) =>
     lookUp(actor, name, (bucket) => {
       if (bucket instanceof EnvelopeError) return done(bucket);
-      countBucket({ coordinator: actor.coordinator, share: actor.pace }, bucket, (_, keys, bytes, cause) =>
-        done((cause && failureOf(cause)) ?? (bucket.id === 0 ? noSuchBucket(name) : { bucket, keys, bytes })),
+      countBucket(actor.coordinator, bucket, actor.pace, (error, keys, bytes) =>
+        done(failureOf(error) ?? (bucket.id === 0 ? noSuchBucket(name) : { bucket, keys, bytes })),
       );
     }),
   );
@@ -147,5 +142,5 @@ function onBucket<Value>(
   done: Done<Value>,
   work: (done: Done<Value>) => void,
 ): void {
-  perform(actor, task, done, (done) => (isBucketName(name) ? work(done) : done(INVALID_NAME)));
+  perform(actor, task, done, (done) => (isBucketName(name) ? work(done) : done(INVALID_BUCKET)));
 }

@@ -4,9 +4,11 @@ import { EnvelopeError, ERRORS } from "../../core/errors.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import type { Principal } from "../access/principal.ts";
-import type { RecordedAct } from "../access/recorded-act.ts";
+import { type RecordedAct, UNRECORDED } from "../access/audit-log.ts";
 import type { Pace } from "../port/turn-shares.ts";
-import { type Actor, InUse, type Task } from "./actor.ts";
+import { type Actor, type Done, InUse, type Task } from "./actor.ts";
+import type { ConnectedClient } from "../command/command-client.ts";
+import { type ReplyValue, replyLater, status } from "../command/replies.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {
@@ -45,7 +47,7 @@ export class LoginActor implements Actor {
     const { login } = this.client;
     login.refused(task.isAct ? actName(task) : task.command, this.#bucket, "command");
     if (login.isStranger) return new EnvelopeError("UNAUTHENTICATED", "Authentication required.");
-    return new EnvelopeError("FORBIDDEN", `this user has no permissions to run the '${task.command}' command`);
+    return forbidden(task.command);
   }
 
   record(task: Task, next: (act: RecordedAct | EnvelopeError | null) => void): void {
@@ -67,6 +69,51 @@ export function errorText(error: EnvelopeError): string {
   return `${error instanceof InUse ? "ERR" : ERRORS[error.code].word} ${error.message}`;
 }
 
+/** Null if the user may select the bucket. A refusal goes to the audit log. */
+export function selectionProblem(login: ConnectionLogin, bucket: string): EnvelopeError | null {
+  if (login.principal.sees(bucket)) return null;
+  login.refused("select", bucket, "command");
+  return forbidden("select");
+}
+
+function forbidden(command: string): EnvelopeError {
+  return new EnvelopeError("FORBIDDEN", `this user has no permissions to run the '${command}' command`);
+}
+
 function actName({ command, target = "" }: Task): string {
   return HARMLESS_NAME.test(target) ? `${command} ${target}` : command;
+}
+
+// Connects RESP commands to the functions of server/admin/.
+
+/** The intake records an act before its arguments are parsed, so that malformed acts are in the audit log too. */
+class RecordedActor extends LoginActor {
+  override record(_task: Task, next: (act: RecordedAct) => void): void {
+    next(UNRECORDED);
+  }
+}
+
+/** The actor of the running command. A command whose row does not mark it as an act needs a plain LoginActor to act. */
+export function actorOf(client: ConnectedClient): LoginActor {
+  return new RecordedActor(client, client.session.bucket.name);
+}
+
+/** Reserves the place of the reply. The returned function sends the error, or the value in its shape (default: OK). */
+export function replyOutcome<Value = null>(
+  client: ConnectedClient,
+  shape: (value: Value) => ReplyValue = () => status("OK"),
+): Done<Value> {
+  const answer = replyLater(client);
+  return (outcome) =>
+    outcome instanceof EnvelopeError ? answer(errorText(outcome), null) : answer(null, shape(outcome));
+}
+
+/** Runs a function of server/admin/ with these arguments, and replies with its outcome. */
+export function administer<Args extends unknown[], Value>(
+  client: ConnectedClient,
+  task: (actor: LoginActor, ...rest: [...Args, Done<Value>]) => void,
+  args: NoInfer<Args>,
+  shape?: (value: NoInfer<Value>) => ReplyValue,
+): void {
+  task(actorOf(client), ...args, replyOutcome(client, shape));
 }

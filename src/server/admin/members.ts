@@ -1,24 +1,14 @@
 /** Administration of the members of the cluster. Main thread only. */
-import type { MemberStatus, ShardStatus } from "../../cluster/health/status.ts";
 import { isAddress } from "../../core/address.ts";
 import { isMemberName, isReplicationFactor } from "../../record/system/member-format.ts";
-import { type Actor, type Done, invalid, isLoggedIn, operatorAct, perform, waiterFor } from "./actor.ts";
-
-export function listMembers(actor: Actor, done: Done<readonly MemberStatus[]>): void {
-  const task = { command: "member|list", permits: isLoggedIn, isAct: false };
-  perform(actor, task, done, (done) => done(actor.coordinator.members.list()));
-}
-
-export function listShards(actor: Actor, done: Done<readonly ShardStatus[]>): void {
-  const task = { command: "member|shards", permits: isLoggedIn, isAct: false };
-  perform(actor, task, done, (done) => done(actor.coordinator.status.shards()));
-}
+import { type Actor, type Done, operatorAct, perform, waiterFor } from "./actor.ts";
+import { invalidArgument } from "../../core/errors.ts";
 
 /** Reserves the name for a node that will join from this address. */
 export function addMember(actor: Actor, name: string, address: string, done: Done): void {
   perform(actor, operatorAct("member|add", name), done, (done) => {
-    if (!isMemberName(name)) done(invalid("invalid name of a member"));
-    else if (!isAddress(address)) done(invalid("the address of a member is host:port"));
+    if (!isMemberName(name)) done(invalidArgument("invalid name of a member"));
+    else if (!isAddress(address)) done(invalidArgument("the address of a member is host:port"));
     else actor.coordinator.members.add(name, address, waiterFor(done), 0);
   });
 }
@@ -40,6 +30,6 @@ export function transferShard(actor: Actor, shard: number, name: string, done: D
 export function setReplicas(actor: Actor, count: number, done: Done): void {
   perform(actor, operatorAct("member|replicas", String(count)), done, (done) => {
     if (isReplicationFactor(count)) actor.coordinator.members.setReplicas(count, waiterFor(done), 0);
-    else done(invalid("a shard has from 1 to 9 replicas"));
+    else done(invalidArgument("a shard has from 1 to 9 replicas"));
   });
 }

@@ -6,12 +6,12 @@
 import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { decodeRows } from "../../core/reports/backup-row-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { AccessRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { hasUserManager, inSequence, NO_MANAGER, putEntry } from "./access-entries.ts";
-import { type Done, failureOf, invalid, operatorAct, perform } from "./actor.ts";
+import { hasUserManager, NO_MANAGER, putEntry } from "./access-entries.ts";
+import { type Done, failureOf, operatorAct, perform, inSequence } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 type Step = readonly [kind: "users" | "roles", name: string, record: AccessRecord];
@@ -21,7 +21,7 @@ export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: bool
   const { access } = actor;
   perform(actor, operatorAct("backup|users", replaces ? "REPLACE" : "KEEP"), done, (done) => {
     const saved = decodeSaved(rows);
-    if (saved === null) return done(invalid("these are no users and roles of a backup"));
+    if (saved === null) return done(invalidArgument("these are no users and roles of a backup"));
     access.admin.refresh((result) => {
       const steps = plan(access, saved, replaces);
       if (result.kind === "error" || steps === null) done(failureOf(result) ?? NO_MANAGER);

@@ -1,12 +1,12 @@
 /** Administration of roles. A change is refused if no user could manage users afterwards. Main thread only. */
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { type Grant, isAccessName } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { hasUserManager, INVALID_NAME, inSequence, NO_MANAGER, putEntry, removeEntry } from "./access-entries.ts";
-import { type Done, InUse, invalid, NotFound, operatorAct, operatorQuery, type Parsed, perform } from "./actor.ts";
+import { hasUserManager, INVALID_NAME, NO_MANAGER, putEntry, removeEntry, putUserEntry } from "./access-entries.ts";
+import { type Done, InUse, NotFound, operatorAct, operatorQuery, type Parsed, perform, inSequence } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 export interface RoleInfo {
@@ -62,15 +62,8 @@ export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boo
     }
     const takeFrom = (holder: string, next: Done): void => {
       const user = access.content.users.get(holder);
-      if (user === undefined) return next(null);
-      putEntry(
-        access,
-        "users",
-        holder,
-        user.revision,
-        { ...user, roles: user.roles.filter((role) => role !== name) },
-        next,
-      );
+      if (user === undefined) next(null);
+      else putUserEntry(access, holder, { ...user, roles: user.roles.filter((role) => role !== name) }, next);
     };
     inSequence(holders.reverse(), takeFrom, (error) =>
       error === null ? removeEntry(access, "roles", name, known.revision, done) : done(error),
@@ -87,13 +80,13 @@ function saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]>
   if (grants instanceof EnvelopeError) return done(grants);
   if (!isAccessName(name)) return done(INVALID_NAME);
   if (BUILT_IN_ROLES.has(name) || name === LEAVES_DEFAULT_OPEN)
-    return done(invalid(`the role '${name}' cannot be changed`));
+    return done(invalidArgument(`the role '${name}' cannot be changed`));
   const { roles } = access.content;
   // A role that was deleted while in use is still named by its users, who would get the new rights unasked.
   const holders = roles.has(name) ? [] : holdersOf(access, name);
   if (holders.length > 0) {
     const advice = "had a deleted role of this name and would have this one: give them others first";
-    return done(invalid(`${listed(holders)} ${advice}`));
+    return done(invalidArgument(`${listed(holders)} ${advice}`));
   }
   const after = { grants, revision: roles.get(name)?.revision ?? 0 };
   if (isManageable(access, new Map(roles).set(name, after)))

@@ -1,7 +1,7 @@
 /** Administration of tokens, their signing keys and their revocations (access/tokens.ts). Main thread only. */
 import { Feature } from "../../cluster/api/features.ts";
 import type { AccessAdmin } from "../../cluster/catalog/access-admin.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { Grant, TokenKeyRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
@@ -15,8 +15,8 @@ import {
   TOKEN_SECONDS_MAX,
   userRevocation,
 } from "../access/tokens.ts";
-import { inSequence, NO_USER, putEntry, removeEntry } from "./access-entries.ts";
-import { type Done, invalid, operatorAct, operatorQuery, type Parsed, perform } from "./actor.ts";
+import { NO_USER, putEntry, removeEntry } from "./access-entries.ts";
+import { type Done, operatorAct, operatorQuery, type Parsed, perform, inSequence } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
 export interface IssuedToken {
@@ -38,7 +38,7 @@ const LIFETIME_MS_MAX = TOKEN_SECONDS_MAX * 1000;
 /** This long after the end of a token, no clock in the cluster accepts it any more. */
 const FORGET_MS = 3_600_000;
 const FORGET_COUNT = 16;
-const INVALID_TOKEN = invalid("the token is invalid or has expired");
+const INVALID_TOKEN = invalidArgument("the token is invalid or has expired");
 
 export function listTokens(actor: LoginActor, done: Done<TokenList>): void {
   perform(actor, operatorQuery("token|list"), done, (done) => {
@@ -64,7 +64,7 @@ export function issueToken(
     const user = access.content.users.get(name);
     if (user === undefined) return done(NO_USER);
     if (seconds < 1 || seconds > TOKEN_SECONDS_MAX)
-      return done(invalid(`a token lives 1 to ${TOKEN_SECONDS_MAX} seconds`));
+      return done(invalidArgument(`a token lives 1 to ${TOKEN_SECONDS_MAX} seconds`));
     if (limits instanceof EnvelopeError) return done(limits);
     const { act } = actor.client.login;
     const sign: Done = (error) => {
@@ -79,7 +79,7 @@ export function issueToken(
           act?.add({ token: id });
           done({ id, token, expires: Math.floor(expiresMs / 1000) });
         },
-        () => done(invalid("the token could not be signed")),
+        () => done(invalidArgument("the token could not be signed")),
       );
     };
     if (signingKey(access.content) === null) addKey(actor, sign);
@@ -103,7 +103,7 @@ export function revokeToken(actor: LoginActor, given: string, done: Done): void 
         act?.add({ token: claims.id });
         revoke(claims.id, claims.expiresMs);
       },
-      () => done(invalid("the token could not be read")),
+      () => done(invalidArgument("the token could not be read")),
     );
   });
 }
@@ -144,7 +144,7 @@ export function revokeAllOf(access: Access, userId: number, done: Done): void {
 export function userRevocationProblem(admin: AccessAdmin): EnvelopeError | null {
   if (admin.features.isAgreed(Feature.userRevocation)) return null;
   const advice = "upgrade all nodes first, or end every token by TOKEN ROTATE NOW";
-  return invalid(`nodes of an older version would still accept these tokens: ${advice}`);
+  return invalidArgument(`nodes of an older version would still accept these tokens: ${advice}`);
 }
 
 /** Also removes a few revocations whose tokens have expired. */

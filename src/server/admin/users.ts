@@ -4,9 +4,9 @@
  */
 import { Feature } from "../../cluster/api/features.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { type Grant, isAccessName, type UserRecord } from "../../record/system/access-format.ts";
-import { type Access, hostOf } from "../access/access.ts";
+import { type Access, hostOf, TOKEN_USER, tooManyLogins } from "../access/access.ts";
 import { userDetails } from "../access/act-details.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { BUILT_IN_ROLES, givenRoles, isDefaultLeftOpen, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
@@ -14,16 +14,15 @@ import type { UserOptions } from "../access/user-options.ts";
 import {
   hasUserManager,
   INVALID_NAME,
-  inSequence,
   NO_MANAGER,
   NO_USER,
   putEntry,
   removeEntry,
+  putUserEntry,
 } from "./access-entries.ts";
 import {
   type Done,
   InUse,
-  invalid,
   isLoggedIn,
   isOperator,
   operatorAct,
@@ -31,6 +30,7 @@ import {
   type Parsed,
   perform,
   waiterFor,
+  inSequence,
 } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 import { revokeAllOf, userRevocationProblem } from "./tokens.ts";
@@ -45,8 +45,6 @@ export interface UserInfo {
   readonly bucket: string | undefined;
 }
 
-/** A login with a token uses this name. */
-const RESERVED_NAME = "token";
 const NEW_USER: UserRecord = { id: 0, hash: "", enabled: true, roles: [], grants: [], revision: 0 };
 
 /** Sorted by name. */
@@ -70,7 +68,7 @@ export function addUser(actor: LoginActor, name: string, options: Parsed<UserOpt
   perform(actor, operatorAct("user|add", name, userDetails(options)), wiping(options, done), (done) => {
     if (actor.access.content.users.has(name)) done(new InUse("there is such a user already"));
     else if (options instanceof EnvelopeError) done(options);
-    else if (options.password === null) done(invalid("a new user needs a PASSWORD"));
+    else if (options.password === null) done(invalidArgument("a new user needs a PASSWORD"));
     else saveUser(actor, name, undefined, options, done);
   });
 }
@@ -104,13 +102,12 @@ export function changeOwnPassword(
   };
   perform(actor, { command: "user|password", permits: isLoggedIn, isAct: true }, wiping(options, end), (done) => {
     const { name } = actor.principal;
-    if (!actor.access.content.users.has(name)) return done(invalid("this node is open: there is no user yet"));
+    if (!actor.access.content.users.has(name)) return done(invalidArgument("this node is open: there is no user yet"));
     if (options instanceof EnvelopeError) return done(options);
     actor.access.verify(name, oldPassword, hostOf(actor.client.remoteAddress), (outcome) => {
       if (outcome.kind === "right") return saveUser(actor, name, outcome.user, options, done);
       if (outcome.kind === "wrong") return done(new EnvelopeError("BAD_CREDENTIALS", "this is not your password"));
-      const seconds = Math.ceil(outcome.waitMs / 1000);
-      done(new EnvelopeError("RATE_LIMITED", `too many failed logins, try again in ${seconds} s`));
+      done(new EnvelopeError("RATE_LIMITED", tooManyLogins(outcome.waitMs)));
     });
   });
 }
@@ -120,7 +117,7 @@ export function unlockUser(actor: LoginActor, name: string, done: Done): void {
   perform(actor, operatorAct("user|unlock", name), done, (done) => {
     const known = actor.access.content.users.get(name);
     if (known === undefined) done(NO_USER);
-    else putEntry(actor.access, "users", name, known.revision, known, done);
+    else putUserEntry(actor.access, name, known, done);
   });
 }
 
@@ -177,19 +174,19 @@ function userProblem(
   known: UserRecord | undefined,
   options: UserOptions,
 ): EnvelopeError | null {
-  if (!isAccessName(name) || name.toLowerCase() === RESERVED_NAME) return INVALID_NAME;
+  if (!isAccessName(name) || name.toLowerCase() === TOKEN_USER) return INVALID_NAME;
   const unknown = options.roles?.find((role) => !BUILT_IN_ROLES.has(role) && !content.roles.has(role));
-  if (unknown !== undefined) return invalid(`there is no role '${unknown}'`);
+  if (unknown !== undefined) return invalidArgument(`there is no role '${unknown}'`);
   if (options.formerPassword === "keep") {
     if (options.password === null || known === undefined) {
-      return invalid("KEEPOLD goes with a new PASSWORD of a user who has one");
+      return invalidArgument("KEEPOLD goes with a new PASSWORD of a user who has one");
     }
     if (!admin.features.isAgreed(Feature.formerPassword)) {
-      return invalid("nodes of an older version would accept neither password: upgrade all nodes first");
+      return invalidArgument("nodes of an older version would accept neither password: upgrade all nodes first");
     }
   }
   if (options.bucket !== null && options.bucket !== "" && !admin.features.isAgreed(Feature.userBucket)) {
-    return invalid("nodes of an older version know no bucket of a user: upgrade all nodes first");
+    return invalidArgument("nodes of an older version know no bucket of a user: upgrade all nodes first");
   }
   return options.revokesTokens ? userRevocationProblem(admin) : null;
 }
@@ -272,8 +269,7 @@ function remove(access: Access, name: string, done: Done): void {
   const marked = [...rest].filter(([, { roles }]) => roles.includes(LEAVES_DEFAULT_OPEN));
   inSequence(
     marked,
-    ([other, user], next) =>
-      putEntry(access, "users", other, user.revision, { ...user, roles: givenRoles(user) }, next),
+    ([other, user], next) => putUserEntry(access, other, { ...user, roles: givenRoles(user) }, next),
     finish,
   );
 }

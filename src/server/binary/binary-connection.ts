@@ -25,7 +25,7 @@ import type { ShownClient } from "../command/command-client.ts";
 import { RequestTimer } from "./request-timer.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
-import { errorReply } from "../command/error-reply.ts";
+import { errorReply } from "../command/texts.ts";
 import { type OwedReplies, PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./reply-sink.ts";

@@ -9,14 +9,13 @@ import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.t
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BUCKET_REQUESTS, RequestOf } from "../../wire/binary-request-format.ts";
 import type { Actor, Done, Task } from "../admin/actor.ts";
-import { isBucketName } from "../access/bucket-name.ts";
+import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import {
   alterBucket,
   createBucket,
   describeBucket,
   dropBucket,
   emptyBucket,
-  INVALID_NAME,
   listBuckets,
   measureBucket,
 } from "../admin/buckets.ts";
@@ -123,7 +122,7 @@ function actorOf({ coordinator, guard, isAnswered, answer }: BucketCall, request
 }
 
 function errorReply(error: EnvelopeError): ErrorReply {
-  return error === INVALID_NAME ? NAME_RULES : failure(error.code, error.message);
+  return error === INVALID_BUCKET ? NAME_RULES : failure(error.code, error.message);
 }
 
 function described(buckets: readonly BucketRef[], keyCount = NOT_COUNTED): BinaryReply {

@@ -8,7 +8,7 @@ import type { LoginOutcome } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
-import { type RecordedAct, UNRECORDED } from "../access/recorded-act.ts";
+import { type RecordedAct, UNRECORDED } from "../access/audit-log.ts";
 import { WholeRange } from "./key-commands.ts";
 import { failure } from "./replies.ts";
 import { nameOf, needs } from "./rights.ts";

@@ -104,8 +104,8 @@ export interface CommandInfo extends Omit<SubcommandInfo, keyof CommandFacts>, C
 
 export interface CommandList {
   readonly entries: readonly CommandInfo[];
-  /** The command with the name in this range, in any case. */
-  find(bytes: Uint8Array, start: number, end: number): CommandInfo | null;
+  /** The command that this argument names, in any case. */
+  at(request: RequestArguments, index?: number): CommandInfo | null;
 }
 
 /** Whether the command takes any number of keys. All others have fewer arguments, unless `takesList`. */
@@ -113,10 +113,20 @@ export function takesManyKeys({ keys }: CommandInfo): boolean {
   return keys[1] < 0;
 }
 
+/** Whether the command fails while Redis's `maxmemory` is exceeded. */
+export function addsData(entry: CommandInfo): boolean {
+  return entry.flags.includes("denyoom");
+}
+
+/** The argument with the last key, in a request with `count` arguments. */
+export function lastKeyOf([, last]: CommandKeys, count: number): number {
+  return last < 0 ? count + last : Math.min(last, count - 1);
+}
+
 /** Length of the first key that is too long, or 0. */
 export function longKey(entry: CommandInfo, request: RequestArguments, keyBytesMax: number): number {
-  const [first, end, step] = entry.keys;
-  const last = end < 0 ? request.count + end : Math.min(end, request.count - 1);
+  const [first, , step] = entry.keys;
+  const last = lastKeyOf(entry.keys, request.count);
   for (let i = first; i <= last; i += step) {
     const byteCount = request.byteCount(i);
     if (byteCount > keyBytesMax) return byteCount;

@@ -11,15 +11,23 @@ import { Right } from "../../record/system/access-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import type { Audit } from "../access/act-details.ts";
-import { type CommandInfo, type Need, scriptKeys, type SubcommandInfo } from "./command-info.ts";
-import { maySubscribe } from "../access/channel-rights.ts";
+import {
+  type CommandInfo,
+  type Need,
+  scriptKeys,
+  type SubcommandInfo,
+  type CommandKeys,
+  lastKeyOf,
+} from "./command-info.ts";
 import {
   type BucketOperationName,
   bucketRights,
   type KeyOperationName,
   keyRights,
+  maySubscribe,
 } from "../access/operation-rights.ts";
 import type { Principal } from "../access/principal.ts";
+import { selectedName } from "../access/bucket-name.ts";
 
 export const NO_LOGIN: Need = { kind: "nothing" };
 export const LOGIN: Need = { kind: "login" };
@@ -70,16 +78,14 @@ export function judge(
       return principal.hasRights ? "allowed" : "command";
     case "script":
       if (!principal.isLoggedIn) return "command";
-      return deniedIndex(principal, Right.read, bucket, { ...entry, keys: scriptKeys(request) }, request) === 0
-        ? "allowed"
-        : "key";
+      return deniedIndex(principal, Right.read, bucket, scriptKeys(request), request) === 0 ? "allowed" : "key";
     case "keys":
-      return mayKeys(principal, need.rights, bucket, entry, request) ? "allowed" : "key";
+      return mayKeys(principal, need.rights, bucket, entry.keys, request) ? "allowed" : "key";
     case "copy":
       return mayCopy(principal, bucket, request, numbers) ? "allowed" : "key";
     case "move":
       return [bucket, databaseAt(request, 2, numbers)].every((one) =>
-        mayKeys(principal, keyRights("rename"), one, entry, request),
+        mayKeys(principal, keyRights("rename"), one, entry.keys, request),
       )
         ? "allowed"
         : "key";
@@ -115,7 +121,7 @@ export function deniedKey(
   request: RequestArguments,
 ): string | null {
   const need = needOf(entry, request);
-  const index = need.kind === "keys" ? deniedIndex(principal, need.rights, bucket, entry, request) : 0;
+  const index = need.kind === "keys" ? deniedIndex(principal, need.rights, bucket, entry.keys, request) : 0;
   return index === 0 ? null : request.text(index);
 }
 
@@ -171,12 +177,12 @@ function mayKeys(
   principal: Principal,
   rights: number,
   bucket: string,
-  entry: CommandInfo,
+  keys: CommandKeys,
   request: RequestArguments,
 ): boolean {
-  const [first] = entry.keys;
-  if (first === 0 || first > lastKeyOf(entry, request)) return principal.may(rights, bucket, null);
-  return deniedIndex(principal, rights, bucket, entry, request) === 0;
+  const [first] = keys;
+  if (first === 0 || first > lastKeyOf(keys, request.count)) return principal.may(rights, bucket, null);
+  return deniedIndex(principal, rights, bucket, keys, request) === 0;
 }
 
 /** The argument with the first key without these rights; 0 if there is none. */
@@ -184,23 +190,19 @@ function deniedIndex(
   principal: Principal,
   rights: number,
   bucket: string,
-  entry: CommandInfo,
+  keys: CommandKeys,
   request: RequestArguments,
 ): number {
-  const [first, , step] = entry.keys;
-  const last = lastKeyOf(entry, request);
+  const [first, , step] = keys;
+  const last = lastKeyOf(keys, request.count);
   for (let i = first; i <= last; i += step) if (!principal.may(rights, bucket, KEY.point(request, i))) return i;
   return 0;
-}
-
-function lastKeyOf({ keys: [, end] }: CommandInfo, { count }: RequestArguments): number {
-  return end < 0 ? count + end : Math.min(end, count - 1);
 }
 
 /** The bucket that has the number in this argument. */
 function databaseAt(request: RequestArguments, index: number, numbers: BucketNumbers | null): string {
   const number = String(request.integer(index));
-  return NUMBERED_BUCKETS.includes(number) ? (numbers?.buckets.ref(number).selects ?? number) : number;
+  return numbers !== null && NUMBERED_BUCKETS.includes(number) ? selectedName(numbers, number) : number;
 }
 
 function mayCopy(

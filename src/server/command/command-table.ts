@@ -7,6 +7,8 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { CommandClient, ConnectedClient } from "./command-client.ts";
 import type { CommandFacts, CommandInfo, CommandKeys, CommandList, SubcommandInfo } from "./command-info.ts";
+import { unknownSubcommand, wrongArity } from "./texts.ts";
+import { reply, status } from "./replies.ts";
 
 /** Executes a command on keys, for any client and in any thread. */
 export type KeyHandler = (client: CommandClient, request: RequestArguments) => void;
@@ -74,7 +76,7 @@ export function keyCommand(
   return { ...entry, handler, isOnKeys: true };
 }
 
-export function completeRow(row: Subcommand & CommandFacts, given: readonly Subcommand[]): CommandEntry {
+function completeRow(row: Subcommand & CommandFacts, given: readonly Subcommand[]): CommandEntry {
   const { rights, flags } = row;
   const subcommands = given.map((inner) => completeRow({ rights, flags, ...inner }, []));
   const forms = row.forms ?? given;
@@ -114,7 +116,9 @@ export class CommandTable implements CommandList {
     }
   }
 
-  find(bytes: Uint8Array, start: number, end: number): CommandEntry | null {
+  at({ bytes, starts, ends }: RequestArguments, index = 0): CommandEntry | null {
+    const start = starts[index]!;
+    const end = ends[index]!;
     if (end - start > NAME_BYTES_MAX) return null;
     let place = hashName(bytes, start, end) & (CAPACITY - 1);
     for (;;) {
@@ -135,4 +139,52 @@ function isName(name: Uint8Array, bytes: Uint8Array, start: number, end: number)
   if (name.length !== end - start) return false;
   for (let i = 0; i < name.length; i++) if (LOWER[bytes[start + i]!] !== name[i]) return false;
   return true;
+}
+
+// Commands with subcommands: finds, checks and documents (HELP) the second word in one place. The check precedes
+// execution and queuing, so a handler gets a known word and the right number of arguments.
+
+/** A command with subcommands. HELP is added, with the facts in `help`. */
+export function containerCommand(
+  name: string,
+  summary: string,
+  { help, ...facts }: CommandFacts & { readonly help?: Partial<CommandFacts> },
+  given: readonly Subcommand[],
+): CommandEntry {
+  const listAll: CommandHandler = (client) => replyHelp(client, name, subcommands);
+  const subcommands = [...given, subcommand("help", 2, "Print this help.", listAll, help)];
+  const handler: CommandHandler = (client, request) => chosenSubcommand(subcommands, request)?.handler(client, request);
+  return completeRow({ ...subcommand(name, -2, summary, handler), ...facts }, subcommands);
+}
+
+/** The error in the second word of a command or in its number of arguments, or null. */
+export function subcommandProblem(entry: CommandInfo, request: RequestArguments): string | null {
+  if (entry.subcommands.length === 0 || request.count < 2) return null;
+  const chosen = chosenSubcommand(entry.subcommands, request);
+  if (chosen === null) return unknownSubcommand(request, entry.name.toUpperCase());
+  return hasArity(request, chosen.arity) ? null : wrongArity(`${entry.name}|${chosen.name}`);
+}
+
+export function chosenSubcommand<Known extends SubcommandInfo>(
+  subcommands: readonly Known[],
+  request: RequestArguments,
+): Known | null {
+  const word = request.word(1);
+  return subcommands.find(({ name }) => name === word) ?? null;
+}
+
+export function hasArity(request: RequestArguments, arity: number): boolean {
+  return arity > 0 ? request.count === arity : request.count >= -arity;
+}
+
+export function replyHelp(client: ConnectedClient, name: string, subcommands: readonly Subcommand[]): void {
+  const lines = subcommands.flatMap((one) => helpLines(one.name, one));
+  reply(
+    client,
+    [`${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`, ...lines].map(status),
+  );
+}
+
+export function helpLines(name: string, { usage, summary }: SubcommandInfo): string[] {
+  return [`${name.toUpperCase()} ${usage}`.trim(), `    ${summary}`];
 }

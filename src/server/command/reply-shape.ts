@@ -6,7 +6,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { type Result, ValueInPlace, type VersionResult } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "./error-reply.ts";
+import { errorReply } from "./texts.ts";
 
 export const ReplyShape = {
   /** ok → OK, nil → null, integer → integer, bytes and version → the bytes. */
@@ -32,27 +32,19 @@ const NO_EXPIRY = -1;
 export function writeResult(reply: RespWriter, shape: number, result: Result, nowMs: number): void {
   switch (result.kind) {
     case "version":
-      if (shape !== ReplyShape.plain) writeField(reply, shape, result, nowMs);
-      else if (result instanceof ValueInPlace) reply.bulkRange(result.source, result.start, result.end);
-      else reply.bulk(result.value);
-      return;
+      if (shape !== ReplyShape.plain) return writeField(reply, shape, result, nowMs);
+      if (result instanceof ValueInPlace) return reply.bulkRange(result.source, result.start, result.end);
+      return reply.bulk(result.value);
     case "ok":
-      if (shape === ReplyShape.flag) reply.integer(1);
-      else reply.ok();
-      return;
+      return shape === ReplyShape.flag ? reply.integer(1) : reply.ok();
     case "nil":
-      writeNil(reply, shape);
-      return;
+      return writeNil(reply, shape);
     case "integer":
-      reply.integer(result.value);
-      return;
+      return reply.integer(result.value);
     case "bytes":
-      reply.bulk(result.bytes);
-      return;
+      return reply.bulk(result.bytes);
     case "error":
-      if (isNoError(shape, result.code)) reply.integer(0);
-      else reply.error(errorReply(result.code, result.message));
-      return;
+      return isNoError(shape, result.code) ? reply.integer(0) : reply.error(errorReply(result.code, result.message));
     case "page":
       reply.array(result.keys.length);
       for (const key of result.keys) reply.bulk(key);
@@ -65,14 +57,11 @@ export function writeResult(reply: RespWriter, shape: number, result: Result, no
       }
       return;
     case "results":
-      writeResults(reply, shape, result.results, nowMs);
-      return;
+      return writeResults(reply, shape, result.results, nowMs);
     case "stamped":
-      reply.bulk(result.value);
-      return;
+      return reply.bulk(result.value);
     case "written":
-      writeResult(reply, shape, result.result, nowMs);
-      return;
+      return writeResult(reply, shape, result.result, nowMs);
     default:
       unreachable(result);
   }
@@ -84,10 +73,7 @@ export function isNoError(shape: number, code: ErrorCode): boolean {
 }
 
 function writeResults(reply: RespWriter, shape: number, results: readonly Result[], nowMs: number): void {
-  if (shape === ReplyShape.allOrNone) {
-    reply.integer(1);
-    return;
-  }
+  if (shape === ReplyShape.allOrNone) return reply.integer(1);
   if (shape !== ReplyShape.only) reply.array(results.length);
   for (const result of results) writeResult(reply, ReplyShape.plain, result, nowMs);
 }
@@ -107,18 +93,7 @@ export function fieldOf(shape: number, { valueBytes, expiryMs }: VersionResult, 
 }
 
 function writeNil(reply: RespWriter, shape: number): void {
-  switch (shape) {
-    case ReplyShape.plain:
-      reply.nil();
-      return;
-    case ReplyShape.type:
-      reply.simple("none");
-      return;
-    case ReplyShape.flag:
-    case ReplyShape.length:
-      reply.integer(0);
-      return;
-    default:
-      reply.integer(NO_KEY);
-  }
+  if (shape === ReplyShape.plain) reply.nil();
+  else if (shape === ReplyShape.type) reply.simple("none");
+  else reply.integer(shape === ReplyShape.flag || shape === ReplyShape.length ? 0 : NO_KEY);
 }

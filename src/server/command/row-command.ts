@@ -3,7 +3,7 @@ import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
 import { valueBytesOf } from "../port/read-estimate.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "./error-reply.ts";
+import { errorReply } from "./texts.ts";
 import type { ErrorResult, Result } from "../../record/result.ts";
 import type { CommandClient, ConnectedClient } from "./command-client.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";

@@ -2,6 +2,8 @@
 import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rawText } from "../../wire/resp-writer.ts";
+import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import type { Result } from "../../record/result.ts";
 
 export const RATE_LIMITED = "RATELIMIT too many commands a second; it was not executed, and it is safe to retry";
 export const SYNTAX = "ERR syntax error";
@@ -9,16 +11,13 @@ export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
 /** Clients know `valueBytesMax` by Redis's name. */
 export const VALUE_TOO_LARGE = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+export const NO_SUCH_DATABASE = "ERR DB index is out of range";
 export const INVALID_BUCKET_NAME = "ERR invalid bucket name";
+export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 export const NOT_LOGGED_IN = "NOAUTH Authentication required.";
 export const WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled.";
 export const ACT_NOT_RECORDED = "IOERR the audit log cannot be written, so this is not done";
 export const ACT_INSIDE = "ERR this command cannot be a part of another";
-
-/** Too many wrong passwords; each node counts separately. */
-export function rateLimited(waitMs: number): string {
-  return `RATELIMIT too many failed logins, try again in ${Math.ceil(waitMs / 1000)} s`;
-}
 
 const ECHO_MAX = 128;
 const LONG_ECHO_MAX = 1024;
@@ -85,4 +84,19 @@ function cut(request: RequestArguments, index: number, byteCount: number): strin
   return rawText(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
-/** For a command that older replicas could not apply. */
+// Converts errors to replies for Redis clients: the word of the code (core/errors.ts), then the message.
+
+export function errorReply(code: ErrorCode, message: string): string {
+  return `${ERRORS[code].word} ${message}`;
+}
+
+/** The text for a client; null if it is no error. */
+export function errorOf(result: Result | null): string | null {
+  return result?.kind === "error" ? errorReply(result.code, result.message) : null;
+}
+
+/** For commands on the past, whose clients have to tell HISTORY_GONE from the other errors with the word ERR. */
+export function withGoneNamed(result: Result): Result {
+  if (result.kind !== "error" || result.code !== "HISTORY_GONE") return result;
+  return { ...result, message: `${result.code} ${result.message}` };
+}

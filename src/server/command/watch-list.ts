@@ -3,9 +3,9 @@
  * An absent one must have been absent since, which the leader of its shard checks (cluster/writes/watched-keys.ts).
  * Main thread only.
  */
-import { byteString } from "../../core/bytes/bytes.ts";
 import type { Result } from "../../record/result.ts";
 import { type Condition, TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
+import { conditionOn, nameOf } from "../../keys/overlay.ts";
 
 /** Memory of a key besides its bytes, which are stored twice. */
 const KEY_BYTES = 256;
@@ -31,7 +31,7 @@ export class WatchList {
 
   /** False if it is already watched. */
   add(bucket: string, key: Uint8Array): boolean {
-    const name = nameOf(bucket, key);
+    const name = nameOf({ bucket, key });
     if (this.#conditions.has(name)) return false;
     this.#conditions.set(name, null);
     this.heldBytes += KEY_BYTES + 2 * key.length;
@@ -40,21 +40,11 @@ export class WatchList {
 
   /** The version of an added key. */
   found(bucket: string, key: Uint8Array, result: Result): void {
-    if (result.kind === "stamped")
-      this.#conditions.set(nameOf(bucket, key), {
-        kind: "stamp",
-        bucket,
-        key,
-        high: result.stampHigh,
-        low: result.stampLow,
-      });
+    const name = nameOf({ bucket, key });
+    if (result.kind === "stamped") this.#conditions.set(name, conditionOn({ bucket, key }, result));
+    else if (result.kind === "nil") this.#conditions.set(name, conditionOn({ bucket, key }, null));
     else if (result.kind === "integer")
-      this.#conditions.set(nameOf(bucket, key), { kind: "untouched", bucket, key, mark: result.value });
-    else if (result.kind === "nil") this.#conditions.set(nameOf(bucket, key), { kind: "absent", bucket, key });
+      this.#conditions.set(name, { kind: "untouched", bucket, key, mark: result.value });
     else this.#isBroken = true;
   }
-}
-
-function nameOf(bucket: string, key: Uint8Array): string {
-  return `${bucket} ${byteString(key)}`;
 }

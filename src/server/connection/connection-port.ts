@@ -8,6 +8,7 @@ import type { Operations } from "../monitor/operations.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
 import type { TurnShares } from "../port/turn-shares.ts";
+import type { Connection, ConnectionHandler } from "../../env/network.ts";
 
 /** A connection, as its port uses it. */
 export interface PortClient {
@@ -35,4 +36,25 @@ export interface ConnectionPort {
   waitForRelief(connection: PortClient): void;
   /** The connection is closed. */
   forget(connection: PortClient): void;
+}
+
+/** So many refused clients get a reason at the same time. Others are cut off, because they would occupy descriptors. */
+const REFUSING_MAX = 4;
+
+/** Returns a function that accepts a socket only to send it these bytes, and closes it. */
+export function refusingWith(reason: Uint8Array, traffic: Traffic): (socket: Connection) => ConnectionHandler {
+  let refusingCount = 0;
+  return (socket) => {
+    traffic.refusedCount += 1;
+    const getsReason = refusingCount < REFUSING_MAX;
+    if (getsReason) {
+      refusingCount += 1;
+      socket.write(reason, 0, reason.length);
+      socket.shutdown();
+    } else socket.terminate();
+    const onClose = (): void => {
+      if (getsReason) refusingCount -= 1;
+    };
+    return { onData: () => undefined, onDrain: () => undefined, onClose };
+  };
 }

@@ -42,25 +42,15 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   },
 
   async *watch({ bucket, keys, since, previous: withPrevious }, context) {
-    const options = {
-      bucket,
-      key: keys.value ?? EMPTY_BYTES,
-      isPrefix: keys.case !== "key",
-      since: since || null,
-      withPrevious,
-    };
+    const key = keys.value ?? EMPTY_BYTES;
+    const options = { bucket, key, isPrefix: keys.case !== "key", since: since || null, withPrevious };
     for await (const page of changePages(callerOf(context), options)) {
-      const changes = page.changes.map(({ type, key, value, previous, version, expiryMs, token }) => {
-        return {
-          type,
-          key,
-          value: value ?? undefined,
-          previous: previous ?? undefined,
-          version,
-          expiresAtMs: BigInt(expiryMs),
-          token,
-        };
-      });
+      const changes = page.changes.map(({ value, previous, expiryMs, ...change }) => ({
+        ...change,
+        value: value ?? undefined,
+        previous: previous ?? undefined,
+        expiresAtMs: BigInt(expiryMs),
+      }));
       yield { changes, token: page.token };
     }
   },

@@ -3,8 +3,9 @@
  * any other HTTP request. This file is loaded at the first call. Main thread only.
  */
 import {
-  ConnectError,
+  Code,
   compressionGzip,
+  ConnectError,
   createConnectRouter,
   createContextKey,
   createContextValues,
@@ -14,16 +15,15 @@ import {
   type UniversalHandler,
   universalRequestFromNodeRequest,
 } from "../../../lib/vendor/connect.js";
-import type { EnvelopeError } from "../../core/errors.ts";
+import { type EnvelopeError, ERRORS } from "../../core/errors.ts";
 import { TIMER_MS_MAX } from "../../core/text/units.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { Gate } from "../http/calls/gate.ts";
-import { HttpError } from "../http/http-error.ts";
-import { HttpReply } from "../http/http-reply.ts";
+import { HttpError, HttpReply } from "../http/http-reply.ts";
 import { CALLER, DATABASE_SERVICE } from "./database-service.ts";
-import { grpcError } from "./grpc-error.ts";
 import { replyPieces } from "./reply-pieces.ts";
 import { readMessage } from "./request-message.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
 
 const EXCHANGE = createContextKey<Exchange | null>(null);
 
@@ -113,4 +113,16 @@ async function* withLongValues(
   { longValues }: Exchange,
 ): AsyncGenerator<Uint8Array[]> {
   for await (const chunk of body) yield replyPieces(chunk, contentType, longValues);
+}
+
+/** Clients refuse trailers beyond 8 KiB, and a message may quote the request. */
+const MESSAGE_LENGTH_MAX = 400;
+
+/** Errors as gRPC statuses. A status stands for several of our codes, so the exact code goes with it. */
+function grpcError({ code, message: whole, retry }: EnvelopeError): ConnectError {
+  const message = visibleLines(whole).slice(0, MESSAGE_LENGTH_MAX).toWellFormed();
+  const detail = { desc: proto.ErrorSchema, value: { code, message, retry } };
+  return new ConnectError(message, Code[ERRORS[code].grpc], { "envelope-code": code, "envelope-retry": retry }, [
+    detail,
+  ]);
 }

@@ -3,7 +3,7 @@ import type { MessageInitShape, proto } from "../../../lib/vendor/connect.js";
 import { unreachable } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
-import { badRequest, errorJson } from "../http/http-error.ts";
+import { badRequest, errorJson } from "../http/http-reply.ts";
 import type { Outcome, ReadOptions } from "../http/calls/key-calls.ts";
 
 export type ResultMessage = MessageInitShape<typeof proto.ResultSchema>;

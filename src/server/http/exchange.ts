@@ -9,8 +9,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { CallTimer } from "./call-timer.ts";
 import { FrameWatch } from "../connection/frame-watch.ts";
-import { HttpError } from "./http-error.ts";
-import type { HttpReply, ReplyChunk, ReplyHeaders } from "./http-reply.ts";
+import { HttpError, type HttpReply, type ReplyChunk, type ReplyHeaders } from "./http-reply.ts";
 import { type LongValue, LongValues, lengthOf, spliced } from "./calls/long-values.ts";
 import type { ReadRoom } from "./calls/read-room.ts";
 

@@ -16,9 +16,8 @@ import {
   type NodeResponse,
   tooSlow,
 } from "./exchange.ts";
-import { errorJson, type HttpError } from "./http-error.ts";
+import { errorJson, type HttpError, jsonText } from "./http-reply.ts";
 import { type HttpParsers, IDLE_MS_MAX, type ParserEvents } from "./http-parsers.ts";
-import { jsonText } from "./http-reply.ts";
 
 const HTTP2_START = Buffer.from("PRI ");
 

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { ServerHttp2Session } from "node:http2";
 import type { Duplex } from "node:stream";
 import type { NodeRequest, NodeResponse } from "./exchange.ts";
-import { HttpError } from "./http-error.ts";
+import { HttpError } from "./http-reply.ts";
 
 /** Longer than the minute for which load balancers keep an idle connection. */
 export const IDLE_MS_MAX = 75_000;

@@ -1,5 +1,8 @@
 /** The answer to an HTTP request, before it is sent. */
 import { visibleJson } from "../../core/text/visible-text.ts";
+import { z } from "zod";
+import { EnvelopeError, type ErrorCode, ERRORS, type Retry, retryOf } from "../../core/errors.ts";
+import type { ErrorReply } from "../../wire/binary-messages.ts";
 
 /** Names are in lower case. */
 export type ReplyHeaders = Readonly<Record<string, string>>;
@@ -34,4 +37,80 @@ export function jsonReply(status: number, value: unknown, headers: ReplyHeaders 
 export function jsonText(value: unknown): string {
   const json = JSON.stringify(value);
   return json.length <= ESCAPED_LENGTH_MAX && /[^ -~]/.test(json) ? visibleJson(json) : json;
+}
+
+// Errors on the HTTP port and their JSON form. core/errors.ts has the default status of each code.
+
+export const ERROR = z
+  .object({
+    code: z.string().describe("Stable, and the same in every protocol, such as NO_KEY."),
+    message: z.string(),
+    retry: z
+      .enum(["safe", "decide", "unknown", "never"])
+      .describe(
+        "safe: not executed; decide: read again first; unknown: may have been executed; never: would fail again.",
+      ),
+  })
+  .meta({ id: "Error" });
+
+/** An error whose status, headers or advice to retry are more precise than those of its code. */
+export class HttpError extends EnvelopeError {
+  readonly status: number;
+  readonly headers: ReplyHeaders;
+  readonly #retry: Retry;
+
+  constructor(status: number, code: ErrorCode, message: string, more: { headers?: ReplyHeaders; retry?: Retry } = {}) {
+    super(code, message);
+    this.status = status;
+    this.headers = more.headers ?? {};
+    this.#retry = more.retry ?? retryOf(code);
+  }
+
+  override get retry(): Retry {
+    return this.#retry;
+  }
+}
+
+export function badRequest(message: string): HttpError {
+  return new HttpError(400, "INVALID_ARGUMENT", message);
+}
+
+export function thrown({ code, message, retry }: Omit<ErrorReply, "type">): HttpError {
+  return new HttpError(ERRORS[code].http, code, message, { retry });
+}
+
+export function errorJson({ code, message, retry }: Omit<ErrorReply, "type">): { error: z.infer<typeof ERROR> } {
+  return { error: { code, message, retry } };
+}
+
+export function errorResponse(error: EnvelopeError): HttpReply {
+  const { status, headers } = error instanceof HttpError ? error : thrown(error);
+  const wait = status === 429 || status === 503 ? { "retry-after": "1" } : {};
+  const challenge = status === 401 ? { "www-authenticate": "Bearer" } : {};
+  return jsonReply(status, errorJson(error), { ...wait, ...challenge, ...headers });
+}
+
+// A reply that is sent while it is read.
+
+/**
+ * Waits for the first piece, so that a refusal gets its status. After that the status has left, and an error becomes the last
+ * piece, made of its JSON by `lastPiece`.
+ */
+export async function streamedReply(
+  type: string,
+  pieces: AsyncGenerator<string>,
+  lastPiece: (json: string) => string,
+): Promise<HttpReply> {
+  const first = await pieces.next();
+  async function* body(): AsyncGenerator<string> {
+    try {
+      if (first.done !== true) yield first.value;
+      yield* pieces;
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      yield lastPiece(jsonText(errorJson(cause)));
+    }
+  }
+  // The second header keeps nginx from collecting the stream.
+  return new HttpReply(200, { "content-type": type, "x-accel-buffering": "no" }, body());
 }

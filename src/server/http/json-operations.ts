@@ -5,8 +5,8 @@
 import { z } from "zod";
 import { unreachable } from "../../core/assert.ts";
 import type { Condition, Expiry, KeyOperation } from "../../wire/binary-messages.ts";
-import { badRequest, ERROR, errorJson } from "./http-error.ts";
-import { bytesFields, bytesFrom, bytesJson } from "./json-bytes.ts";
+import { badRequest, ERROR, errorJson } from "./http-reply.ts";
+import { bytesFields, bytesFrom, bytesJson } from "./json-values.ts";
 import type { Outcome } from "./calls/key-calls.ts";
 
 export const VERSION = z

@@ -1,6 +1,6 @@
 /** Makes the OpenAPI 3.1 document from the routes and the schemas with which they validate. */
 import { z } from "zod";
-import { ERROR } from "./http-error.ts";
+import { ERROR } from "./http-reply.ts";
 import { RAW_BODY, type Route } from "./route.ts";
 
 type Json = Record<string, unknown>;

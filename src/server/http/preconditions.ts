@@ -4,10 +4,11 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Condition } from "../../wire/binary-messages.ts";
-import { badRequest, HttpError } from "./http-error.ts";
+import { badRequest, HttpError } from "./http-reply.ts";
 import { VERSION } from "./json-operations.ts";
 import type { Outcome } from "./calls/key-calls.ts";
 import type { Route } from "./route.ts";
+import { EnvelopeError } from "../../core/errors.ts";
 
 export const PRECONDITION_HEADERS = {
   "If-Match": "Only if the key has this ETag; `*`: if it exists.",
@@ -60,6 +61,11 @@ export function refuseUnknownTags({ method, requestHeaders = {} }: Route, header
 
 export function preconditionFailed(): HttpError {
   return new HttpError(412, "CONFLICT", "the condition does not hold; nothing was done");
+}
+
+/** For `catch`: a conflict of a conditional change means that its precondition has failed. */
+export function rethrowAsPrecondition(cause: unknown): never {
+  throw cause instanceof EnvelopeError && cause.code === "CONFLICT" ? preconditionFailed() : cause;
 }
 
 function includes(tags: NonNullable<Tags>, { found, version }: Outcome): boolean {

@@ -4,8 +4,8 @@ import { z } from "zod";
 import { text } from "../../core/bytes/bytes.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Exchange } from "./exchange.ts";
-import { badRequest, HttpError } from "./http-error.ts";
-import { queryPairs } from "./request-target.ts";
+import { badRequest, HttpError } from "./http-reply.ts";
+import { queryPairs } from "./route-table.ts";
 import { isApiPath, RAW_BODY, type Route } from "./route.ts";
 
 /** For bodies without values. */
@@ -23,7 +23,8 @@ export function bodyBytesMax({ keyBytesMax, valueBytesMax }: ClientPortSettings)
   return Math.ceil(((keyBytesMax + valueBytesMax) * 4) / 3) + SLACK_BYTES;
 }
 
-export function queryOf({ path, query: schema }: Route, query: string): unknown {
+/** Every route that has the parameter `timeoutMs` gets its deadline from it. */
+export function queryOf({ path, query: schema }: Route, query: string): { readonly timeoutMs?: number } {
   if (!isApiPath(path) && Object.keys(schema.shape).length === 0) return {};
   const pairs = [...queryPairs(query)].map(([name, value]) => [name, typed(value, schema.shape[name])]);
   return validated(schema, Object.fromEntries(pairs), "parameter");
@@ -84,7 +85,7 @@ function typed(value: string, schema: unknown): unknown {
   return value;
 }
 
-function validated(schema: z.ZodType, value: unknown, noun: "field" | "parameter"): unknown {
+function validated<Value>(schema: z.ZodType<Value>, value: unknown, noun: "field" | "parameter"): Value {
   const result = schema.safeParse(value);
   if (result.success) return result.data;
   const problems = result.error.issues.slice(0, PROBLEMS_SHOWN_MAX).flatMap((issue) => {

@@ -28,13 +28,10 @@ export interface RouteRequest<PathParams = unknown, Query = unknown, Body = unkn
   readonly sessions: CookieSessions;
 }
 
+/** A GET route answers HEAD too. */
+type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+
 interface RouteFacts {
-  /** The name of the operation in generated clients. */
-  readonly id: string;
-  /** A GET route answers HEAD too. */
-  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  /** `{name}` takes a segment, and `{name*}` the rest of the path. */
-  readonly path: string;
   readonly summary: string;
   readonly access: RouteAccess;
   /** JSON, or RAW_BODY. */
@@ -56,35 +53,38 @@ interface RouteFacts {
 }
 
 export interface Route extends RouteFacts {
+  readonly id: string;
+  readonly method: Method;
+  readonly path: string;
   readonly query: z.ZodObject;
   handle(request: RouteRequest): unknown;
 }
 
-interface RouteDefinition<
-  Path extends string,
-  Query extends z.ZodRawShape,
-  Body extends z.ZodType,
-  Reply extends z.ZodType,
-> extends RouteFacts {
-  readonly path: Path;
+interface RouteDefinition<Line, Query extends z.ZodRawShape, Body extends z.ZodType, Reply extends z.ZodType>
+  extends RouteFacts {
   /** Numbers and booleans are converted from their text. */
   readonly query?: Query;
   readonly body?: Body;
   readonly reply?: Reply;
   /** Anything but an HttpReply is sent as JSON. */
   handle(
-    request: RouteRequest<Params<Path>, z.output<z.ZodObject<Query>>, z.output<Body>>,
+    request: RouteRequest<Params<Line>, z.output<z.ZodObject<Query>>, z.output<Body>>,
   ): z.input<Reply> | HttpReply | Promise<z.input<Reply> | HttpReply>;
 }
 
+/**
+ * `id` names the operation in generated clients. `line` is the method and the path, in which `{name}` takes a segment
+ * and `{name*}` the rest of the path.
+ */
 export function route<
-  Path extends string,
+  Line extends `${Method} /${string}`,
   Query extends z.ZodRawShape,
   Body extends z.ZodType,
   Reply extends z.ZodType,
->(definition: RouteDefinition<Path, Query, Body, Reply>): Route {
+>(id: string, line: Line, definition: RouteDefinition<Line, Query, Body, Reply>): Route {
+  const [method, path] = line.split(" ") as [Method, string];
   const shape = definition.query ?? {};
-  return { ...definition, query: isApiPath(definition.path) ? z.strictObject(shape) : z.object(shape) };
+  return { ...definition, id, method, path, query: isApiPath(path) ? z.strictObject(shape) : z.object(shape) };
 }
 
 export function isApiPath(path: string): boolean {

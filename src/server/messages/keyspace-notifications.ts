@@ -17,9 +17,8 @@ import {
 } from "../../record/notice-format.ts";
 import type { Channels } from "./channels.ts";
 import { type KeyEventSink, KeyEvents } from "./key-events.ts";
-import { expandedFlags } from "./keyspace-flags.ts";
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 
-const DATABASE_COUNT = 16;
 type Event = KeyEvent | "new" | "move_from" | "move_to";
 
 const CLASS_OF: Readonly<Record<Event, string>> = {
@@ -38,7 +37,7 @@ export class KeyspaceNotifications implements KeyEventSink {
   constructor(coordinator: Coordinator, channels: Channels) {
     this.#channels = channels;
     this.#events = new KeyEvents(coordinator, this);
-    this.#numbered = Array.from({ length: DATABASE_COUNT }, (_, number) => coordinator.buckets.ref(String(number)));
+    this.#numbered = NUMBERED_BUCKETS.map((number) => coordinator.buckets.ref(number));
   }
 
   configure(setting: string): void {
@@ -69,4 +68,20 @@ export class KeyspaceNotifications implements KeyEventSink {
     if (this.#flags.includes("K")) send(concatBytes([utf8(`__keyspace@${label}__:`), key]), utf8(event));
     if (this.#flags.includes("E")) send(utf8(`__keyevent@${label}__:${event}`), key);
   }
+}
+
+// The value of Redis's setting `notify-keyspace-events`: one letter for each class of events.
+
+/** The classes that `A` stands for, and the other letters, in the order in which Redis shows them. */
+const ALL_CLASSES = "g$lshzxetd";
+const OTHERS = "nKEm";
+
+/** Each letter once and in order, with `A` expanded. */
+function expandedFlags(flags: string): string {
+  const given = flags.includes("A") ? flags + ALL_CLASSES : flags;
+  return [...(ALL_CLASSES + OTHERS)].filter((letter) => given.includes(letter)).join("");
+}
+
+export function shownFlags(flags: string): string {
+  return expandedFlags(flags).replace(ALL_CLASSES, "A");
 }

@@ -2,8 +2,17 @@
  * The metrics of a node: the name and meaning of each, and its place in the figures. docs/reference/monitoring.md lists
  * them.
  */
-import type { NodeFigures, ShardFigures, ThreadFigures } from "../../core/reports/node-figures.ts";
+import type {
+  ClusterReport,
+  NodeFigures,
+  OperationFigures,
+  ShardFigures,
+  ThreadFigures,
+} from "../../core/reports/node-figures.ts";
 import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
+import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
+import { Right } from "../../record/system/access-format.ts";
+import type { Principal } from "../access/principal.ts";
 
 /** `read` gives one value, several with labels, or nothing. */
 type Metric<Source> = readonly [
@@ -125,4 +134,27 @@ function by(label: string, values: Readonly<Record<string, number>>): readonly S
 /** `names`: the name of a figure of /status for each value of the label. */
 function figures(label: string, names: Readonly<Record<string, string>>): (node: NodeFigures) => readonly Sample[] {
   return (node) => Object.entries(names).map(([value, name]) => [{ [label]: value }, node.figures[name] ?? 0]);
+}
+
+// Hides the names of other users' buckets in figures.
+
+/** Operations in buckets that the user cannot see count as operations without a bucket. */
+export function visibleFigures(figures: NodeFigures, principal: Principal): NodeFigures {
+  if (principal.mayEverywhere(Right.cluster)) return figures;
+  const merged = new Map<string, OperationFigures>();
+  for (const series of figures.operations) {
+    const bucket = principal.sees(series.bucket) ? series.bucket : "";
+    const name = `${series.protocol} ${series.command} ${bucket}`;
+    const latencies = addLatencies(merged.get(name)?.latencies ?? NO_LATENCIES, series.latencies);
+    merged.set(name, { ...series, bucket, latencies });
+  }
+  return { ...figures, operations: [...merged.values()] };
+}
+
+export function visibleClusterFigures(
+  all: ClusterReport<NodeFigures>,
+  principal: Principal,
+): ClusterReport<NodeFigures> {
+  const nodes = all.nodes.map((node) => ({ ...node, report: node.report && visibleFigures(node.report, principal) }));
+  return { ...all, nodes };
 }

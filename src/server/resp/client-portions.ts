@@ -30,13 +30,12 @@ export class ClientPortions implements Portions {
     const avoidsLeaders = session.read.mode === "follower" || session.read.mode === "stale";
     if (avoidsLeaders && bulk.operationAt(0).kind === "read") return false;
     const waiter = { resolve: (_: number, result: Result) => done(result) };
-    if (count > ARGUMENTS_AT_ONCE)
-      coordinator.keysOf(session.bucket).transactBulk(session.ordering, session.bucket, bulk, waiter, 0);
+    const { bucket, ordering } = session;
+    const keys = coordinator.keysOf(bucket);
+    if (count > ARGUMENTS_AT_ONCE) keys.transactBulk(ordering, bucket, bulk, waiter, 0);
     else {
       const operations = Array.from({ length: count }, (_, place) => bulk.operationAt(place));
-      coordinator
-        .keysOf(session.bucket)
-        .transact(session.ordering, session.bucket, { conditions: [], operations, isBulk: true }, waiter, 0);
+      keys.transact(ordering, bucket, { conditions: [], operations, isBulk: true }, waiter, 0);
     }
     return true;
   }

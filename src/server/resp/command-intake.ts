@@ -11,18 +11,16 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
 import { actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
-import type { RecordedAct } from "../access/recorded-act.ts";
+import type { RecordedAct } from "../access/audit-log.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
 import type { ConnectedClient } from "../command/command-client.ts";
-import { type CommandInfo, longKey, takesManyKeys } from "../command/command-info.ts";
-import type { CommandEntry } from "../command/command-table.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command/command-info.ts";
+import { chosenSubcommand, type CommandEntry, subcommandProblem } from "../command/command-table.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
-import { addsData, OUT_OF_MEMORY } from "../commands/admin/max-memory.ts";
 import type { ReplyStream } from "./reply-stream.ts";
-import { chosenSubcommand, subcommandProblem } from "../command/subcommands.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
@@ -34,6 +32,7 @@ import {
   RATE_LIMITED,
   unknownCommand,
   wrongArity,
+  OUT_OF_MEMORY,
 } from "../command/texts.ts";
 
 const SCRIPT_ARGUMENTS_MAX = 65_536;
@@ -107,14 +106,14 @@ export class CommandIntake {
 
   /** Checks a contained command that its container runs. Later commands wait for it if it is exclusive. */
   acceptsInner(request: RequestArguments): boolean {
-    const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
+    const entry = this.#client.port.commands.at(request)!;
     this.#exclusive ||= entry.exclusive === true;
     return this.#isAcceptable(entry, request);
   }
 
   /** Runs a command that another one contains, in its place. */
   runInner(request: RequestArguments): void {
-    const entry = this.#client.port.commands.find(request.bytes, request.starts[0]!, request.ends[0]!);
+    const entry = this.#client.port.commands.at(request);
     assert(entry !== null, "the command has been found before");
     if (!this.#isAcceptable(entry, request)) return;
     // Within a transaction CONFIG writes the audit log itself.
@@ -124,27 +123,18 @@ export class CommandIntake {
 
   #execute(request: RequestArguments): void {
     this.commandCount += 1;
-    const { bytes, count } = request;
+    const { count } = request;
     const byteCount = request.ends[count - 1]! - request.starts[0]!;
     const isWithinRate = this.#client.share.command(Math.min(count, ARGUMENTS_AT_ONCE), byteCount);
-    const entry = this.#client.port.commands.find(bytes, request.starts[0]!, request.ends[0]!);
-    if (entry === null) {
-      this.#refuse(isWithinRate ? unknownCommand(request) : RATE_LIMITED);
-      return;
-    }
-    if (!isWithinRate) {
-      this.#refuse(this.#client.transactions.refusal(entry, RATE_LIMITED));
-      return;
-    }
+    const entry = this.#client.port.commands.at(request);
+    if (entry === null) return this.#refuse(isWithinRate ? unknownCommand(request) : RATE_LIMITED);
+    if (!isWithinRate) return this.#refuse(this.#client.transactions.refusal(entry, RATE_LIMITED));
     if (!this.#isAcceptable(entry, request)) {
       this.#client.transactions.spoilQueue();
-      this.#afterSilence();
-      return;
+      return this.#afterSilence();
     }
-    if (this.#client.isSubscribed && this.#client.session.version === 2 && !entry.whileSubscribed) {
-      this.#refuse(notWhileSubscribed(fullName(entry, request)));
-      return;
-    }
+    if (this.#client.isSubscribed && this.#client.session.version === 2 && !entry.whileSubscribed)
+      return this.#refuse(notWhileSubscribed(fullName(entry, request)));
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
     else if (this.#replies.openCount > 0 && (count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry)))
@@ -208,28 +198,23 @@ export class CommandIntake {
   /** False: it has been answered with what is wrong with its arguments. */
   #isAcceptable(entry: CommandEntry, request: RequestArguments): boolean {
     const { arity } = entry;
-    if (arity > 0 ? request.count !== arity : request.count < -arity) {
-      this.#client.replyError(this.#client.transactions.refusal(entry, wrongArity(entry.name)));
-      return false;
-    }
+    if (arity > 0 ? request.count !== arity : request.count < -arity)
+      return this.#reject(this.#client.transactions.refusal(entry, wrongArity(entry.name)));
     const problem =
       (request.count > ARGUMENTS_AT_ONCE ? countProblem(entry, request) : null) ?? subcommandProblem(entry, request);
-    if (problem !== null) {
-      this.#client.replyError(problem);
-      return false;
-    }
+    if (problem !== null) return this.#reject(problem);
     if (this.#client.login.principal !== ANYBODY && !this.#isPermitted(entry, request)) return false;
     if (entry.keys[0] === 0) return true;
-    if (this.#client.port.maxMemoryBytes !== 0 && addsData(entry)) {
-      this.#client.replyError(OUT_OF_MEMORY);
-      return false;
-    }
+    if (this.#client.port.maxMemoryBytes !== 0 && addsData(entry)) return this.#reject(OUT_OF_MEMORY);
     const { keyBytesMax } = this.#client.port.settings;
     // No key is longer than the request.
     if (request.ends[request.count - 1]! - request.starts[0]! <= keyBytesMax) return true;
     const byteCount = longKey(entry, request, keyBytesMax);
-    if (byteCount === 0) return true;
-    this.#client.replyError(keyTooLarge(byteCount, keyBytesMax));
+    return byteCount === 0 || this.#reject(keyTooLarge(byteCount, keyBytesMax));
+  }
+
+  #reject(error: string): false {
+    this.#client.replyError(error);
     return false;
   }
 

@@ -4,9 +4,14 @@
  */
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { QueuedCommands } from "../command/command-client.ts";
+import type { ConnectedClient, QueuedCommands } from "../command/command-client.ts";
 import type { CommandInfo } from "../command/command-info.ts";
 import { pastKeyCount } from "../commands/keys/read-past.ts";
+import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
+import { bucketName, selectedName } from "../access/bucket-name.ts";
+import { status } from "../command/replies.ts";
+import { type Done, waiterFor } from "../admin/actor.ts";
+import { replyOutcome, selectionProblem } from "../admin/login-actor.ts";
 
 /** Memory of a command besides its arguments and their offsets. */
 const COMMAND_BYTES = 256;
@@ -66,4 +71,24 @@ export class CommandQueue implements QueuedCommands {
       ? `ERR the transaction is too large, the limit is ${this.#bytesMax} bytes`
       : null;
   }
+}
+
+// SELECT and USE between MULTI and EXEC. EXEC runs all handlers at once, so the bucket is looked up when the command is queued.
+
+/** Answers the queued command. A missing or forbidden bucket fails the transaction, whose writes would go to the wrong one. */
+export function queueSelection(client: ConnectedClient, queue: CommandQueue, request: RequestArguments): void {
+  const { coordinator, login } = client;
+  const done = replyOutcome(client, () => status("QUEUED"));
+  const isNumber = request.word(0) === "select";
+  const name = isNumber ? NUMBERED_BUCKETS[Number(request.integer(1) ?? -1)] : bucketName(request.view(1));
+  // As in Redis, an invalid argument is an error of this command alone, at EXEC.
+  if (name === undefined || name === null) return done(null);
+  const chosen = (): string => (isNumber ? selectedName(coordinator, name) : name);
+  const found: Done = (error) => {
+    const problem = selectionProblem(login, chosen()) ?? error;
+    if (problem !== null) queue.isSpoiled = true;
+    done(problem);
+  };
+  queue.bucket = chosen();
+  coordinator.buckets.lookUp(name, waiterFor(found), 0);
 }

@@ -12,12 +12,13 @@ import type { Connection } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "../command/error-reply.ts";
+import { errorReply } from "../command/texts.ts";
 import { ReadEstimate, valueBytesOf } from "../port/read-estimate.ts";
 import { isNoError, ReplyShape, writeResult } from "../command/reply-shape.ts";
 import type { Session } from "../port/session.ts";
 import type { Traffic } from "../port/traffic.ts";
 import { SlotRing } from "./slot-ring.ts";
+import type { PortConnection } from "../connection/port-connection.ts";
 
 const OK_LINE = utf8("+OK\r\n");
 
@@ -268,4 +269,23 @@ export class ReplyStream {
   #advance(): void {
     for (let answer = this.#slots.pop(); answer !== null; answer = this.#slots.pop()) this.#output.encoded(answer);
   }
+}
+
+// Adds a message to a connection's output. It cannot wait for a slow reader as a reply does, so the limits are checked at once.
+
+/** A subscriber with less unsent output stays connected when all clients together hold too much. */
+const SMALL_OUTPUT_BYTES = 64 * 1024;
+
+/** False if the connection has been closed instead. */
+export function addPush(connection: PortConnection, replies: ReplyStream, bytes: Uint8Array): boolean {
+  const { memory, settings, traffic } = connection.port;
+  const unsentBytes = replies.unsentBytes + bytes.length;
+  if (unsentBytes > (memory.bytes > memory.bytesMax ? SMALL_OUTPUT_BYTES : settings.outputBytesMax)) {
+    traffic.slowReaderCount += 1;
+    connection.abort(`${unsentBytes} bytes of messages were not read`);
+    return false;
+  }
+  replies.push(bytes);
+  memory.count(connection);
+  return true;
 }

@@ -34,10 +34,10 @@ import { CommandIntake } from "./command-intake.ts";
 import { PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { ReplyShape } from "../command/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
-import { addPush } from "./push-output.ts";
+import { addPush, ReplyStream } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
-import { ReplyStream } from "./reply-stream.ts";
 import { FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
+import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered while they are expected to bring no more than this: large values are counted one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
@@ -321,11 +321,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   writeValue(type: CommandType, request: RequestArguments, keyIndex: number, value: ByteRange): void {
-    this.writeFor(
-      WRITE.set(type, KEY.point(request, keyIndex), value),
-      this,
-      this.#open(ReplyShape.plain, answersValue(type, 0)),
-    );
+    const tag = this.#open(ReplyShape.plain, answersValue(type, 0));
+    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value), this, tag);
   }
 
   readFor(
@@ -365,7 +362,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   numberedBucket(number: string): string {
-    return this.coordinator.buckets.ref(number).selects ?? number;
+    return selectedName(this.coordinator, number);
   }
 
   useBucket(bucket: BucketRef): void {

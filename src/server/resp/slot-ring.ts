@@ -14,9 +14,6 @@ import { assert } from "../../core/assert.ts";
 const TAG_MASK = 0x3fff_ffff;
 const CAPACITY_AT_FIRST = 16;
 
-const PENDING = 0;
-const READY = 1;
-
 export class SlotRing {
   head: number;
   tail: number;
@@ -24,7 +21,6 @@ export class SlotRing {
   /** Bytes of answers that wait for an earlier one. */
   waitingBytes = 0;
   #mask = CAPACITY_AT_FIRST - 1;
-  #states = new Uint8Array(CAPACITY_AT_FIRST);
   #shapes = new Uint8Array(CAPACITY_AT_FIRST);
   #answers: (Uint8Array | null)[] = new Array<Uint8Array | null>(CAPACITY_AT_FIRST).fill(null);
 
@@ -37,9 +33,7 @@ export class SlotRing {
   open(shape: number): number {
     if (this.count > this.#mask) this.#grow();
     const tag = this.tail;
-    const place = tag & this.#mask;
-    this.#states[place] = PENDING;
-    this.#shapes[place] = shape;
+    this.#shapes[tag & this.#mask] = shape;
     this.tail = (tag + 1) & TAG_MASK;
     this.count += 1;
     return tag;
@@ -62,7 +56,6 @@ export class SlotRing {
   giveBack(): void {
     if (this.count > 0 || this.#mask < CAPACITY_AT_FIRST) return;
     this.#mask = CAPACITY_AT_FIRST - 1;
-    this.#states = new Uint8Array(CAPACITY_AT_FIRST);
     this.#shapes = new Uint8Array(CAPACITY_AT_FIRST);
     this.#answers = new Array<Uint8Array | null>(CAPACITY_AT_FIRST).fill(null);
   }
@@ -88,26 +81,22 @@ export class SlotRing {
   /** Stores the answer of a slot that is not the head. `answer` may be shared or empty. */
   keep(tag: number, answer: Uint8Array): void {
     const place = tag & this.#mask;
-    assert(this.#states[place] === PENDING, "a slot is answered once");
-    this.#states[place] = READY;
+    assert(this.#answers[place] === null, "a slot is answered once");
     this.#answers[place] = answer;
     this.waitingBytes += answer.length;
   }
 
   #grow(): void {
     const capacity = (this.#mask + 1) * 2;
-    const states = new Uint8Array(capacity);
     const shapes = new Uint8Array(capacity);
     const answers = new Array<Uint8Array | null>(capacity).fill(null);
     for (let tag = this.head; tag !== this.tail; tag = (tag + 1) & TAG_MASK) {
       const from = tag & this.#mask;
       const to = tag & (capacity - 1);
-      states[to] = this.#states[from]!;
       shapes[to] = this.#shapes[from]!;
       answers[to] = this.#answers[from]!;
     }
     this.#mask = capacity - 1;
-    this.#states = states;
     this.#shapes = shapes;
     this.#answers = answers;
   }

@@ -12,7 +12,7 @@ import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "../command/error-reply.ts";
+import { errorReply } from "../command/texts.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import type { Step } from "../command/scripting.ts";
 

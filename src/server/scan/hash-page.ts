@@ -7,12 +7,8 @@
  * larger the shard, the more keys a page has, so that a scan needs only some dozens of iterations. For scans that have lost their
  * position. Main thread only.
  */
-import type { BucketRef } from "../../cluster/api/request.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { PageResult } from "../../record/result.ts";
-import { KeyWalk } from "./key-walk.ts";
-import type { Pace } from "../port/turn-shares.ts";
 
 const HASH_SEED = 0x5ca17e5d;
 const HASH_RANGE = 2 ** 32;
@@ -20,7 +16,7 @@ const PAGE_BYTES_MIN = 1024 * 1024;
 /** The part of the visited bytes that a page may contain. */
 const PAGE_SHARE = 1 / 32;
 /** Size of a key in a reply besides its bytes. */
-const KEY_OVERHEAD_BYTES = 16;
+export const REPLY_KEY_BYTES = 16;
 
 interface Hashed {
   readonly hash: number;
@@ -44,9 +40,15 @@ export class LeastHashes {
     this.#bytesMin = bytesMin;
   }
 
+  /** Adds copies of the page's keys. The result lets a walk continue. */
+  addPage(page: PageResult): boolean {
+    for (const key of page.keys) this.add(key.slice());
+    return true;
+  }
+
   /** The key is kept, so its bytes must not be shared. */
   add(key: Uint8Array): void {
-    const byteCount = key.length + KEY_OVERHEAD_BYTES;
+    const byteCount = key.length + REPLY_KEY_BYTES;
     this.#seenBytes += byteCount;
     const hash = murmur3(key, 0, key.length, HASH_SEED);
     if (hash < this.#from || hash >= this.#limit) return;
@@ -74,32 +76,12 @@ export class LeastHashes {
     const least = this.#kept[0]?.hash ?? 0;
     let byteCount = 0;
     const beyond = this.#kept.find(({ hash, key }) => {
-      byteCount += key.length + KEY_OVERHEAD_BYTES;
+      byteCount += key.length + REPLY_KEY_BYTES;
       return hash > least && byteCount > this.#budget / 2;
     });
     if (beyond === undefined) return;
     this.#limit = beyond.hash;
     this.#kept = this.#kept.filter(({ hash }) => hash < this.#limit);
-    this.#keptBytes = this.#kept.reduce((sum, { key }) => sum + key.length + KEY_OVERHEAD_BYTES, 0);
+    this.#keptBytes = this.#kept.reduce((sum, { key }) => sum + key.length + REPLY_KEY_BYTES, 0);
   }
-}
-
-/** Calls `done` once: with the page, or with an error reply. */
-export function hashPage(
-  coordinator: Coordinator,
-  bucket: BucketRef,
-  shard: number,
-  pattern: Uint8Array | null,
-  hashes: LeastHashes,
-  pace: Pace | null,
-  done: (error: string | null) => void,
-): void {
-  const visitor = {
-    onPage(page: PageResult): boolean {
-      for (const key of page.keys) hashes.add(key.slice());
-      return true;
-    },
-    onEnd: done,
-  };
-  new KeyWalk(coordinator, bucket, pattern, "keys", visitor, pace).start(shard, shard + 1);
 }

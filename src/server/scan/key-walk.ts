@@ -2,11 +2,11 @@
  * Iterates over the keys of a bucket in some or all shards: one shard after another, one page at a time. Each page is a bounded
  * step of the shard, so a long iteration does not delay others.
  */
-import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
+import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { PageResult, Result } from "../../record/result.ts";
-import { errorReply } from "../command/error-reply.ts";
-import type { Pace, TurnTaker } from "../port/turn-shares.ts";
+import type { PageResult, Result, ErrorResult } from "../../record/result.ts";
+import type { Pace } from "../port/turn-shares.ts";
+import { type Waiting, run } from "../../core/waiting.ts";
 
 const EXAMINE_MAX = 4096;
 /** Keys examined per page while others are active, so that a page fits into the share of a turn. */
@@ -14,109 +14,73 @@ const EXAMINE_SHARED_MAX = 512;
 /** Keys that are examined in a microsecond. */
 const KEYS_PER_MICRO = 4;
 
-type Failure = Extract<Result, { readonly kind: "error" }>;
-
-interface WalkVisitor {
-  /** False ends the iteration. */
-  onPage(page: PageResult): boolean;
-  /** Called once: null at the end (or after `onPage` returned false), otherwise an error reply and its cause. */
-  onEnd(error: string | null, cause: Result | null): void;
+export interface KeyWalk {
+  readonly coordinator: Coordinator;
+  readonly bucket: BucketRef;
+  readonly pattern: Uint8Array | null;
+  readonly mode: "keys" | "count";
+  /** The tenant to charge; null: none. */
+  readonly pace: Pace | null;
+  /** Default: all shards. A single bucket is always read in its own shard. */
+  readonly shard?: number;
 }
 
-export class KeyWalk implements Waiter, TurnTaker {
-  readonly #coordinator: Coordinator;
-  readonly #bucket: BucketRef;
-  readonly #pattern: Uint8Array | null;
-  readonly #mode: "keys" | "count";
-  readonly #visitor: WalkVisitor;
-  /** The tenant to charge; null: none. */
-  readonly #pace: Pace | null;
-  #shard = 0;
-  #endShard = 0;
-  #after: Uint8Array | null = null;
-  /** A page that arrives during the call is handled in a loop, not by recursion. */
-  #asking = false;
-  #answered = false;
-  #ended = false;
+/** A page is valid only during `onPage`, which returns false to end the walk. `done` gets null or the error. */
+export function walkKeys(
+  walk: KeyWalk,
+  onPage: (page: PageResult) => boolean,
+  done: (error: ErrorResult | null) => void,
+): void {
+  run(walking(walk, onPage, done));
+}
 
-  constructor(
-    coordinator: Coordinator,
-    bucket: BucketRef,
-    pattern: Uint8Array | null,
-    mode: "keys" | "count",
-    visitor: WalkVisitor,
-    pace: Pace | null,
-  ) {
-    this.#coordinator = coordinator;
-    this.#bucket = bucket;
-    this.#pattern = pattern;
-    this.#mode = mode;
-    this.#visitor = visitor;
-    this.#pace = pace;
+function* walking(
+  walk: KeyWalk,
+  onPage: (page: PageResult) => boolean,
+  done: (error: ErrorResult | null) => void,
+): Waiting {
+  const { coordinator, bucket, pattern, mode, pace } = walk;
+  const lastShard = walk.shard ?? coordinator.status.shardCount - 1;
+  let shard = walk.shard ?? 0;
+  let after: Uint8Array | null = null;
+  let error: ErrorResult | null = null;
+  let isOver = false;
+  while (!isOver) {
+    while (pace !== null && !pace.shares.hasShare(pace.tenant))
+      yield (takeTurn) => pace.shares.wait(pace.tenant, { takeTurn });
+    const isLast = bucket.shard !== null || shard >= lastShard;
+    const query = { after, examineMax: pagedKeys(pace, EXAMINE_MAX), pattern, mode };
+    yield (resume) => {
+      const resolve = (_: number, result: Result): void => {
+        const page = result.kind === "page" ? result : null;
+        if (result.kind === "error") error = result;
+        after = page?.next?.slice() ?? null;
+        isOver = error !== null || (page !== null && !onPage(page)) || (after === null && isLast);
+        resume();
+      };
+      coordinator.keysOf(bucket).page(bucket, bucket.shard ?? shard, query, { resolve }, 0);
+    };
+    if (after === null) shard += 1;
   }
+  done(error);
+}
 
-  /** Visits the shards from `first` to before `end`, or the only shard of a single bucket. */
-  start(first = 0, end = this.#coordinator.status.shardCount): void {
-    this.#shard = first;
-    this.#endShard = end;
-    this.#ask();
-  }
-
-  resolve(_tag: number, result: Result): void {
-    if (result.kind === "page") this.#takePage(result);
-    else if (result.kind === "error") this.#end(result);
-    else this.#nextShard();
-    if (this.#asking) this.#answered = true;
-    else if (!this.#ended) this.#ask();
-  }
-
-  takeTurn(): void {
-    this.#ask();
-  }
-
-  #takePage(page: PageResult): void {
-    if (!this.#visitor.onPage(page)) {
-      this.#end(null);
-      return;
-    }
-    if (page.next === null) this.#nextShard();
-    else this.#after = page.next.slice();
-  }
-
-  #nextShard(): void {
-    this.#shard += 1;
-    this.#after = null;
-    if (this.#shard >= this.#endShard) this.#end(null);
-  }
-
-  #end(error: Failure | null): void {
-    this.#ended = true;
-    this.#visitor.onEnd(error === null ? null : errorReply(error.code, error.message), error);
-  }
-
-  #ask(): void {
-    do {
-      if (this.#pace !== null && !this.#pace.shares.hasShare(this.#pace.tenant)) {
-        this.#pace.shares.wait(this.#pace.tenant, this);
-        return;
-      }
-      const examineMax = pagedKeys(this.#pace, EXAMINE_MAX);
-      const { shard: only } = this.#bucket;
-      if (only !== null) [this.#shard, this.#endShard] = [only, only + 1];
-      this.#asking = true;
-      this.#answered = false;
-      this.#coordinator
-        .keysOf(this.#bucket)
-        .page(
-          this.#bucket,
-          this.#shard,
-          { after: this.#after, examineMax, pattern: this.#pattern, mode: this.#mode },
-          this,
-          0,
-        );
-      this.#asking = false;
-    } while (this.#answered && !this.#ended);
-  }
+export function countBucket(
+  coordinator: Coordinator,
+  bucket: BucketRef,
+  pace: Pace | null,
+  done: (error: ErrorResult | null, keyCount: number, byteCount: number) => void,
+): void {
+  let keyCount = 0;
+  let byteCount = 0;
+  const add = (page: PageResult): boolean => {
+    keyCount += page.matchCount;
+    byteCount += page.byteCount;
+    return true;
+  };
+  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace }, add, (error) =>
+    done(error, keyCount, byteCount),
+  );
 }
 
 /** Number of keys that a page may examine, at most `wanted`; they are charged. */

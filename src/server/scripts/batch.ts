@@ -10,7 +10,7 @@ import { type BucketKey, isBlind, keysOf } from "../../keys/overlay.ts";
 import { Halt } from "../../lua/errors.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
-import { bytesOf } from "./byte-strings.ts";
+import { bytesOf } from "./conversions.ts";
 import { KeyView, NO_MEMORY } from "./key-view.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";

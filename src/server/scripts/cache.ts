@@ -9,9 +9,9 @@ import { LuaError } from "../../lua/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/lexer.ts";
 import { rawText } from "../../wire/resp-writer.ts";
 import { ANYBODY } from "../access/principal.ts";
-import { bytesOf, sha1Of } from "./byte-strings.ts";
+import { bytesOf, sha1Of } from "./conversions.ts";
 import type { Script, ScriptStore } from "../command/scripting.ts";
-import type { Topics } from "./topics.ts";
+import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 
 const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 /** Of an entry besides text and instructions. */
@@ -171,4 +171,29 @@ function flagsIn(line: string): readonly string[] | string {
   const flags = options.flatMap((option) => option.slice("flags=".length).split(","));
   const unknown = flags.find((flag) => !FLAGS.has(flag));
   return unknown === undefined ? flags : `ERR Unexpected flag in script shebang: ${unknown}`;
+}
+
+type Topic = `script.${"load" | "source" | "exists" | "flush" | "forget" | "kill"}`;
+
+/** Requests about scripts to all nodes, this one included. Until `join`, this node is the only one. */
+export class Topics {
+  readonly #served = new Map<Topic, (argument: unknown) => unknown>();
+  #questions: NodeQuestions | null = null;
+
+  serve(topic: Topic, answer: (argument: unknown) => unknown): void {
+    this.#served.set(topic, answer);
+  }
+
+  join(questions: NodeQuestions): void {
+    this.#questions = questions;
+    for (const [topic, answer] of this.#served) questions.serve(topic, answer);
+  }
+
+  /** Silent nodes are left out. */
+  ask<Answer>(topic: Topic, argument: unknown, done: (answers: readonly Answer[]) => void): void {
+    if (this.#questions === null) return done([this.#served.get(topic)!(argument) as Answer]);
+    this.#questions.askAll<Answer>(topic, argument, ({ nodes }) =>
+      done(nodes.map(({ report }) => report).filter((report) => report !== null)),
+    );
+  }
 }

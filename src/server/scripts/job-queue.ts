@@ -13,14 +13,14 @@ import type { Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { KeyHold } from "../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Wait, Waiting } from "../../core/waiting.ts";
+import { type Wait, type Waiting, awaited } from "../../core/waiting.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type KeyView } from "./key-view.ts";
-import { LockedBatch, LockedBuckets } from "./locked-batch.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import type { Job } from "../command/scripting.ts";
+import { bucketWork, lockedWork } from "./locked-batch.ts";
 
 const BATCH_JOBS_MAX = 512;
 const BATCH_BYTES = 1024 * 1024;
@@ -57,8 +57,8 @@ export class JobQueue {
   #waryCount = 0;
   #usedKeys: readonly WantedLock[] = [];
   #hold: KeyHold | null = null;
-  /** Those of the present attempt. */
-  readonly #views: KeyView[] = [];
+  /** The runs of the present attempt. */
+  readonly #batches: Batch[] = [];
 
   constructor(name: string, scheduler: ScriptScheduler, owner: LaneOwner) {
     this.name = name;
@@ -78,7 +78,7 @@ export class JobQueue {
       while (this.#jobs[0]?.caller.isGone === true) this.#finish([ABANDONED]);
       if (this.#jobs.length > 0) yield* this.#attempt();
       this.#unlock();
-      for (const view of this.#views.splice(0)) view.release();
+      for (const { view } of this.#batches.splice(0)) view.release();
     } while (this.#jobs.length > 0);
     this.#owner.closed(this, []);
   }
@@ -109,18 +109,18 @@ export class JobQueue {
   *#attemptLocked(jobs: readonly Job[], last: KeyView): Waiting {
     const newBatch = (): Batch => this.#newBatch(() => undefined);
     const work = last.hasListed
-      ? new LockedBuckets(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
-      : new LockedBatch(this.#usedKeys, jobs, newBatch);
+      ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
+      : lockedWork(this.#usedKeys, jobs, newBatch);
     const refusal = yield* refusalOf((waiter) =>
       this.#scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
     );
-    if (refusal === null) this.#committed(work.batch!);
+    if (refusal === null) this.#committed(this.#batches.at(-1)!);
     else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB)) this.#fail(refusal, jobs.length);
   }
 
   #newBatch(onSlow: () => void): Batch {
     const batch = new Batch(this.#scheduler, this.#ordering, onSlow);
-    this.#views.push(batch.view);
+    this.#batches.push(batch);
     return batch;
   }
 
@@ -225,13 +225,5 @@ function hasCode(result: Result, ...codes: ErrorCode[]): boolean {
 
 /** The error of a request, or null. */
 function* refusalOf(request: (waiter: Waiter) => void): Waiting<Result | null> {
-  let refusal: Result | null = null;
-  yield (resume) =>
-    request({
-      resolve(_, result) {
-        if (result.kind === "error") refusal = result;
-        resume();
-      },
-    });
-  return refusal;
+  return yield* awaited((done) => request({ resolve: (_, result) => done(result.kind === "error" ? result : null) }));
 }

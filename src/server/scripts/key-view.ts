@@ -8,7 +8,7 @@ import type { WantedLock } from "../../cluster/interactive/lock-set.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import type { Waiting } from "../../core/waiting.ts";
+import { type Waiting, awaited } from "../../core/waiting.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import { type BucketKey, conditionOn, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
@@ -16,10 +16,9 @@ import type { Workspace } from "../../keys/workspace.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type PageResult, type Result, type StampedResult } from "../../record/result.ts";
 import type { Condition, RangeCondition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
-import { KeyWalk } from "../scan/key-walk.ts";
-import { bytesOf } from "./byte-strings.ts";
-import type { ScriptHost } from "./host.ts";
-import type { ScriptScheduler } from "./scheduler.ts";
+import { type KeyWalk, walkKeys } from "../scan/key-walk.ts";
+import { bytesOf } from "./conversions.ts";
+import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
 /** Where the longest values could take more than this, their lengths are read first. */
@@ -250,13 +249,9 @@ export class KeyView {
       return this.failure === null && this.#fits(keys.length, byteCount);
     };
     const pattern = bytesOf(`${prefix.replace(/[*?[\\]/g, "\\$&")}*`);
-    yield (resume) => {
-      const onEnd = (_: string | null, cause: Result | null): void => {
-        this.failure ??= cause;
-        resume();
-      };
-      new KeyWalk(coordinator, coordinator.buckets.ref(bucket), pattern, "keys", { onPage, onEnd }, null).start();
-    };
+    const walk: KeyWalk = { coordinator, bucket: coordinator.buckets.ref(bucket), pattern, mode: "keys", pace: null };
+    const error = yield* awaited<Result | null>((done) => walkKeys(walk, onPage, done));
+    this.failure ??= error;
     return this.#fits(keys.length, byteCount) ? keys : null;
   }
 

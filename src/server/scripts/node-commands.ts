@@ -9,13 +9,12 @@ import { allocate, spend } from "../../lua/meter.ts";
 import { LuaTable } from "../../lua/table.ts";
 import type { Value } from "../../lua/values.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { numberedBucket } from "../admin/bucket-steps.ts";
 import { lengthProblem } from "../commands/connection/pubsub.ts";
 import { scanCursor, scanOptions, scanPage } from "../commands/keys/scan.ts";
-import { NOT_AN_INTEGER, noPermission, wrongArity } from "../command/texts.ts";
-import { bytesOf } from "./byte-strings.ts";
-import { errorTable, luaString, statusTable } from "./conversions.ts";
-import type { ScriptProgram } from "./script-program.ts";
+import { NOT_AN_INTEGER, noPermission, wrongArity, NO_SUCH_DATABASE } from "../command/texts.ts";
+import { bytesOf, errorTable, luaString, statusTable } from "./conversions.ts";
+import type { ScriptProgram } from "./script-client.ts";
+import { numberedBucket } from "../access/bucket-name.ts";
 
 /** The request is valid until the first yield. */
 type Command<Reply> = (program: ScriptProgram, request: RequestArguments) => Reply;
@@ -53,7 +52,7 @@ function time({ client }: ScriptProgram): Value {
 
 function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {
   if (request.integer(1) === null) return errorTable(NOT_AN_INTEGER);
-  if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable("ERR DB index is out of range");
+  if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable(NO_SUCH_DATABASE);
   const { name } = numberedBucket(client.host.coordinator, request.text(1));
   if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
   client.bucketName = name;

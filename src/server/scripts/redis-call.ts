@@ -9,18 +9,15 @@ import type { Value } from "../../lua/values.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
 import { judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
-import { longKey, takesManyKeys } from "../command/command-info.ts";
-import type { CommandEntry } from "../command/command-table.ts";
+import { longKey, takesManyKeys, addsData } from "../command/command-info.ts";
+import { type CommandEntry, hasArity } from "../command/command-table.ts";
 import { COMMANDS_ON_KEYS } from "../commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
-import { addsData, OUT_OF_MEMORY } from "../commands/admin/max-memory.ts";
-import { hasArity } from "../command/subcommands.ts";
-import { keyTooLarge, manyArguments, VALUE_TOO_LARGE } from "../command/texts.ts";
-import { writeString } from "./byte-strings.ts";
-import { EXACT_DIGITS, errorTable } from "./conversions.ts";
+import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../command/texts.ts";
+import { errorTable, EXACT_DIGITS, writeString } from "./conversions.ts";
 import { distinctKeys } from "./key-view.ts";
 import { LISTING_COMMANDS, NODE_COMMANDS } from "./node-commands.ts";
-import type { ScriptProgram } from "./script-program.ts";
+import type { ScriptProgram } from "./script-client.ts";
 
 const ARGUMENT_STEPS = 40;
 const KEY_HANDLERS = new Map(COMMANDS_ON_KEYS.map(({ name, handler }) => [name, handler]));
@@ -112,7 +109,7 @@ function commandIn({ client }: ScriptProgram, args: Args): CommandEntry | string
   allocate(byteCount);
   REQUEST.bytes = byteCount > REQUEST_BYTES.length ? new Uint8Array(byteCount) : REQUEST_BYTES;
   for (let i = 0; i < texts.length; i++) writeString(texts[i]!, REQUEST.bytes, REQUEST.starts[i]!);
-  const entry = client.host.commands.find(REQUEST.bytes, 0, REQUEST.ends[0]!);
+  const entry = client.host.commands.at(REQUEST);
   return entry === null || hasArity(REQUEST, entry.arity)
     ? entry
     : "ERR Wrong number of args calling Redis command from script";

@@ -6,10 +6,9 @@ import { spend } from "../../lua/meter.ts";
 import { toNumber, toText } from "../../lua/numbers.ts";
 import type { Value } from "../../lua/values.ts";
 import { REDIS_VERSION } from "../commands/connection/connection.ts";
-import { bytesOf } from "./byte-strings.ts";
-import { errorTable, statusTable } from "./conversions.ts";
+import { bytesOf, errorTable, statusTable } from "./conversions.ts";
 import { callCommand, mayCall } from "./redis-call.ts";
-import type { ScriptProgram } from "./script-program.ts";
+import type { ScriptProgram } from "./script-client.ts";
 
 const LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };

@@ -8,7 +8,28 @@ import type { Wait } from "../../core/waiting.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import { RESULT_VALUES_MAX } from "../../keys/evaluation.ts";
 import type { Principal } from "../access/principal.ts";
-import type { ScriptHost } from "./host.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Logger } from "../../env/environment.ts";
+import type { CommandPort } from "../command/command-client.ts";
+import type { CommandTable } from "../command/command-table.ts";
+import type { ScanCursors } from "../command/scan-cursors.ts";
+import type { ClientPortSettings } from "../port/settings.ts";
+
+/** What scripts need of their node. */
+export interface ScriptHost {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly commands: CommandTable;
+  readonly cursors: ScanCursors;
+  readonly maxMemoryBytes: number;
+  readonly channels: Pick<CommandPort["channels"], "publish" | "receiverCount">;
+  readonly settings: Pick<
+    ClientPortSettings,
+    "keyBytesMax" | "valueBytesMax" | "outputBytesMax" | "scriptTimeMs" | "scriptStallMs" | "scriptMemoryBytes"
+  >;
+}
 
 /** Of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;

@@ -16,8 +16,11 @@ import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
 import type { CommandClient, Portions } from "../command/command-client.ts";
 import { fieldOf, ReplyShape, writeResult } from "../command/reply-shape.ts";
 import { luaString, statusTable, valueOfReply } from "./conversions.ts";
-import type { ScriptHost } from "./host.ts";
+import type { ScriptHost } from "./scheduler.ts";
 import type { KeyView } from "./key-view.ts";
+import type { Waiting } from "../../core/waiting.ts";
+import type { Program, Request } from "../../lua/functions.ts";
+import type { Caller } from "../command/scripting.ts";
 
 const POOL = new BufferPool();
 const WRITER = new RespWriter(POOL);
@@ -164,4 +167,15 @@ function keyAt(request: RequestArguments, index: number): Uint8Array {
   if (key === undefined) return request.view(index);
   copyBytes(request.bytes, request.starts[index]!, request.ends[index]!, key, 0);
   return key;
+}
+
+/** A running script, as the functions of the library `redis` see it. Types only. */
+export interface ScriptProgram extends Program {
+  readonly client: ScriptClient;
+  readonly caller: Caller;
+  readonly isReadOnly: boolean;
+  /** A task yields the result to continue after this work. */
+  waitFor(work: Waiting): Request;
+  afterCommit(byteCount: number, effect: () => void): void;
+  log(message: string): void;
 }

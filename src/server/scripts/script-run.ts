@@ -10,13 +10,11 @@ import { toText } from "../../lua/numbers.ts";
 import { LuaTable } from "../../lua/table.ts";
 import { StringBuilder, typeOf, type Value } from "../../lua/values.ts";
 import { NO_SCRIPT } from "../command/texts.ts";
-import { bytesOf } from "./byte-strings.ts";
-import { errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
+import { bytesOf, errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import { REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
-import { ScriptClient } from "./script-client.ts";
-import type { ScriptProgram } from "./script-program.ts";
+import { ScriptClient, type ScriptProgram } from "./script-client.ts";
 import type { Caller, Invocation, Script } from "../command/scripting.ts";
 
 /** They are all done in one turn. */

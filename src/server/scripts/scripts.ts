@@ -7,12 +7,10 @@ import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { YoungGarbage } from "../../core/young-garbage.ts";
 import type { Result } from "../../record/result.ts";
-import { ScriptCache } from "./cache.ts";
-import type { ScriptHost } from "./host.ts";
+import { ScriptCache, Topics } from "./cache.ts";
+import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
 import { JobQueue, type LaneOwner } from "./job-queue.ts";
-import { ScriptScheduler } from "./scheduler.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "../command/scripting.ts";
-import { Topics } from "./topics.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */
 const CALLER_BYTES = 512 * 1024;

@@ -1,7 +1,7 @@
 /** Compares our tables of Redis 7.0's commands with a real server of that version, if one is installed. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
-import { detailsOf } from "../../../src/server/command/command-facts.ts";
+import { detailsOf } from "../../../src/server/commands/connection/command.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import groups from "../../docs/redis-7.0-commands.json" with { type: "json" };
 import { REDIS_SERVER, startRedis } from "../differential/redis-process.ts";

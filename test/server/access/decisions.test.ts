@@ -25,7 +25,7 @@ function requestOf(line: string): RequestArguments {
 
 function verdict(principal: Principal, bucket: string, line: string): string {
   const request = requestOf(line);
-  const entry = TABLE.find(request.bytes, request.starts[0]!, request.ends[0]!);
+  const entry = TABLE.at(request);
   if (entry === null) throw new Error(`no command in ${line}`);
   return judge(principal, bucket, entry, request);
 }
@@ -169,7 +169,7 @@ test("before the login there is nothing but the way in and the way out", () => {
 test("acts upon the cluster are recorded, looking is not", () => {
   const isRecorded = (line: string): boolean => {
     const request = requestOf(line);
-    const entry = TABLE.find(request.bytes, request.starts[0]!, request.ends[0]!)!;
+    const entry = TABLE.at(request)!;
     return isAct(entry, request);
   };
   const acts = [
@@ -189,7 +189,7 @@ test("acts upon the cluster are recorded, looking is not", () => {
 test("a name is shown only as far as it is a word", () => {
   const named = (line: string): string => {
     const request = requestOf(line);
-    return fullName(TABLE.find(request.bytes, request.starts[0]!, request.ends[0]!)!, request);
+    return fullName(TABLE.at(request)!, request);
   };
   expect(named("ACL LIST")).toBe("acl|list");
   expect(named("ACL >secret")).toBe("acl");

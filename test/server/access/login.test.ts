@@ -6,8 +6,8 @@ import { RealClock } from "../../../src/env/real-clock.ts";
 import { realPasswords } from "../../../src/env/real-passwords.ts";
 import type { UserRecord } from "../../../src/record/system/access-format.ts";
 import { Access, type LoginOutcome } from "../../../src/server/access/access.ts";
-import { AttemptBudget } from "../../../src/server/access/attempt-budget.ts";
-import { PasswordQueue } from "../../../src/server/access/password-queue.ts";
+import { AttemptBudget } from "../../../src/server/access/login-throttle.ts";
+import { PasswordQueue } from "../../../src/server/access/password-checks.ts";
 import { readToken, signToken, type TokenClaims } from "../../../src/server/access/tokens.ts";
 import { type FakeAccess, fakeAccess } from "../fake-access.ts";
 

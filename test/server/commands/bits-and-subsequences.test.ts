@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { bitAt, countBits, findBit } from "../../../src/keys/strings/bit-search.ts";
-import { commonSubsequence } from "../../../src/server/commands/strings/common-subsequence.ts";
+import { commonSubsequence } from "../../../src/server/commands/strings/lcs.ts";
 import { newSeed } from "../../seed.ts";
 
 function newRandom(): { readonly seed: number; readonly random: Random } {

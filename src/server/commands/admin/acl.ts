@@ -11,7 +11,7 @@
  * rights, as those that it made itself; others are for USER SET. No answer holds a password or its hash.
  */
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import type { EnvelopeError } from "../../../core/errors.ts";
+import { type EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { ALL_RIGHTS, type Grant, type UserRecord } from "../../../record/system/access-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { aclTexts, CATEGORIES, userText } from "../../access/acl-text.ts";
@@ -21,14 +21,17 @@ import { ANYBODY } from "../../access/principal.ts";
 import { givenRoles } from "../../access/roles.ts";
 import { NO_OPTIONS, takeBucket, takePassword, type UserOptions } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, subcommand } from "../../command/command-table.ts";
-import { containerCommand, hasArity, subcommandProblem } from "../../command/subcommands.ts";
+import {
+  type CommandEntry,
+  containerCommand,
+  hasArity,
+  subcommand,
+  subcommandProblem,
+} from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../../command/texts.ts";
 import { reply } from "../../command/replies.ts";
-import { invalid } from "../../admin/actor.ts";
-import { errorText } from "../../admin/login-actor.ts";
+import { administer, errorText } from "../../admin/login-actor.ts";
 import { putUser, removeUsers } from "../../admin/users.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
 
 // biome-ignore format: a table
 export const ACL_COMMANDS: readonly CommandEntry[] = [
@@ -57,7 +60,7 @@ export const ACL_COMMANDS: readonly CommandEntry[] = [
 ];
 
 const LOG_COUNT = 10n;
-const NOT_EXPRESSIBLE = invalid("the rights of this user cannot be expressed as ACL rules, use USER SET");
+const NOT_EXPRESSIBLE = invalidArgument("the rights of this user cannot be expressed as ACL rules, use USER SET");
 /** The arguments of the command after DRYRUN, one object for each thread. */
 const INNER = new RequestArguments();
 
@@ -72,11 +75,9 @@ function list(client: ConnectedClient): void {
   const { access } = client.port;
   const records = new Map(access.content.users);
   if (access.isOpen) records.set(ANYBODY.name, OPEN_DEFAULT);
-  const names = [...records].sort(([one], [other]) => (one < other ? -1 : 1));
-  reply(
-    client,
-    names.map(([name, record]) => userText(name, record, access.grantsOf(record))),
-  );
+  const sorted = [...records].sort(([one], [other]) => (one < other ? -1 : 1));
+  const lines = sorted.map(([name, record]) => userText(name, record, access.grantsOf(record)));
+  reply(client, lines);
 }
 
 function getUser(client: ConnectedClient, request: RequestArguments): void {
@@ -90,12 +91,7 @@ function getUser(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function deleteUsers(client: ConnectedClient, request: RequestArguments): void {
-  const names = Array.from({ length: request.count - 2 }, (_, at) => request.text(at + 2));
-  removeUsers(
-    actorOf(client),
-    names,
-    replyOutcome(client, (count) => count),
-  );
+  administer(client, removeUsers, [request.texts(2)], (count) => count);
 }
 
 function dryRun(client: ConnectedClient, request: RequestArguments): void {
@@ -104,7 +100,7 @@ function dryRun(client: ConnectedClient, request: RequestArguments): void {
   const principal = access.principalNamed(name);
   if (principal === null) return client.replyError(`ERR User '${name.slice(0, 64)}' not found`);
   INNER.take(request, 3);
-  const entry = commands.find(INNER.bytes, INNER.starts[0]!, INNER.ends[0]!);
+  const entry = commands.at(INNER);
   if (entry === null) return client.replyError(`ERR Command '${INNER.text(0).slice(0, 64)}' not found`);
   if (!hasArity(INNER, entry.arity)) return client.replyError(wrongArity(entry.name));
   const problem = subcommandProblem(entry, INNER);
@@ -177,7 +173,7 @@ function setUser(client: ConnectedClient, request: RequestArguments): void {
     if (problem !== null) return client.replyError(errorText(problem));
   }
   if (wanted?.isChanged === true) options.grants = grantsOf(wanted);
-  putUser(actorOf(client), "acl|setuser", name, options, replyOutcome(client));
+  administer(client, putUser, ["acl|setuser", name, options]);
 }
 
 /** The index after the last RESET, which cancels the rules before it. */
@@ -220,7 +216,7 @@ function take(word: string, options: UserOptions, wanted: Wanted | null): Envelo
   if (wanted === null) return NOT_EXPRESSIBLE;
   wanted.isChanged = true;
   if (takeRights(word, lower, wanted)) return null;
-  return invalid(`Error in ACL SETUSER modifier '${word.slice(0, 64)}': Syntax error`);
+  return invalidArgument(`Error in ACL SETUSER modifier '${word.slice(0, 64)}': Syntax error`);
 }
 
 function takeRights(word: string, lower: string, wanted: Wanted): boolean {

@@ -14,12 +14,10 @@ import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { SYNTAX } from "../../command/texts.ts";
+import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
+import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, status } from "../../command/replies.ts";
-import { containerCommand } from "../../command/subcommands.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { administer } from "../../admin/login-actor.ts";
 
 const PAGE_BYTES_MAX = 256 * 1024;
 /** Buckets times shards of one request. */
@@ -56,10 +54,7 @@ function agreed(handler: CommandHandler): CommandHandler {
 }
 
 function runs(client: ConnectedClient): void {
-  listBackups(
-    actorOf(client),
-    replyOutcome(client, (runs) => JSON.stringify({ runs })),
-  );
+  administer(client, listBackups, [], (runs) => JSON.stringify({ runs }));
 }
 
 function topology(client: ConnectedClient): void {
@@ -84,8 +79,7 @@ function pin(client: ConnectedClient, request: RequestArguments): void {
   const leaseMs = numberAt(request, 2, 1, LEASE_MS_MAX);
   const keepsLater = request.count === 4 && request.word(3) === "keeplater";
   if (leaseMs === null || (request.count > 3 && !keepsLater)) return client.replyError(SYNTAX);
-  const done = replyOutcome<Moment>(client, ({ stamp, id }) => `${stampDigits(stamp)}-${id}`);
-  pinBackup(actorOf(client), leaseMs, keepsLater, done);
+  administer(client, pinBackup, [leaseMs, keepsLater], ({ stamp, id }) => `${stampDigits(stamp)}-${id}`);
 }
 
 function renew(client: ConnectedClient, request: RequestArguments): void {
@@ -127,8 +121,7 @@ function read(client: ConnectedClient, request: RequestArguments): void {
 function users(client: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
   if (mode !== "keep" && mode !== "replace") return client.replyError(SYNTAX);
-  const done = replyOutcome<string[]>(client, (written) => written);
-  restoreUsers(actorOf(client), new Uint8Array(request.view(3)), mode === "replace", done);
+  administer(client, restoreUsers, [request.copy(3), mode === "replace"], (written) => written);
 }
 
 function answerer(client: ConnectedClient): (result: Result) => void {

@@ -10,7 +10,7 @@ import {
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { KeyUseReport } from "../../../core/reports/key-use-report.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
-import { type Actor, type Done as Outcome, waiterFor } from "../../admin/actor.ts";
+import { type Actor, type Done, waiterFor, failureOf, inSequence } from "../../admin/actor.ts";
 import {
   alterBucket,
   type CountedBucket,
@@ -22,20 +22,26 @@ import {
   measureBucket,
   noSuchBucket,
 } from "../../admin/buckets.ts";
-import { LoginActor } from "../../admin/login-actor.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { actorOf, administer, LoginActor, replyOutcome, selectionProblem } from "../../admin/login-actor.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bucketRights } from "../../access/operation-rights.ts";
 import { AUDITED, CLUSTER, LOGIN, onBucket, onNamedBucket } from "../../command/command-rights.ts";
-import { bucketName } from "../../access/bucket-name.ts";
-import { emptyBuckets, numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
+import { bucketName, numberedBucket } from "../../access/bucket-name.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
-import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, noPermission, SYNTAX } from "../../command/texts.ts";
-import { type Done, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import {
+  command,
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command/command-table.ts";
+import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX, NO_SUCH_DATABASE } from "../../command/texts.ts";
+import type { ReplyValue } from "../../command/replies.ts";
+import type { Coordinator } from "../../../cluster/coordinator.ts";
+import type { PageResult } from "../../../record/result.ts";
+import { walkKeys } from "../../scan/key-walk.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
@@ -90,7 +96,7 @@ function select(client: ConnectedClient, request: RequestArguments): void {
   const number = request.integer(1);
   if (number === null) client.replyError(NOT_AN_INTEGER);
   else if (BigInt.asIntN(32, number) !== number) client.replyError(NOT_AN_INT32);
-  else if (number < 0n || number >= NUMBERED_BUCKETS.length) client.replyError("ERR DB index is out of range");
+  else if (number < 0n || number >= NUMBERED_BUCKETS.length) client.replyError(NO_SUCH_DATABASE);
   else if (client.transactions.isGathering) {
     client.useBucket(numberedBucket(client.coordinator, String(number)));
     client.replyOk();
@@ -104,24 +110,20 @@ function select(client: ConnectedClient, request: RequestArguments): void {
  */
 function selectNumber(client: ConnectedClient, number: string): void {
   const { coordinator } = client;
-  const done = replyWhenDone(client);
+  const done = replyOutcome(client);
   const choose: Done = () => {
     const found = numberedBucket(coordinator, number);
-    if (found.id === 0) coordinator.buckets.lookUp(found.name, whenDone(use), 0);
+    if (found.id === 0) coordinator.buckets.lookUp(found.name, waiterFor(use), 0);
     else use(null);
   };
   const use: Done = (error) => {
-    if (error !== null) return done(error);
     const found = numberedBucket(coordinator, number);
-    if (!client.login.principal.sees(found.name)) {
-      client.login.refused("select", found.name, "command");
-      return done(noPermission("command", "select"));
-    }
-    client.useBucket(found);
-    done(null);
+    const problem = error ?? selectionProblem(client.login, found.name);
+    if (problem === null) client.useBucket(found);
+    done(problem);
   };
   if (number === "0") choose(null);
-  else coordinator.buckets.lookUp(number, whenDone(choose), 0);
+  else coordinator.buckets.lookUp(number, waiterFor(choose), 0);
 }
 
 /** The entry of the numbered bucket names the bucket with its number, so no two can have the same. */
@@ -133,12 +135,12 @@ function numberBucket(client: ConnectedClient, request: RequestArguments): void 
     return client.replyError(`ERR the number of a bucket is 1 to ${NUMBERED_BUCKETS.length - 1}`);
   }
   const { coordinator } = client;
-  const done = replyWhenDone(client);
+  const done = replyOutcome(client);
   const found: Done = (error) => {
     if (error !== null) done(error);
-    else coordinator.buckets.alter(String(number), { selects: name }, whenDone(done), 0);
+    else coordinator.buckets.alter(String(number), { selects: name }, waiterFor(done), 0);
   };
-  coordinator.buckets.lookUp(name, whenDone(found), 0);
+  coordinator.buckets.lookUp(name, waiterFor(found), 0);
 }
 
 function use(client: ConnectedClient, request: RequestArguments): void {
@@ -169,10 +171,7 @@ function list(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function listNames(client: ConnectedClient): void {
-  listBuckets(
-    actorOf(client),
-    replyOutcome(client, (buckets) => buckets.map(({ name }) => name)),
-  );
+  administer(client, listBuckets, [], (buckets) => buckets.map(({ name }) => name));
 }
 
 function usageOf(rows: readonly BucketSetting[]): string {
@@ -182,7 +181,7 @@ function usageOf(rows: readonly BucketSetting[]): string {
 /** CREATE, ALTER or QUOTA: pairs of an option and a value. QUOTA may leave out the option before its first value. */
 function withOptions(rows: readonly BucketSetting[], run: typeof alterBucket): CommandHandler {
   return (client, request) => {
-    const words = Array.from({ length: request.count - 3 }, (_, i) => request.text(3 + i));
+    const words = request.texts(3);
     if (rows === LIMITS && words.length % 2 === 1) words.unshift("quota");
     const name = bucketName(request.view(2));
     const given: Record<string, string> = {};
@@ -201,7 +200,7 @@ function withOptions(rows: readonly BucketSetting[], run: typeof alterBucket): C
 
 /** A subcommand whose only argument is the name of a bucket. */
 function onNamed<Value>(
-  run: (actor: Actor, name: string, done: Outcome<Value>) => void,
+  run: (actor: Actor, name: string, done: Done<Value>) => void,
   shape?: (value: Value) => ReplyValue,
 ): CommandHandler {
   return (client, request) => {
@@ -229,14 +228,27 @@ function flushdb(client: ConnectedClient, request: RequestArguments): void {
 function flushall(client: ConnectedClient, request: RequestArguments): void {
   if (!isFlushOption(request)) return client.replyError(SYNTAX);
   const { coordinator } = client;
-  const done = replyWhenDone(client);
+  const done = replyOutcome(client);
   const empty: Done = (error) => {
-    const names = new Set(coordinator.buckets.list().map((info) => info.name));
-    for (const number of NUMBERED_BUCKETS) names.add(number);
-    if (error === null) emptyBuckets(coordinator, [...names], done);
+    const names = new Set([...coordinator.buckets.list().map(({ name }) => name), ...NUMBERED_BUCKETS]);
+    if (error === null) inSequence([...names], (name, next) => emptyIfFilled(coordinator, name, next), done);
     else done(error);
   };
-  coordinator.buckets.refresh(whenDone(empty), 0);
+  coordinator.buckets.refresh(waiterFor(empty), 0);
+}
+
+/** A bucket without keys is skipped, because a fence in every shard is expensive. */
+function emptyIfFilled(coordinator: Coordinator, name: string, done: Done): void {
+  let isEmpty = true;
+  const isStillEmpty = ({ matchCount }: PageResult): boolean => {
+    isEmpty = matchCount === 0;
+    return isEmpty;
+  };
+  const bucket = coordinator.buckets.ref(name);
+  walkKeys({ coordinator, bucket, pattern: null, mode: "count", pace: null }, isStillEmpty, (error) => {
+    if (error !== null || isEmpty) done(failureOf(error));
+    else coordinator.buckets.renew(name, waiterFor(done), 0);
+  });
 }
 
 /** ASYNC and SYNC are the same: the keys are gone when the answer arrives, and their space is freed later. */
@@ -247,5 +259,5 @@ function isFlushOption(request: RequestArguments): boolean {
 }
 
 function maintain(what: "flush" | "compact"): CommandHandler {
-  return (client) => client.coordinator.status.maintain(what, whenDone(replyWhenDone(client)), 0);
+  return (client) => client.coordinator.status.maintain(what, waiterFor(replyOutcome(client)), 0);
 }

@@ -3,20 +3,18 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
-import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
+import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, subcommand } from "../../command/command-table.ts";
+import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
 import { NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
-import { containerCommand } from "../../command/subcommands.ts";
-import { echo, SYNTAX } from "../../command/texts.ts";
-import { changing, reading } from "../../command/after-commit.ts";
-import { type Done, mapOf, type ReplyValue } from "../../command/replies.ts";
-import { errorText } from "../../admin/login-actor.ts";
+import { ACT_NOT_RECORDED, echo, noPermission, SYNTAX } from "../../command/texts.ts";
+import { type Done, mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import { actorOf, errorText } from "../../admin/login-actor.ts";
 import { putUser } from "../../admin/users.ts";
-import { actorOf } from "./resp-actor.ts";
+import type { RecordedAct } from "../../access/audit-log.ts";
 
 // biome-ignore format: a table
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
@@ -49,8 +47,7 @@ function rewrite(_client: ConnectedClient, _request: RequestArguments, done: Don
 }
 
 function configGet(client: ConnectedClient, request: RequestArguments): ReplyValue {
-  const patterns: Uint8Array[] = [];
-  for (let i = 2; i < request.count; i++) patterns.push(utf8(request.word(i)));
+  const patterns = request.texts(2).map((pattern) => utf8(pattern.toLowerCase()));
   const chosen = settingTexts(client.port).filter(([name]) =>
     patterns.some((pattern) => globMatches(pattern, utf8(name.toLowerCase()))),
   );
@@ -73,11 +70,8 @@ function configSet(client: ConnectedClient, request: RequestArguments, done: Don
     if (name === "maxmemory") client.port.maxMemoryBytes = Number(text);
     else if (isTuning) client.port.tuning.set(name, text);
   }
-  changeSettings(
-    client,
-    new Map(changes.flatMap(({ isTuning, name, text }) => (isTuning ? [] : [[name, text]]))),
-    done,
-  );
+  const ours = changes.filter(({ isTuning }) => !isTuning).map(({ name, text }) => [name, text] as const);
+  changeSettings(client, new Map(ours), done);
 }
 
 function configUnset(client: ConnectedClient, request: RequestArguments, done: Done): void {
@@ -123,4 +117,52 @@ function namesProblem(client: ConnectedClient, request: RequestArguments): strin
 
 function failed(request: RequestArguments, index: number, why: string): string {
   return `ERR CONFIG SET failed (possibly related to argument '${echo(request, index)}') - ${why}`;
+}
+
+// Handlers of commands about the node that may be queued after MULTI. They cannot be undone, so they run after the
+// commit, one after the other. A queued command owns its bytes.
+
+type Act = (client: ConnectedClient, request: RequestArguments, done: Done) => void;
+
+function reading(read: (client: ConnectedClient, request: RequestArguments) => ReplyValue): CommandHandler {
+  return (client, request) => {
+    if (!client.transactions.isGathering) return reply(client, read(client, request));
+    const answer = replyLater(client);
+    client.transactions.afterExec((next) => {
+      answer(null, read(client, request));
+      next();
+    });
+  };
+}
+
+/** Outside a transaction the act is in the audit log already. */
+function changing(act: Act): CommandHandler {
+  return (client, request) => {
+    const done = replyWhenDone(client);
+    if (!client.transactions.isGathering) return act(client, request, done);
+    client.transactions.afterExec((next) =>
+      recordAndRun(client, request, act, (error) => {
+        done(error);
+        next();
+      }),
+    );
+  };
+}
+
+function recordAndRun(client: ConnectedClient, request: RequestArguments, act: Act, done: Done): void {
+  const { login, bucketName, port } = client;
+  const entry = port.commands.at(request)!;
+  const run = (recorded: RecordedAct | null): void => {
+    if (recorded === null || client.isGone) return done(ACT_NOT_RECORDED);
+    recorded.begin();
+    const end: Done = (error) => {
+      recorded.end(error);
+      done(error);
+    };
+    // The rights may have changed since EXEC.
+    const verdict = judge(login.principal, bucketName, entry, request);
+    if (verdict === "allowed") act(client, request, end);
+    else end(noPermission(verdict, fullName(entry, request)));
+  };
+  login.record(describeAct(entry, request) ?? entry.name, bucketName, run, actDetails(entry, request));
 }

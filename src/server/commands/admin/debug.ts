@@ -1,13 +1,19 @@
 /** DEBUG: for tests of clients, and only where the setting `debugCommands` allows it. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
-import { whenDone } from "../../admin/bucket-steps.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, subcommand, type Subcommand } from "../../command/command-table.ts";
-import { protocolSample, SAMPLE_NAMES } from "./protocol-samples.ts";
-import { hasArity, replyHelp } from "../../command/subcommands.ts";
+import {
+  command,
+  type CommandEntry,
+  hasArity,
+  replyHelp,
+  subcommand,
+  type Subcommand,
+} from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
-import { replyWhenDone } from "../../command/replies.ts";
+import { replyOutcome } from "../../admin/login-actor.ts";
+import { waiterFor } from "../../admin/actor.ts";
+import { utf8 } from "../../../core/bytes/bytes.ts";
 
 const REFUSED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
@@ -50,7 +56,7 @@ function protocol(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function reload(client: ConnectedClient): void {
-  client.coordinator.status.maintain("flush", whenDone(replyWhenDone(client)), 0);
+  client.coordinator.status.maintain("flush", waiterFor(replyOutcome(client)), 0);
 }
 
 function sleep(client: ConnectedClient, request: RequestArguments): void {
@@ -64,4 +70,36 @@ function sleep(client: ConnectedClient, request: RequestArguments): void {
 function setActiveExpire(client: ConnectedClient, request: RequestArguments): void {
   if (request.integer(2) === null) client.replyError(NOT_AN_INTEGER);
   else client.replyOk();
+}
+
+// One reply of each type of RESP (DEBUG PROTOCOL), with Redis's content, so that client libraries can test their parsers.
+
+const THREE = ":0\r\n:1\r\n:2\r\n";
+const AFTER_ATTRIBUTE = "$39\r\nSome real reply following the attribute\r\n";
+const AFTER_PUSH = "$40\r\nSome real reply following the push reply\r\n";
+const LARGE = "1234567999999999999999999999999999999";
+
+/** RESP2 has fewer types, so some become others there. */
+const SAMPLES: Readonly<Record<string, readonly [resp2: string, resp3: string]>> = {
+  string: ["$11\r\nHello World\r\n", "$11\r\nHello World\r\n"],
+  integer: [":12345\r\n", ":12345\r\n"],
+  double: ["$5\r\n3.141\r\n", ",3.141\r\n"],
+  bignum: [`$37\r\n${LARGE}\r\n`, `(${LARGE}\r\n`],
+  null: ["$-1\r\n", "_\r\n"],
+  array: [`*3\r\n${THREE}`, `*3\r\n${THREE}`],
+  set: [`*3\r\n${THREE}`, `~3\r\n${THREE}`],
+  map: ["*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:2\r\n:0\r\n", "%3\r\n:0\r\n#f\r\n:1\r\n#t\r\n:2\r\n#f\r\n"],
+  attrib: [AFTER_ATTRIBUTE, `|1\r\n$14\r\nkey-popularity\r\n*2\r\n$7\r\nkey:123\r\n:90\r\n${AFTER_ATTRIBUTE}`],
+  push: ["-ERR RESP2 is not supported by this command\r\n", `>2\r\n$16\r\nserver-cpu-usage\r\n:42\r\n${AFTER_PUSH}`],
+  verbatim: ["$25\r\nThis is a verbatim\nstring\r\n", "=29\r\ntxt:This is a verbatim\nstring\r\n"],
+  true: [":1\r\n", "#t\r\n"],
+  false: [":0\r\n", "#f\r\n"],
+};
+
+const SAMPLE_NAMES: readonly string[] = Object.keys(SAMPLES);
+
+/** The encoded reply; null: there is no type of this name. */
+function protocolSample(name: string, version: 2 | 3): Uint8Array | null {
+  const sample = Object.hasOwn(SAMPLES, name) ? SAMPLES[name] : undefined;
+  return sample === undefined ? null : utf8(sample[version === 2 ? 0 : 1]);
 }

@@ -4,7 +4,7 @@
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
-import type { MemberStatus } from "../../../cluster/health/status.ts";
+import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { ShardStats } from "../../../cluster/coordinator.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -12,9 +12,11 @@ import { LOGIN } from "../../command/command-rights.ts";
 import type { CommandPort, ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";
-import { portOf } from "./live-settings.ts";
-import { countBucket, numberedBucket } from "../../admin/bucket-steps.ts";
-import { reply, verbatim } from "../../command/replies.ts";
+import { verbatim, replyLater } from "../../command/replies.ts";
+import { type Waiting, awaited, run } from "../../../core/waiting.ts";
+import { countBucket } from "../../scan/key-walk.ts";
+import { numberedBucket } from "../../access/bucket-name.ts";
+import { portOf } from "../../access/access.ts";
 
 // biome-ignore format: a table
 export const INFO_COMMANDS: readonly CommandEntry[] = [
@@ -25,55 +27,41 @@ export const INFO_COMMANDS: readonly CommandEntry[] = [
 
 type Fields = readonly (readonly [string, string | number])[];
 
-const SECTIONS: ReadonlyMap<
-  string,
-  readonly [title: string, fields: (port: CommandPort, bucket: BucketRef) => Fields]
-> = new Map([
-  ["server", ["Server", serverFields]],
-  ["clients", ["Clients", clientsFields]],
-  ["memory", ["Memory", memoryFields]],
-  ["persistence", ["Persistence", persistenceFields]],
-  ["stats", ["Stats", statsFields]],
-  ["replication", ["Replication", replicationFields]],
-  ["cpu", ["CPU", cpuFields]],
-  ["errorstats", ["Errorstats", errorFields]],
-  ["cluster", ["Cluster", () => [["cluster_enabled", 0]]]],
-  ["keyspace", ["Keyspace", () => []]],
-  ["envelopedb", ["EnvelopeDB", envelopeFields]],
-]);
-/** Sections that need answers from the shards. */
-const SLOW_SECTIONS: ReadonlyMap<
-  string,
-  readonly [title: string, find: (client: ConnectedClient, done: (fields: Fields) => void) => void]
-> = new Map([
-  ["keyspace", ["Keyspace", countKeys]],
-  ["shards", ["Shards", askShards]],
-]);
+/** By title. A request names a section in any case. */
+const SECTIONS: Readonly<Record<string, (port: CommandPort, bucket: BucketRef) => Fields>> = {
+  Server: serverFields,
+  Clients: clientsFields,
+  Memory: memoryFields,
+  Persistence: persistenceFields,
+  Stats: statsFields,
+  Replication: replicationFields,
+  CPU: cpuFields,
+  Errorstats: errorFields,
+  Cluster: () => [["cluster_enabled", 0]],
+  Keyspace: () => [],
+  EnvelopeDB: envelopeFields,
+};
+
 const WIDE = new Set(["all", "everything", "default"]);
 
 function info(client: ConnectedClient, request: RequestArguments): void {
-  const asked = new Set<string>();
-  for (let i = 1; i < request.count; i++) asked.add(request.word(i));
-  const isWide = asked.size === 0 || [...asked].some((word) => WIDE.has(word));
-  const slow = [...SLOW_SECTIONS].filter(([name]) => asked.has(name));
+  const asked = new Set(request.texts(1).map((word) => word.toLowerCase()));
+  const isWide = asked.size === 0 || !asked.isDisjointFrom(WIDE);
   const pieces: string[] = [];
-  for (const [name, [title, fields]] of SECTIONS) {
-    const comesLater = slow.some(([other]) => other === name);
-    if ((isWide || asked.has(name)) && !comesLater)
-      pieces.push(section(title, fields(client.port, client.session.bucket)));
+  for (const [title, fields] of Object.entries(SECTIONS)) {
+    const name = title.toLowerCase();
+    const isShown = asked.has(name) ? name !== "keyspace" : isWide;
+    if (isShown) pieces.push(section(title, fields(client.port, client.session.bucket)));
   }
-  if (slow.length === 0) return reply(client, verbatim(pieces.join("\r\n")));
-  const slot = client.defer();
-  const next = (): void => {
-    const one = slow.shift();
-    if (one === undefined) return client.answer(slot, (to) => to.verbatim(pieces.join("\r\n")));
-    const [, [title, find]] = one;
-    find(client, (fields) => {
-      pieces.push(section(title, fields));
-      next();
-    });
-  };
-  next();
+  run(addSlowSections(client, asked, pieces));
+}
+
+/** Adds the sections that need answers from the shards, and replies. */
+function* addSlowSections(client: ConnectedClient, asked: ReadonlySet<string>, pieces: string[]): Waiting {
+  const answer = replyLater(client);
+  if (asked.has("keyspace")) pieces.push(section("Keyspace", yield* keyspaceFields(client)));
+  if (asked.has("shards")) pieces.push(section("Shards", yield* shardFields(client)));
+  answer(null, verbatim(pieces.join("\r\n")));
 }
 
 function section(title: string, fields: Fields): string {
@@ -198,64 +186,64 @@ function cpuFields(): Fields {
 
 function envelopeFields(port: CommandPort, bucket: BucketRef): Fields {
   const { coordinator } = port;
-  const shards = coordinator.status
-    .shards()
-    .map(
-      (status) =>
-        [
-          `shard${status.shard}`,
-          `role=${status.role},term=${status.term},leader=${status.leader ?? ""},commit=${status.commitIndex},applied=${status.appliedIndex},quarantined=${status.quarantined},readable=${status.readable},writable=${status.writable},disk=${status.disk}`,
-        ] as const,
-    );
-  const members = coordinator.members
-    .list()
-    .map(
-      (member, place) =>
-        [
-          `member${place}`,
-          `name=${member.name},peer=${member.peerAddress},connected=${member.connected},suspicion=${member.suspicion}${sinceWhen(member)}`,
-        ] as const,
-    );
   return [
     ["node", coordinator.status.nodeName],
     ["database_id", port.control.databaseId()],
     ["bucket_id", bucket.id],
     ["congested", coordinator.clients.congested ? 1 : 0],
     ...Object.entries(coordinator.status.figures()),
-    ...shards,
-    ...members,
+    ...coordinator.status.shards().map(shardField),
+    ...coordinator.members.list().map(memberField),
   ];
 }
 
-function sinceWhen({ unreachableSince }: MemberStatus): string {
-  return unreachableSince === null ? "" : `,unreachable_since=${unreachableSince}`;
+function shardField(status: ShardStatus): Fields[number] {
+  const {
+    role,
+    term,
+    leader,
+    commitIndex: commit,
+    appliedIndex: applied,
+    quarantined,
+    readable,
+    writable,
+    disk,
+  } = status;
+  return [
+    `shard${status.shard}`,
+    pairsText({ role, term, leader: leader ?? "", commit, applied, quarantined, readable, writable, disk }),
+  ];
 }
 
-/** A line for each numbered bucket that has keys, as far as they may be read. */
-function countKeys(client: ConnectedClient, done: (fields: Fields) => void): void {
-  const fields: (readonly [string, string])[] = [];
-  const countFrom = (number: number): void => {
-    if (number === NUMBERED_BUCKETS.length) return done(fields);
-    const bucket = numberedBucket(client.coordinator, String(number));
-    if (!client.login.principal.may(Right.read, bucket.name, null)) return countFrom(number + 1);
-    countBucket(client, bucket, (error, total) => {
-      if (error === null && total > 0) fields.push([`db${number}`, `keys=${total},expires=0,avg_ttl=0`]);
-      countFrom(number + 1);
-    });
-  };
-  countFrom(0);
+function memberField(member: MemberStatus, place: number): Fields[number] {
+  const { name, peerAddress: peer, connected, suspicion, unreachableSince } = member;
+  const since = unreachableSince === null ? {} : { unreachableSince };
+  return [`member${place}`, pairsText({ name, peer, connected, suspicion, ...since })];
 }
 
-/** A line for each shard of this node; one that has failed has none. */
-function askShards(client: ConnectedClient, done: (fields: Fields) => void): void {
-  client.coordinator.status.shardStats((all) => {
-    done(all.flatMap((stats, shard) => (stats === null ? [] : [[`shard${shard}`, statsText(stats)] as const])));
-  });
+/** A line for each numbered bucket that has keys and that the user may read. */
+function* keyspaceFields({ coordinator, login, share }: ConnectedClient): Waiting<Fields> {
+  const fields: Fields[number][] = [];
+  for (const number of NUMBERED_BUCKETS) {
+    const bucket = numberedBucket(coordinator, number);
+    if (!login.principal.may(Right.read, bucket.name, null)) continue;
+    const count = yield* awaited<number>((done) =>
+      countBucket(coordinator, bucket, share, (error, keys) => done(error === null ? keys : 0)),
+    );
+    if (count > 0) fields.push([`db${number}`, `keys=${count},expires=0,avg_ttl=0`]);
+  }
+  return fields;
+}
+
+/** A line for each shard of this node that has not failed. */
+function* shardFields({ coordinator }: ConnectedClient): Waiting<Fields> {
+  const all = yield* awaited<readonly (ShardStats | null)[]>((done) => coordinator.status.shardStats(done));
+  return all.flatMap((stats, shard) => (stats === null ? [] : [[`shard${shard}`, pairsText(stats)] as const]));
 }
 
 /** `oldestSnapshotAgeMs: 5` becomes `oldest_snapshot_age_ms=5`; lists have slashes between their numbers. */
-function statsText(stats: ShardStats): string {
-  return Object.entries(stats)
+function pairsText(values: object): string {
+  return Object.entries(values)
     .map(([name, value]) => {
       const word = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
       return `${word}=${Array.isArray(value) ? value.join("/") : String(value)}`;

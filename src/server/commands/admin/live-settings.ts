@@ -3,14 +3,14 @@
  * the names that settings files have, and under Redis's where Redis has one.
  */
 import type { CommandPort } from "../../command/command-client.ts";
-import { shownFlags } from "../../messages/keyspace-flags.ts";
-import { maxMemoryProblem } from "./max-memory.ts";
-import { REDIS_TUNING } from "./redis-tuning.ts";
+import { shownFlags } from "../../messages/keyspace-notifications.ts";
+import { hostOf, portOf } from "../../access/access.ts";
 
 /** A name of Redis for a setting of ours, and how its values are written there. */
 interface Alias {
   readonly name: string;
-  readonly shown: (value: string) => string;
+  /** Default: as ours. */
+  readonly shown?: (value: string) => string;
   readonly meant: (text: string) => string | null;
 }
 
@@ -24,20 +24,12 @@ const LEVELS: readonly (readonly [ours: string, redis: string])[] = [
 ];
 
 const ALIASES: Readonly<Record<string, Alias>> = {
-  maxclients: {
-    name: "connectionsMax",
-    shown: (value) => value,
-    meant: (text) => (/^-?\d+$/.test(text) ? text : null),
-  },
-  "maxmemory-clients": {
-    name: "clientMemoryBytes",
-    shown: (value) => value,
-    meant: (text) => (/^\d+$/.test(text) ? text : null),
-  },
-  "slowlog-log-slower-than": { name: "slowLogMicros", shown: (value) => value, meant: clamped(-1, 3_600_000_000) },
-  "slowlog-max-len": { name: "slowLogEntries", shown: (value) => value, meant: clamped(0, 10_000) },
+  maxclients: { name: "connectionsMax", meant: (text) => (/^-?\d+$/.test(text) ? text : null) },
+  "maxmemory-clients": { name: "clientMemoryBytes", meant: (text) => (/^\d+$/.test(text) ? text : null) },
+  "slowlog-log-slower-than": { name: "slowLogMicros", meant: clamped(-1, 3_600_000_000) },
+  "slowlog-max-len": { name: "slowLogEntries", meant: clamped(0, 10_000) },
   "notify-keyspace-events": { name: "notifyKeyspaceEvents", shown: shownFlags, meant: (text) => text },
-  "tracking-table-max-keys": { name: "trackedKeysMax", shown: (value) => value, meant: clamped(0, 1_000_000_000) },
+  "tracking-table-max-keys": { name: "trackedKeysMax", meant: clamped(0, 1_000_000_000) },
   loglevel: {
     name: "logLevel",
     shown: (value) => LEVELS.findLast(([ours, redis]) => ours === value && redis !== "verbose")?.[1] ?? value,
@@ -76,22 +68,17 @@ const NOT_A_NUMBER = "argument couldn't be parsed into an integer";
 /** All names and values, in order. */
 export function settingTexts(port: CommandPort): readonly (readonly [string, string])[] {
   const own = port.control.settings.texts();
-  const aliases = Object.entries(ALIASES).map(([alias, { name, shown }]): [string, string] => {
+  const aliases = Object.entries(ALIASES).map(([alias, { name, shown = String }]): [string, string] => {
     return [alias, shown(own.get(name) ?? String(Reflect.get(port.settings, name) ?? ""))];
   });
   const others: readonly [string, string][] = [
     ["maxmemory", String(port.maxMemoryBytes)],
     ["proto-max-bulk-len", String(port.settings.valueBytesMax)],
-    ["bind", port.address.slice(0, port.address.lastIndexOf(":")).replace(/[[\]]/g, "")],
+    ["bind", hostOf(port.address).replace(/[[\]]/g, "")],
     ["port", portOf(port.address)],
   ];
   const tuning = [...REDIS_TUNING].map(([name, usual]) => [name, port.tuning.get(name) ?? usual] as const);
   return [...FIXED, ...aliases, ...others, ...tuning, ...own];
-}
-
-/** Of `host:port`. */
-export function portOf(address: string): string {
-  return address.slice(address.lastIndexOf(":") + 1);
 }
 
 /** Null: there is no such setting. */
@@ -132,8 +119,69 @@ export function changeOf(port: CommandPort, name: string, text: string): Change 
   return problem === null ? { isTuning: false, name: own, text: meant } : `argument ${problem}`;
 }
 
+/**
+ * The data is on disk, so Redis's `maxmemory` cannot limit it, and a realistic value is refused. A value below this,
+ * which every process exceeds, makes commands that add data fail as in Redis. Programs test their handling of OOM so.
+ */
+const ALWAYS_EXCEEDED_BYTES = 1024 * 1024;
+
+function maxMemoryProblem(text: string): string | null {
+  const isAccepted = /^\d+$/.test(text) && Number(text) < ALWAYS_EXCEEDED_BYTES;
+  return isAccepted ? null : "the data is on disk: limit it with BUCKET QUOTA";
+}
+
 /** Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET. */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
   const isLive = name === "maxmemory" || liveName(port, name) !== null;
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
 }
+
+/**
+ * Settings of Redis that tune its storage and memory and change no answer. Programs set them at their start. Any value is
+ * accepted, remembered until the node stops, and has no effect here. With their defaults in Redis 7.
+ */
+const REDIS_TUNING: ReadonlyMap<string, string> = new Map([
+  ["activedefrag", "no"],
+  ["activerehashing", "yes"],
+  ["aof-use-rdb-preamble", "yes"],
+  ["auto-aof-rewrite-min-size", "67108864"],
+  ["auto-aof-rewrite-percentage", "100"],
+  ["busy-reply-threshold", "5000"],
+  ["dynamic-hz", "yes"],
+  ["hash-max-listpack-entries", "512"],
+  ["hash-max-listpack-value", "64"],
+  ["hash-max-ziplist-entries", "512"],
+  ["hash-max-ziplist-value", "64"],
+  ["hz", "10"],
+  ["jemalloc-bg-thread", "yes"],
+  ["latency-monitor-threshold", "0"],
+  ["latency-tracking", "yes"],
+  ["lazyfree-lazy-eviction", "no"],
+  ["lazyfree-lazy-expire", "no"],
+  ["lazyfree-lazy-server-del", "no"],
+  ["lazyfree-lazy-user-del", "no"],
+  ["lazyfree-lazy-user-flush", "no"],
+  ["list-compress-depth", "0"],
+  ["list-max-listpack-size", "-2"],
+  ["list-max-ziplist-size", "-2"],
+  ["lua-time-limit", "5000"],
+  ["maxmemory-samples", "5"],
+  ["no-appendfsync-on-rewrite", "no"],
+  ["rdbchecksum", "yes"],
+  ["rdbcompression", "yes"],
+  ["repl-backlog-size", "1048576"],
+  ["repl-diskless-load", "disabled"],
+  ["repl-diskless-sync", "yes"],
+  ["repl-diskless-sync-delay", "5"],
+  ["repl-ping-replica-period", "10"],
+  ["repl-timeout", "60"],
+  ["save", ""],
+  ["set-max-intset-entries", "512"],
+  ["stop-writes-on-bgsave-error", "yes"],
+  ["stream-node-max-bytes", "4096"],
+  ["stream-node-max-entries", "100"],
+  ["zset-max-listpack-entries", "128"],
+  ["zset-max-listpack-value", "64"],
+  ["zset-max-ziplist-entries", "128"],
+  ["zset-max-ziplist-value", "64"],
+]);

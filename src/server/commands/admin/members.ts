@@ -11,20 +11,19 @@
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
-import { addMember, listMembers, listShards, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
+import { addMember, removeMember, setReplicas, transferShard } from "../../admin/members.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
-import type { ReplyValue } from "../../command/replies.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { type ReplyValue, reply } from "../../command/replies.ts";
+import { administer } from "../../admin/login-actor.ts";
 
 // biome-ignore format: a table
 export const MEMBER_COMMANDS: readonly CommandEntry[] = [
   containerCommand("member", "Manages the members of the cluster",
     { rights: CLUSTER, flags: "loading stale", hasNoSecrets: true, help: { rights: LOGIN } }, [
-    subcommand("list", 2, "A map for each member.", list, { rights: LOGIN }),
-    subcommand("shards", 2, "A map for each shard: its leader, voters and learners.", shards, { rights: LOGIN }),
+    subcommand("list", 2, "A map for each member.", (client) => reply(client, client.coordinator.members.list().map(memberReply)), { rights: LOGIN }),
+    subcommand("shards", 2, "A map for each shard: its leader, voters and learners.", (client) => reply(client, client.coordinator.status.shards().map(shardReply)), { rights: LOGIN }),
     subcommand("add <name> <host:port>", 4, "Reserve the name for a node that will join from there.", add,
       { audit: AUDITED }),
     subcommand("remove <name> [FORCE]", -3, "Move the member's replicas to others, then remove it.", remove,
@@ -34,13 +33,6 @@ export const MEMBER_COMMANDS: readonly CommandEntry[] = [
     subcommand("replicas <count>", 3, "Set the number of replicas of each shard.", replicas, { audit: AUDITED }),
   ]),
 ];
-
-function list(client: ConnectedClient): void {
-  listMembers(
-    actorOf(client),
-    replyOutcome(client, (members) => members.map(memberReply)),
-  );
-}
 
 function memberReply(member: MemberStatus): ReplyValue {
   return {
@@ -56,36 +48,29 @@ function memberReply(member: MemberStatus): ReplyValue {
   };
 }
 
-function shards(client: ConnectedClient): void {
-  listShards(
-    actorOf(client),
-    replyOutcome(client, (all) => all.map(shardReply)),
-  );
-}
-
 function shardReply({ shard, leader, term, voters, learners }: ShardStatus): ReplyValue {
   return { shard, leader, term, voters, learners };
 }
 
 function add(client: ConnectedClient, request: RequestArguments): void {
-  addMember(actorOf(client), request.text(2), request.text(3), replyOutcome(client));
+  administer(client, addMember, [request.text(2), request.text(3)]);
 }
 
 function remove(client: ConnectedClient, request: RequestArguments): void {
   const isForced = request.count === 4 && request.word(3) === "force";
   if (request.count > 4) return client.replyError(wrongArity("member|remove"));
   if (request.count === 4 && !isForced) return client.replyError(SYNTAX);
-  removeMember(actorOf(client), request.text(2), isForced, replyOutcome(client));
+  administer(client, removeMember, [request.text(2), isForced]);
 }
 
 function transfer(client: ConnectedClient, request: RequestArguments): void {
   const shard = request.integer(2);
   if (shard === null || shard < 0n || shard > 0xffffn) return client.replyError(NOT_AN_INTEGER);
-  transferShard(actorOf(client), Number(shard), request.text(3), replyOutcome(client));
+  administer(client, transferShard, [Number(shard), request.text(3)]);
 }
 
 function replicas(client: ConnectedClient, request: RequestArguments): void {
   const count = request.integer(2);
   if (count === null) client.replyError(NOT_AN_INTEGER);
-  else setReplicas(actorOf(client), Number(count), replyOutcome(client));
+  else administer(client, setReplicas, [Number(count)]);
 }

@@ -5,11 +5,10 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import type { Principal } from "../../access/principal.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
-import { visibleClusterFigures } from "../../monitor/visible-figures.ts";
+import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
+import { visibleClusterFigures } from "../../monitor/metrics.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
-import { containerCommand } from "../../command/subcommands.ts";
 
 /** What a report costs its user's share of the node, in microseconds. */
 const REPORT_COST = 1000;

@@ -3,8 +3,13 @@ import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
+import {
+  command,
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { reply, status, verbatim } from "../../command/replies.ts";
 
@@ -106,8 +111,7 @@ function certainReplicas(client: ConnectedClient): number {
 
 /** Every answered write is safe already, so all options are equivalent. */
 function shutdown(client: ConnectedClient, request: RequestArguments): void {
-  const flags = new Set<string>();
-  for (let i = 1; i < request.count; i++) flags.add(request.word(i));
+  const flags = new Set(request.texts(1).map((word) => word.toLowerCase()));
   const isAbort = flags.has("abort");
   const contradicts = (flags.has("save") && flags.has("nosave")) || (isAbort && request.count > 2);
   if (contradicts || [...flags].some((flag) => !SHUTDOWN_FLAGS.has(flag))) client.replyError(SYNTAX);

@@ -14,19 +14,10 @@ import { ISSUE_AUDIT, REVOKE_AUDIT } from "../../access/act-details.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
 import { parseGrants } from "../../access/user-options.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
 import { SYNTAX, wrongArity } from "../../command/texts.ts";
-import {
-  type IssuedToken,
-  issueToken,
-  listTokens,
-  revokeToken,
-  revokeUserTokens,
-  rotateTokenKey,
-  type TokenList,
-} from "../../admin/tokens.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { issueToken, listTokens, revokeToken, revokeUserTokens, rotateTokenKey } from "../../admin/tokens.ts";
+import { administer } from "../../admin/login-actor.ts";
 
 // biome-ignore format: a table
 export const TOKEN_COMMANDS: readonly CommandEntry[] = [
@@ -44,26 +35,24 @@ export const TOKEN_COMMANDS: readonly CommandEntry[] = [
 
 function issue(client: ConnectedClient, request: RequestArguments): void {
   const seconds = Number(request.integer(3) ?? 0);
-  const done = replyOutcome<IssuedToken>(client, (issued) => ({ ...issued }));
-  issueToken(actorOf(client), request.text(2), seconds, parseGrants(request, 4), done);
+  administer(client, issueToken, [request.text(2), seconds, parseGrants(request, 4)], (issued) => ({ ...issued }));
 }
 
 function revokeAny(client: ConnectedClient, request: RequestArguments): void {
-  if (request.count === 3) revokeToken(actorOf(client), request.text(2), replyOutcome(client));
+  if (request.count === 3) administer(client, revokeToken, [request.text(2)]);
   else if (request.count > 4 || request.word(2) !== "user") client.replyError(wrongArity("token|revoke"));
-  else revokeUserTokens(actorOf(client), request.text(3), replyOutcome(client));
+  else administer(client, revokeUserTokens, [request.text(3)]);
 }
 
 function rotate(client: ConnectedClient, request: RequestArguments): void {
   const isNow = request.count === 3 && request.word(2) === "now";
   if (request.count > 2 && !isNow) client.replyError(SYNTAX);
-  else rotateTokenKey(actorOf(client), isNow, replyOutcome(client));
+  else administer(client, rotateTokenKey, [isNow]);
 }
 
 function list(client: ConnectedClient): void {
-  const done = replyOutcome<TokenList>(client, ({ keys, revoked }) => ({
+  administer(client, listTokens, [], ({ keys, revoked }) => ({
     keys: keys.map(({ id, signs }) => `${id} ${signs ? "signs" : "checks"}`),
     revoked,
   }));
-  listTokens(actorOf(client), done);
 }

@@ -19,8 +19,14 @@ import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { hashesOf } from "../../access/password-checks.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, subcommand } from "../../command/command-table.ts";
-import { containerCommand, replyHelp } from "../../command/subcommands.ts";
+import {
+  command,
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  replyHelp,
+  subcommand,
+} from "../../command/command-table.ts";
 import { SYNTAX, unknownSubcommand, wrongArity } from "../../command/texts.ts";
 import { type ReplyValue, reply } from "../../command/replies.ts";
 import {
@@ -33,7 +39,7 @@ import {
   takePasswordOption,
   type UserOptions,
 } from "../../access/user-options.ts";
-import type { Parsed } from "../../admin/actor.ts";
+import type { Parsed, Done } from "../../admin/actor.ts";
 import { addRole, changeRole, describeRole, listRoles, removeRole } from "../../admin/roles.ts";
 import {
   addUser,
@@ -45,7 +51,7 @@ import {
   type UserInfo,
   unlockUser,
 } from "../../admin/users.ts";
-import { actorOf, replyOutcome } from "./resp-actor.ts";
+import { administer, type LoginActor } from "../../admin/login-actor.ts";
 
 const USER_OPTIONS =
   "[ROLES <role>,...] [GRANT <bucket> <prefix>* <rights> ...|NOGRANTS] [ENABLED|DISABLED] [RATE <commands a second>] [BUCKET <name>|NOBUCKET]";
@@ -64,14 +70,14 @@ const ROLE_FORMS = [
 export const USER_COMMANDS: readonly CommandEntry[] = [
   containerCommand("user", "Manages users",
     { rights: CLUSTER, flags: "admin", exclusive: true, help: { rights: LOGIN } }, [
-    subcommand("list", -2, "The names of all users.", user),
-    subcommand("info <name>", -3, "Describe a user.", user, { rights: OWN_USER }),
+    subcommand("list", -2, "The names of all users.", list),
+    subcommand("info <name>", -3, "Describe a user.", onUser(describeUser, userReply), { rights: OWN_USER }),
     subcommand("rights [<name>]", -2, "All rights of a user, those of roles among them.", userRights, { rights: OWN_USER }),
-    subcommand(`add <name> PASSWORD <password> ${USER_OPTIONS}`, -3, "Add a user.", user, { audit: USER_AUDIT }),
-    subcommand(`set <name> [PASSWORD <password>] ${USER_OPTIONS}`, -3, "Change a user.", user, { audit: USER_AUDIT }),
-    subcommand("del <name>", -3, "Remove a user.", user, { audit: AUDITED }),
-    subcommand("unlock <name>", -3, "Forget failed logins.", user, { audit: AUDITED }),
-    subcommand("password <old> <new> [KEEPOLD] [REVOKETOKENS]", -4, "Change your own password.", user,
+    subcommand(`add <name> PASSWORD <password> ${USER_OPTIONS}`, -3, "Add a user.", withOptions(addUser), { audit: USER_AUDIT }),
+    subcommand(`set <name> [PASSWORD <password>] ${USER_OPTIONS}`, -3, "Change a user.", withOptions(changeUser), { audit: USER_AUDIT }),
+    subcommand("del <name>", -3, "Remove a user.", onUser(removeUser), { audit: AUDITED }),
+    subcommand("unlock <name>", -3, "Forget failed logins.", onUser(unlockUser), { audit: AUDITED }),
+    subcommand("password <old> <new> [KEEPOLD] [REVOKETOKENS]", -4, "Change your own password.", password,
       { rights: LOGIN, audit: { hidesTarget: true } }),
   ]),
   command("role [<subcommand> ...] (ROLE HELP lists them)", -1,
@@ -80,19 +86,25 @@ export const USER_COMMANDS: readonly CommandEntry[] = [
       docs: "server 2.8.12 O(1)" }),
 ];
 
-function user(client: ConnectedClient, request: RequestArguments): void {
-  const actor = actorOf(client);
-  const action = request.word(1);
-  if (action === "list")
-    return request.count === 2 ? listUsers(actor, replyOutcome(client, namesOf)) : client.replyError(SYNTAX);
-  if (action === "password")
-    return changeOwnPassword(actor, request.copy(2), newPassword(request), replyOutcome(client));
-  const name = request.text(2);
-  if (action === "info") describeUser(actor, name, replyOutcome(client, userReply));
-  else if (action === "del") removeUser(actor, name, replyOutcome(client));
-  else if (action === "unlock") unlockUser(actor, name, replyOutcome(client));
-  else if (action === "add") addUser(actor, name, parseUserOptions(request, 3), replyOutcome(client));
-  else changeUser(actor, name, parseUserOptions(request, 3), replyOutcome(client));
+function list(client: ConnectedClient, request: RequestArguments): void {
+  if (request.count === 2) administer(client, listUsers, [], namesOf);
+  else client.replyError(SYNTAX);
+}
+
+/** A subcommand whose only argument is the name of a user. */
+function onUser<Value>(
+  task: (actor: LoginActor, name: string, done: Done<Value>) => void,
+  shape?: (value: Value) => ReplyValue,
+): CommandHandler {
+  return (client, request) => administer(client, task, [request.text(2)], shape);
+}
+
+function withOptions(task: typeof addUser): CommandHandler {
+  return (client, request) => administer(client, task, [request.text(2), parseUserOptions(request, 3)]);
+}
+
+function password(client: ConnectedClient, request: RequestArguments): void {
+  administer(client, changeOwnPassword, [request.copy(2), newPassword(request)]);
 }
 
 function newPassword(request: RequestArguments): Parsed<UserOptions> {
@@ -104,23 +116,16 @@ function newPassword(request: RequestArguments): Parsed<UserOptions> {
 function role(client: ConnectedClient, request: RequestArguments): void {
   // Every node accepts every command, so to a Redis client it is a primary.
   if (request.count === 1) return reply(client, ["master", 0, []]);
-  const actor = actorOf(client);
   const action = request.word(1);
   if (action === "list")
-    return request.count === 2 ? listRoles(actor, replyOutcome(client, namesOf)) : client.replyError(SYNTAX);
+    return request.count === 2 ? administer(client, listRoles, [], namesOf) : client.replyError(SYNTAX);
   if (action === "help") return replyHelp(client, "role", ROLE_FORMS);
   if (!ROLE_FORMS.some(({ name }) => name === action)) return client.replyError(unknownSubcommand(request, "ROLE"));
   if (request.count < 3) return client.replyError(wrongArity(`role|${action}`));
   const name = request.text(2);
-  if (action === "info")
-    describeRole(
-      actor,
-      name,
-      replyOutcome(client, ({ grants }) => grants.map(grantText)),
-    );
-  else if (action === "del") removeRole(actor, name, parseForce(request), replyOutcome(client));
-  else if (action === "add") addRole(actor, name, parseGrants(request, 3) ?? BAD_SYNTAX, replyOutcome(client));
-  else changeRole(actor, name, parseGrants(request, 3) ?? BAD_SYNTAX, replyOutcome(client));
+  if (action === "info") administer(client, describeRole, [name], ({ grants }) => grants.map(grantText));
+  else if (action === "del") administer(client, removeRole, [name, parseForce(request)]);
+  else administer(client, action === "add" ? addRole : changeRole, [name, parseGrants(request, 3) ?? BAD_SYNTAX]);
 }
 
 function parseForce(request: RequestArguments): Parsed<boolean> {

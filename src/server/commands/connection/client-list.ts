@@ -4,14 +4,15 @@
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { CommandPort, ListedClient } from "../../command/command-client.ts";
+import type { CommandPort, ConnectedClient, ListedClient } from "../../command/command-client.ts";
 import { echo, SYNTAX } from "../../command/texts.ts";
-import { numberedBucket } from "../../admin/bucket-steps.ts";
+import { selectedName } from "../../access/bucket-name.ts";
+import { ANYBODY } from "../../access/principal.ts";
 
 /** A connection is "normal" or "pubsub". The other types are valid filters that match nothing. */
-export const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
+const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
 
-export function clientType({ subscriptions }: ListedClient): string {
+function clientType({ subscriptions }: ListedClient): string {
   return (subscriptions?.count ?? 0) > 0 ? "pubsub" : "normal";
 }
 
@@ -36,7 +37,7 @@ export function describe(port: CommandPort, about: ListedClient): string {
   const now = port.clock.monotonicMs();
   const topics = about.subscriptions?.topics;
   const { name, bucket, lastCommand, library, protocol, inputBytes, queuedCount, queuedBytes } = about.shown;
-  const isSelectedBy = (one: string): boolean => numberedBucket(port.coordinator, one).name === bucket;
+  const isSelectedBy = (one: string): boolean => selectedName(port.coordinator, one) === bucket;
   const number = /^\d+$/.test(bucket) ? bucket : NUMBERED_BUCKETS.find(isSelectedBy);
   return [
     `id=${about.id}`,
@@ -68,22 +69,75 @@ function seconds(ms: number): number {
 }
 
 /** The lines that CLIENT LIST [TYPE type] [ID id …] asks for, or an error reply. */
-export function clientLines(port: CommandPort, request: RequestArguments): { text: string; error: string | null } {
+export function clientLines(port: CommandPort, request: RequestArguments): string[] | string {
   const isTyped = request.count === 4 && request.word(2) === "type";
   const isById = request.count > 3 && request.word(2) === "id";
-  if (request.count > 2 && !isTyped && !isById) return { text: "", error: SYNTAX };
+  if (request.count > 2 && !isTyped && !isById) return SYNTAX;
   const type = isTyped ? request.word(3) : "normal";
-  if (!CLIENT_TYPES.has(type)) return { text: "", error: `ERR Unknown client type '${echo(request, 3)}'` };
+  if (!CLIENT_TYPES.has(type)) return `ERR Unknown client type '${echo(request, 3)}'`;
   const ids = new Set<number>();
   for (let i = 3; isById && i < request.count; i++) {
     const id = request.integer(i);
-    if (id === null) return { text: "", error: "ERR Invalid client ID" };
+    if (id === null) return "ERR Invalid client ID";
     ids.add(Number(id));
   }
-  let text = "";
-  for (const connection of port.connections()) {
-    if ((!isTyped || type === clientType(connection)) && (!isById || ids.has(connection.id)))
-      text += `${describe(port, connection)}\n`;
+  const isChosen = (one: ListedClient): boolean =>
+    (!isTyped || type === clientType(one)) && (!isById || ids.has(one.id));
+  const chosen = port.connections().filter(isChosen);
+  return chosen.map((one) => `${describe(port, one)}\n`);
+}
+
+// The selection of connections for CLIENT KILL: an address, or filters that must all match.
+
+type Filter = (connection: ListedClient) => boolean;
+
+/** The filter in the arguments, or an error. With filters, the caller itself is excluded by default. */
+export function killFilter(self: ConnectedClient, request: RequestArguments): Filter | string {
+  if (request.count === 3) {
+    const address = request.text(2);
+    return (connection) => connection.remoteAddress === address;
   }
-  return { text, error: null };
+  const filters: Filter[] = [];
+  let spared = true;
+  for (let i = 2; i < request.count; i += 2) {
+    if (i + 1 >= request.count) return SYNTAX;
+    if (request.word(i) === "skipme") {
+      const answer = request.word(i + 1);
+      if (answer !== "yes" && answer !== "no") return SYNTAX;
+      spared = answer === "yes";
+      continue;
+    }
+    const filter = filterOf(self, request, i);
+    if (typeof filter === "string") return filter;
+    filters.push(filter);
+  }
+  return (connection) => !(spared && connection.id === self.id) && filters.every((filter) => filter(connection));
+}
+
+function filterOf({ port }: ConnectedClient, request: RequestArguments, index: number): Filter | string {
+  const wanted = request.text(index + 1);
+  switch (request.word(index)) {
+    case "id": {
+      const id = request.integer(index + 1);
+      if (id === null || id < 1n) return "ERR client-id should be greater than 0";
+      return (connection) => BigInt(connection.id) === id;
+    }
+    case "addr":
+      return (connection) => connection.remoteAddress === wanted;
+    case "laddr":
+      return () => port.address === wanted;
+    case "type": {
+      const type = wanted.toLowerCase();
+      return CLIENT_TYPES.has(type)
+        ? (connection) => type === clientType(connection)
+        : `ERR Unknown client type '${echo(request, index + 1)}'`;
+    }
+    case "user":
+      if (wanted !== ANYBODY.name && !port.access.content.users.has(wanted)) {
+        return `ERR No such user '${echo(request, index + 1)}'`;
+      }
+      return ({ login }) => login.principal.name === wanted;
+    default:
+      return SYNTAX;
+  }
 }

@@ -1,11 +1,9 @@
 /** CLIENT: names and options of connections, and the list of them. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
-import { clientLines, describe } from "./client-list.ts";
-import { killFilter } from "./client-kill.ts";
+import { clientLines, describe, killFilter } from "./client-list.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
 import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../../command/texts.ts";
 import { reply, verbatim } from "../../command/replies.ts";
 import { TRACKING_SUBCOMMANDS } from "./tracking-subcommands.ts";
@@ -85,8 +83,8 @@ function setInfo(self: ConnectedClient, request: RequestArguments): void {
 
 function list(self: ConnectedClient, request: RequestArguments): void {
   const lines = clientLines(self.port, request);
-  if (lines.error !== null) self.replyError(lines.error);
-  else reply(self, verbatim(lines.text));
+  if (typeof lines === "string") self.replyError(lines);
+  else reply(self, verbatim(lines.join("")));
 }
 
 /** The old form (an address) answers OK, the new one (filters) the number of closed connections. */

@@ -4,11 +4,16 @@ import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { detailsOf } from "../../command/command-facts.ts";
 import { type CommandInfo, type CommandKeys, scriptKeys } from "../../command/command-info.ts";
-import { type CommandEntry, NO_KEYS, subcommand } from "../../command/command-table.ts";
-import { HELP_COMMAND } from "../../command/help.ts";
-import { containerCommand, hasArity } from "../../command/subcommands.ts";
+import {
+  command,
+  type CommandEntry,
+  containerCommand,
+  hasArity,
+  helpLines,
+  NO_KEYS,
+  subcommand,
+} from "../../command/command-table.ts";
 import { SYNTAX } from "../../command/texts.ts";
 import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
 
@@ -37,7 +42,10 @@ export const COMMAND_COMMANDS: readonly CommandEntry[] = [
     arity: -1,
     handler: (client, request) => (request.count === 1 ? info : CONTAINER.handler)(client, request),
   },
-  HELP_COMMAND,
+  command("help [<command> [<subcommand>]]", -1, "The commands, or the syntax of one", help, {
+    rights: LOGIN,
+    flags: "loading stale",
+  }),
 ];
 
 function list(client: ConnectedClient, request: RequestArguments): void {
@@ -75,11 +83,7 @@ function docs(client: ConnectedClient, request: RequestArguments): void {
 function chosenEntries(client: ConnectedClient, request: RequestArguments): readonly (CommandInfo | null)[] {
   const { commands } = client.port;
   if (request.count <= 2) return commands.entries;
-  const chosen: (CommandInfo | null)[] = [];
-  for (let i = 2; i < request.count; i++) {
-    chosen.push(commands.find(request.bytes, request.starts[i]!, request.ends[i]!));
-  }
-  return chosen;
+  return Array.from({ length: request.count - 2 }, (_, i) => commands.at(request, 2 + i));
 }
 
 function infoOf(entry: CommandInfo): ReplyValue {
@@ -145,11 +149,98 @@ function getKeys(client: ConnectedClient, request: RequestArguments): void {
 
 /** The command or subcommand in `INNER`, or an error reply. */
 function innerCommand(client: ConnectedClient): CommandInfo | string {
-  const entry = client.port.commands.find(INNER.bytes, INNER.starts[0]!, INNER.ends[0]!);
+  const entry = client.port.commands.at(INNER);
   const inner = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;
   if (entry === null || (entry.subcommands.length > 0 && inner === null)) return "ERR Invalid command specified";
   const { keys, arity } = inner ?? entry;
   if (keys[0] === 0 && entry.isScript !== true) return "ERR The command has no key arguments";
   if (!hasArity(INNER, arity)) return "ERR Invalid number of arguments specified for command";
   return inner ?? entry;
+}
+
+// Expands the short facts in a command's row into the metadata of COMMAND INFO and COMMAND DOCS.
+
+export interface CommandDetails {
+  readonly group: string;
+  readonly since: string;
+  readonly complexity: string;
+  readonly flags: readonly string[];
+  /** Without the `@`. */
+  readonly categories: readonly string[];
+  readonly tips: readonly string[];
+  readonly keySpecs: readonly KeySpec[];
+}
+
+/** Where keys stand in the arguments, and what happens to them. */
+interface KeySpec {
+  readonly flags: readonly string[];
+  readonly notes: string | null;
+  readonly first: number;
+  /** Counted from the first one; −1: to the last argument. */
+  readonly last: number;
+  readonly step: number;
+}
+
+/** In the order in which Redis lists them. */
+const CATEGORIES = words(
+  "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking " +
+    "dangerous connection transaction scripting",
+);
+
+export function detailsOf(entry: CommandInfo): CommandDetails {
+  const [group = "envelopedb", since = "", complexity = ""] = words(entry.docs ?? "");
+  const flags = words(entry.flags).filter((flag) => !flag.startsWith("@"));
+  const [categories, tips] = [categoriesOf(entry, flags), words(entry.tips ?? "")];
+  return { group, since, complexity, flags, categories, tips, keySpecs: keySpecsOf(entry) };
+}
+
+/** The categories that the row names, and those that Redis derives from the flags. */
+function categoriesOf(entry: CommandInfo, flags: readonly string[]): string[] {
+  const all = [...words(entry.flags), flags.includes("fast") ? "@fast" : "@slow"];
+  if (entry.isWrite) all.push("@write");
+  if (flags.includes("readonly") && entry.isScript !== true) all.push("@read");
+  if (flags.includes("pubsub")) all.push("@pubsub");
+  if (flags.includes("admin") && entry.docs !== undefined) all.push("@admin", "@dangerous");
+  return CATEGORIES.filter((category) => all.includes(`@${category}`));
+}
+
+function keySpecsOf({ keys, keySpecs, isWrite, arity, subcommands }: CommandInfo): KeySpec[] {
+  if (keySpecs === undefined && (keys[0] === 0 || subcommands.length > 0)) return [];
+  const texts = (keySpecs ?? (isWrite ? "RW access update" : "RO access")).split("; ");
+  // The channels of sharded pub/sub stand where keys would.
+  const [first, end, step]: CommandKeys = keySpecs === "not_key" ? [1, arity < 0 ? -1 : 1, 1] : keys;
+  return texts.map((text, place) => {
+    const [, flags = "", notes] = /^([^(]*?)(?: \((.*)\))?$/.exec(text) ?? [];
+    // All specifications but the last stand for one argument each.
+    const last = place < texts.length - 1 ? 0 : end < 0 ? end : end - first - place;
+    return { flags: words(flags), notes: notes ?? null, first: first + place, last, step };
+  });
+}
+
+function words(text: string): string[] {
+  return text === "" ? [] : text.split(" ");
+}
+
+const NAMES_IN_LINE = 8;
+
+function help(client: ConnectedClient, request: RequestArguments): void {
+  const lines = request.count === 1 ? overview(client) : syntaxLines(client, request);
+  if (lines.length === 0) client.replyError("ERR no such command; HELP lists them");
+  else reply(client, lines.map(status));
+}
+
+function overview({ port }: ConnectedClient): string[] {
+  const names = port.commands.entries.flatMap(({ name, hidden }) => (hidden ? [] : name.toUpperCase())).sort();
+  const lines = ["HELP <command> gives the syntax of a command. The commands are:"];
+  while (names.length > 0) lines.push(`    ${names.splice(0, NAMES_IN_LINE).join(" ")}`);
+  return lines;
+}
+
+function syntaxLines({ port }: ConnectedClient, request: RequestArguments): string[] {
+  const entry = port.commands.at(request, 1);
+  if (entry === null) return [];
+  if (entry.subcommands.length === 0) return helpLines(entry.name, entry);
+  return entry.subcommands
+    .filter(({ name }) => request.count === 2 || name === request.word(2))
+    .flatMap((inner) => helpLines(`${entry.name} ${inner.name}`, inner));
 }

@@ -11,14 +11,15 @@
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
-import type { LoginOutcome } from "../../access/access.ts";
+import { type LoginOutcome, tooManyLogins } from "../../access/access.ts";
 import { NO_LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
-import { rateLimited, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
+import { errorReply, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
 import { nameProblem } from "./client.ts";
 import { REDIS_VERSION } from "./connection.ts";
 import { type Done, reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
+import { ANYBODY } from "../../access/principal.ts";
 
 // biome-ignore format: a table
 export const LOGIN_COMMANDS: readonly CommandEntry[] = [
@@ -31,8 +32,6 @@ export const LOGIN_COMMANDS: readonly CommandEntry[] = [
       docs: "connection 1.0.0 O(N)" }),
 ];
 
-/** The user of logins without a name. */
-const DEFAULT_USER = "default";
 const DEFAULT_NEEDS_NONE =
   "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?";
 const HELLO_FIRST =
@@ -41,7 +40,7 @@ const NOT_KNOWN_YET = "TRYAGAIN this node has not loaded the users yet";
 
 function auth(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) return client.replyError(SYNTAX);
-  const user = request.count === 3 ? request.text(1) : DEFAULT_USER;
+  const user = request.count === 3 ? request.text(1) : ANYBODY.name;
   if (client.port.access.isOpenTo(user)) return replyOpen(client, request.count === 2, user);
   logIn(client, user, request.copy(request.count - 1), replyWhenDone(client));
 }
@@ -49,7 +48,7 @@ function auth(client: ConnectedClient, request: RequestArguments): void {
 /** As in a Redis without passwords, whose only user needs none. */
 function replyOpen(client: ConnectedClient, isUnnamed: boolean, user: string): void {
   if (isUnnamed) client.replyError(DEFAULT_NEEDS_NONE);
-  else if (user === DEFAULT_USER) client.replyOk();
+  else if (user === ANYBODY.name) client.replyOk();
   else client.replyError(WRONG_PASSWORD);
 }
 
@@ -66,7 +65,7 @@ function problemOf(outcome: LoginOutcome): string | null {
   if (outcome.kind === "in") return null;
   if (outcome.kind === "unknown") return NOT_KNOWN_YET;
   if (outcome.kind === "wrong") return WRONG_PASSWORD;
-  return rateLimited(outcome.waitMs);
+  return errorReply("RATE_LIMITED", tooManyLogins(outcome.waitMs));
 }
 
 interface Greeting {
@@ -83,7 +82,7 @@ function hello(client: ConnectedClient, request: RequestArguments): void {
   if (typeof greeting === "string") return client.replyError(greeting);
   const { user, passwordIndex } = greeting;
   const needsNoLogin = user === null || access.isOpenTo(user);
-  if (user !== null && needsNoLogin && user !== DEFAULT_USER) return client.replyError(WRONG_PASSWORD);
+  if (user !== null && needsNoLogin && user !== ANYBODY.name) return client.replyError(WRONG_PASSWORD);
   if (needsNoLogin) {
     if (client.login.isStranger) return client.replyError(HELLO_FIRST);
     greet(client, greeting);

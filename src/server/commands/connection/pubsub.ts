@@ -3,16 +3,20 @@ import { byteString } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
-import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { mayKnowOf } from "../../access/channel-rights.ts";
+import { mayKnowOf } from "../../access/operation-rights.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
+import {
+  command,
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command/command-table.ts";
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { reply, replyLater } from "../../command/replies.ts";
-import { containerCommand } from "../../command/subcommands.ts";
 
 /**
  * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
@@ -72,7 +76,7 @@ function subscribe(kind: TopicKind): CommandHandler {
   return (client, request) => {
     const word = request.word(0);
     if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
-    const names = argumentsFrom(request, 1);
+    const names = request.copies(1);
     const problem = lengthProblem(kind, names);
     if (problem !== null) return client.replyError(problem);
     const subscriptions = subscriptionsOf(client);
@@ -96,8 +100,7 @@ function unsubscribe(kind: TopicKind): CommandHandler {
     const word = request.word(0);
     if (client.transactions.isGathering) return client.replyError(notInTransaction(word));
     const subscriptions = subscriptionsOf(client);
-    const names =
-      request.count > 1 ? argumentsFrom(request, 1) : [...subscriptions.topics[kind]].map(({ name }) => name);
+    const names = request.count > 1 ? request.copies(1) : [...subscriptions.topics[kind]].map(({ name }) => name);
     if (names.length === 0) client.push(new Push(word, null, subscriptions.countFor(kind)));
     for (const name of names) {
       subscriptions.delete(kind, name);
@@ -124,7 +127,7 @@ function publish(isSharded: boolean): CommandHandler {
 function listChannels(kind: TopicKind): CommandHandler {
   return (client, request) => {
     if (request.count > 3) return client.replyError(unknownForm(request, "PUBSUB"));
-    const patterns = argumentsFrom(request, 2);
+    const patterns = request.copies(2);
     const problem = lengthProblem("pattern", patterns);
     if (problem !== null) return client.replyError(problem);
     const names = seenTopics(client, kind).map(({ name }) => name);
@@ -138,7 +141,7 @@ function countSubscribers(kind: TopicKind): CommandHandler {
     client.share.worked(NAME_COST * request.count);
     // A name may be repeated, and each count looks at all subscribers.
     const known = new Map<Topic, number>();
-    const counts = argumentsFrom(request, 2).flatMap((name) => {
+    const counts = request.copies(2).flatMap((name) => {
       const topic = client.port.channels.topics[kind].get(byteString(name));
       if (topic === undefined) return [name, 0];
       if (!known.has(topic)) known.set(topic, seenCount(client, topic));
@@ -162,10 +165,6 @@ function seenCount({ login, coordinator }: ConnectedClient, { receivers, prefix 
 function subscriptionsOf(client: ConnectedClient): Subscriptions {
   client.subscriptions ??= new Subscriptions(client.port.channels, client);
   return client.subscriptions;
-}
-
-function argumentsFrom(request: RequestArguments, first: number): Uint8Array[] {
-  return Array.from({ length: request.count - first }, (_, i) => request.copy(first + i));
 }
 
 export function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {

@@ -5,12 +5,17 @@ import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
+import {
+  command,
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command/command-table.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
 import type { Invocation, Script } from "../../command/scripting.ts";
 import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
 import { reply, replyLater, replyWhenDone } from "../../command/replies.ts";
-import { containerCommand } from "../../command/subcommands.ts";
 
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 const FIRST_KEY = 3;
@@ -79,13 +84,9 @@ function evaluating(name: string): CommandHandler {
   const [isBySha, isReadOnly] = [name.includes("sha"), name.endsWith("_ro")];
   return (client, request) => {
     const invocation = invocationIn(client, request, isBySha, isReadOnly);
+    const byteCount = request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES;
     if (typeof invocation === "string") client.replyError(invocation);
-    else
-      submit(
-        client,
-        invocation,
-        request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES,
-      );
+    else submit(client, invocation, byteCount);
   };
 }
 
@@ -109,16 +110,8 @@ function invocationIn(
   const script = isBySha ? scripts.cache.find(sha) : compile(client, stringAt(request, 1));
   if (typeof script === "string") return script;
   const args = stringsIn(request, firstArgument, request.count);
-  return {
-    kind: "script",
-    sha: script?.sha ?? sha,
-    script,
-    bucket: client.bucketName,
-    keys,
-    args,
-    isReadOnly,
-    version: client.session.version,
-  };
+  const { bucketName: bucket, session } = client;
+  return { kind: "script", sha: script?.sha ?? sha, script, bucket, keys, args, isReadOnly, version: session.version };
 }
 
 function submit(client: ConnectedClient, invocation: Invocation, byteCount: number): void {
@@ -128,16 +121,9 @@ function submit(client: ConnectedClient, invocation: Invocation, byteCount: numb
     if (result.kind === "bytes") client.answer(tag, (to) => to.encoded(result.bytes), result.bytes.length);
     else client.answer(tag, (to) => writeResult(to, ReplyShape.plain, result, 0));
   };
-  if (client.transactions.isGathering) client.transactions.gatherScript(invocation, finish);
-  else
-    client.port.scripts.submit({
-      caller: client,
-      bucket: invocation.bucket,
-      steps: [invocation],
-      conditions: [],
-      byteCount,
-      finish,
-    });
+  if (client.transactions.isGathering) return client.transactions.gatherScript(invocation, finish);
+  const { bucket } = invocation;
+  client.port.scripts.submit({ caller: client, bucket, steps: [invocation], conditions: [], byteCount, finish });
 }
 
 function compile({ port, share, login }: ConnectedClient, source: string): Script | string {

@@ -4,11 +4,10 @@
  */
 import type { MemberStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { hostOf } from "../../access/access.ts";
+import { hostOf, portOf } from "../../access/access.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, subcommand } from "../../command/command-table.ts";
-import { containerCommand } from "../../command/subcommands.ts";
+import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
 import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command/replies.ts";
 
 /** The name of the service, which the examples of all clients use. */
@@ -57,14 +56,7 @@ interface Place {
 function placeOf(member: MemberStatus, localHost: string | undefined, isOwn: boolean): Place | null {
   const { name, peerAddress, report, connected: isAlive } = member;
   const { clientAddress = "", clientPort = 0 } = report ?? {};
-  if (clientAddress !== "") {
-    return {
-      name,
-      host: bareHost(clientAddress),
-      port: clientAddress.slice(clientAddress.lastIndexOf(":") + 1),
-      isAlive,
-    };
-  }
+  if (clientAddress !== "") return { name, host: bareHost(clientAddress), port: portOf(clientAddress), isAlive };
   if (clientPort === 0) return null;
   const peerHost = bareHost(peerAddress);
   const host = isOwn || THIS_MACHINE.test(peerHost) ? (localHost ?? peerHost) : peerHost;

@@ -1,5 +1,5 @@
 /** Commands that set, read and remove the expiry of keys. */
-import { I64_MAX, I64_MIN } from "../../../wire/resp-integer.ts";
+import { I64_MAX, I64_MIN } from "../../../core/text/integer.ts";
 import { CommandType, MODIFIER_GT, MODIFIER_LT, MODIFIER_NX, MODIFIER_XX } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onKeys, READ_KEYS } from "../../command/command-rights.ts";

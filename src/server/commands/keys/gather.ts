@@ -18,7 +18,7 @@ import type { TransactionOperation } from "../../../record/transaction-format.ts
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
 import type { CommandClient, Portions } from "../../command/command-client.ts";
-import { errorReply } from "../../command/error-reply.ts";
+import { errorReply } from "../../command/texts.ts";
 
 /** A command with more arguments is answered before the next one of its connection is taken. */
 export const ARGUMENTS_AT_ONCE = 1024;
@@ -70,17 +70,10 @@ abstract class Gather implements Waiter {
     const stride = type === CommandType.put ? 2 : 1;
     const keyAt = (place: number): Uint8Array => request.view(1 + stride * place);
     const valueAt = (place: number): Uint8Array => (stride === 1 ? EMPTY_BYTES : request.view(2 + stride * place));
-    if (
-      this.#together((place) => ({
-        kind: "write",
-        type,
-        modifiers: 0,
-        key: keyAt(place),
-        value: valueAt(place),
-        expiryMs: 0,
-      }))
-    )
-      return;
+    const operationAt = (place: number): TransactionOperation => {
+      return { kind: "write", type, modifiers: 0, key: keyAt(place), value: valueAt(place), expiryMs: 0 };
+    };
+    if (this.#together(operationAt)) return;
     this.#run((place) =>
       this.client.writeFor(WRITE.set(type, rangeOf(keyAt(place)), rangeOf(valueAt(place))), this, place),
     );
@@ -226,9 +219,7 @@ export class GatherArray extends GatherValues {
 
   protected override portionEnded(end: number): void {
     const { outputBytesMax } = this.client.limits;
-    if (this.readBytes > outputBytesMax) {
-      this.fail(tooMuchRead(outputBytesMax));
-    }
+    if (this.readBytes > outputBytesMax) this.fail(tooMuchRead(outputBytesMax));
     this.#written ??= this.client.newWriter();
     writeElements(this.#written, this.values);
     this.values = [];

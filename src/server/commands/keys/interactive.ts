@@ -13,8 +13,7 @@ import { LOGIN, onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry, ONE_KEY } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { SYNTAX } from "../../command/texts.ts";
+import { errorOf, SYNTAX } from "../../command/texts.ts";
 import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
 
 // biome-ignore format: a table
@@ -49,17 +48,18 @@ function begin(client: ConnectedClient, request: RequestArguments): void {
   if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX)
     return client.replyError(`ERR the timeout is 1 to ${TRANSACTION_MS_MAX} milliseconds`);
   if (transactions.open !== null && !isRetry) return client.replyError("ERR BEGIN calls can not be nested");
-  const terms: TransactionTerms = {
-    timeoutMs,
-    owner: client.login.sessionOwner,
-    mayLock: (bucket, key) => client.login.principal.may(keyRights("lock"), bucket, rangeOf(key)),
-  };
+  const terms = termsOf(client, timeoutMs);
   const transaction =
     (isRetry ? transactions.last?.repeated(terms) : undefined) ?? client.coordinator.interactive.begin(terms);
   transactions.open = transaction;
   transactions.last = transaction;
   const done = replyWhenDone(client);
   transaction.start((result) => done(errorOf(result)));
+}
+
+export function termsOf({ login }: ConnectedClient, timeoutMs: number): TransactionTerms {
+  const mayLock = (bucket: string, key: Uint8Array) => login.principal.may(keyRights("lock"), bucket, rangeOf(key));
+  return { timeoutMs, owner: login.sessionOwner, mayLock };
 }
 
 function commit(client: ConnectedClient): void {

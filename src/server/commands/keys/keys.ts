@@ -42,17 +42,11 @@ function mset(client: CommandClient, request: RequestArguments): void {
 }
 
 function remove(client: CommandClient, request: RequestArguments): void {
-  if (request.count === 2) {
-    client.write(CommandType.delete, 0, request, 1, 0, 0, ReplyShape.plain);
-    return;
-  }
+  if (request.count === 2) return client.write(CommandType.delete, 0, request, 1, 0, 0, ReplyShape.plain);
   new GatherCount(client, request.count - 1).change(request, CommandType.delete);
 }
 
 function exists(client: CommandClient, request: RequestArguments): void {
-  if (request.count === 2) {
-    client.read(request, 1, ReplyShape.flag);
-    return;
-  }
+  if (request.count === 2) return client.read(request, 1, ReplyShape.flag);
   new GatherCount(client, request.count - 1).read(request, true);
 }

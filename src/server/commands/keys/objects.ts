@@ -1,14 +1,12 @@
 /** OBJECT and MEMORY: how a value is kept. A value here has neither references nor a time of last use. */
 import type { Result, VersionResult } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { parseI64 } from "../../../wire/resp-integer.ts";
+import { parseI64 } from "../../../core/text/integer.ts";
 import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { CommandKeys } from "../../command/command-info.ts";
-import { type CommandEntry, type KeyHandler, subcommand } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { containerCommand } from "../../command/subcommands.ts";
-import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { type CommandEntry, containerCommand, type KeyHandler, subcommand } from "../../command/command-table.ts";
+import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { reply, replyLater, type ReplyValue, verbatim } from "../../command/replies.ts";
 
 const SECOND: CommandKeys = [2, 2, 1];

@@ -1,25 +1,20 @@
 /** Runs the handler of a command that reads keys against a view of the past. Replies go to the real client. Main thread only. */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
-import type { Result } from "../../../record/result.ts";
+import { type Result, errorResult } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command/command-client.ts";
-import { withGoneNamed } from "../../command/error-reply.ts";
+import { withGoneNamed } from "../../command/texts.ts";
 import { ValueReply } from "../../command/row-command.ts";
 import { valueBytesOf } from "../../port/read-estimate.ts";
 import { ReplyShape, writeResult } from "../../command/reply-shape.ts";
-import { PacedReads } from "./paced-reads.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
 
 /** Times to live are counted from `timeMs`, the time of the view. */
 export function pastClient(client: ConnectedClient, view: PastView, timeMs: number): CommandClient {
-  const { bucket } = client.session;
-  const reads = new PacedReads(client.limits.outputBytesMax);
+  const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax);
   const readFor: CommandClient["readFor"] = (request, keyIndex, metadataOnly, waiter, tag) => {
     if (!metadataOnly) client.share.willRead();
-    const key = request.copy(keyIndex);
-    reads.add(
-      (answered) => view.get(bucket, key, metadataOnly, { resolve: (_, result) => answered(result) }, 0),
-      (result) => waiter.resolve(tag, withoutStamp(result)),
-    );
+    read(request.copy(keyIndex), metadataOnly, (result) => waiter.resolve(tag, withoutStamp(result)));
   };
   return {
     limits: client.limits,
@@ -48,6 +43,42 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
     writeValue: neverWrites,
     writeFor: neverWrites,
     transact: neverWrites,
+  };
+}
+
+const OPEN_READS_MAX = 32;
+
+/**
+ * Reads a few keys at a time. The size of a value is known only when it has been read, and a thousand long values at
+ * once would exhaust the memory. After `bytesMax` the remaining reads fail without being sent.
+ */
+function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number) {
+  const waiting: [key: Uint8Array, metadataOnly: boolean, done: (result: Result) => void][] = [];
+  let openCount = 0;
+  let readBytes = 0;
+  let isPumping = false;
+  const start = (key: Uint8Array, metadataOnly: boolean, done: (result: Result) => void): void => {
+    if (readBytes > bytesMax)
+      return done(errorResult("TOO_LARGE", `the values take more than ${bytesMax} bytes together`));
+    const resolve = (_: number, result: Result): void => {
+      openCount -= 1;
+      if (result.kind === "stamped") readBytes += result.value.length;
+      done(result);
+      pump();
+    };
+    openCount += 1;
+    view.get(bucket, key, metadataOnly, { resolve }, 0);
+  };
+  // Answers may come during the call, so this is a loop and no recursion.
+  const pump = (): void => {
+    if (isPumping) return;
+    isPumping = true;
+    while (openCount < OPEN_READS_MAX && waiting.length > 0) start(...waiting.shift()!);
+    isPumping = false;
+  };
+  return (...read: Parameters<typeof start>): void => {
+    waiting.push(read);
+    pump();
   };
 }
 

@@ -8,12 +8,10 @@ import type { PastPoint } from "../../../wire/binary-request-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import type { KeyCommand } from "../../command/command-table.ts";
-import { errorOf, withGoneNamed } from "../../command/error-reply.ts";
+import { errorOf, withGoneNamed, wrongArity } from "../../command/texts.ts";
 import { pagedKeys } from "../../scan/key-walk.ts";
-import { viewAt } from "../../scan/past-points.ts";
-import { wrongArity } from "../../command/texts.ts";
+import { parsePoint, viewAt } from "../../scan/past-points.ts";
 import { ARGUMENTS_AT_ONCE } from "./gather.ts";
-import { parsePoint } from "./past-arguments.ts";
 import { pastClient } from "./past-client.ts";
 import { reply, replyLater } from "../../command/replies.ts";
 import { scanOptions } from "./scan.ts";
@@ -90,11 +88,6 @@ function scan(client: ConnectedClient, request: RequestArguments, view: PastView
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const lower = hex === undefined ? null : { key: Uint8Array.fromHex(hex), isInclusive: false };
   const page = { entriesMax: pagedKeys(client.share, options.count), bytesMax: PAGE_BYTES };
-  view.scan(
-    client.session.bucket,
-    shard,
-    { prefix, lower, upper: null, isReverse: false, keysOnly: true, ...page },
-    { resolve },
-    0,
-  );
+  const query = { prefix, lower, upper: null, isReverse: false, keysOnly: true, ...page };
+  view.scan(client.session.bucket, shard, query, { resolve }, 0);
 }

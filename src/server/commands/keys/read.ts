@@ -10,9 +10,14 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, type KeyCommand, subcommand } from "../../command/command-table.ts";
+import {
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  type KeyCommand,
+  subcommand,
+} from "../../command/command-table.ts";
 import type { ReadChoice } from "../../port/session.ts";
-import { containerCommand } from "../../command/subcommands.ts";
 import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
 import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
 
@@ -69,7 +74,7 @@ function choiceIn(request: RequestArguments): ReadChoice | string | null {
 function readAt(client: ConnectedClient, request: RequestArguments, first: number, choice: ReadChoice): void {
   if (first >= request.count) return client.replyError(wrongArity("read|at"));
   const inner = innerRequest(request, first);
-  const entry = client.port.commands.find(inner.bytes, inner.starts[0]!, inner.ends[0]!);
+  const entry = client.port.commands.at(inner);
   if (entry === null || entry.exclusive || !entry.isRead) {
     return client.replyError("ERR READ AT takes a command that reads keys, such as GET");
   }

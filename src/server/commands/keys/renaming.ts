@@ -7,7 +7,8 @@ import { onKeys } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
-import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
+import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX, wrongArity, NO_SUCH_DATABASE } from "../../command/texts.ts";
+import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 
 // biome-ignore format: a table
 export const RENAMING_COMMANDS: readonly KeyCommand[] = [
@@ -30,8 +31,6 @@ export const RENAMING_COMMANDS: readonly KeyCommand[] = [
 ];
 
 const SAME_OBJECT = "ERR source and destination objects are the same";
-/** Databases are buckets 0 to 15. */
-const DATABASES = 16n;
 
 function rename(client: CommandClient, request: RequestArguments, modifiers: number): void {
   transfer(client, { type: CommandType.rename, modifiers, key: request.copy(1), value: request.copy(2) });
@@ -69,7 +68,7 @@ function move(client: CommandClient, request: RequestArguments): void {
 function databaseAt(client: CommandClient, request: RequestArguments, index: number): string | null {
   const number = request.integer(index);
   if (number === null) client.replyError(NOT_AN_INTEGER);
-  else if (number < 0n || number >= DATABASES) client.replyError("ERR DB index is out of range");
+  else if (number < 0n || number >= NUMBERED_BUCKETS.length) client.replyError(NO_SUCH_DATABASE);
   else if (client.numberedBucket !== undefined) return client.numberedBucket(String(number));
   else if (String(number) === client.bucketName) return client.bucketName;
   else client.replyError("ERR a script cannot copy or move a key to another database");

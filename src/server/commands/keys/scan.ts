@@ -6,15 +6,13 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onBucket } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { hashPage, LeastHashes } from "../../scan/hash-page.ts";
-import { KeyWalk, pagedKeys } from "../../scan/key-walk.ts";
+import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { LeastHashes, REPLY_KEY_BYTES } from "../../scan/hash-page.ts";
+import { countBucket, pagedKeys, walkKeys } from "../../scan/key-walk.ts";
 import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
-import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import type { Pace } from "../../port/turn-shares.ts";
-import { countBucket } from "../../admin/bucket-steps.ts";
-import { randomKey } from "../../scan/random-key.ts";
 import { reply, replyLater } from "../../command/replies.ts";
+import { gather } from "../../../core/waiting.ts";
 
 // biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
@@ -36,8 +34,6 @@ export const SCAN_COMMANDS: readonly CommandEntry[] = [
 const U64_RANGE = 2n ** 64n;
 const SCAN_COUNT_DEFAULT = 10;
 const SCAN_COUNT_MAX = 10_000;
-/** Size of a key in a reply besides its bytes. */
-const KEY_OVERHEAD_BYTES = 16;
 
 interface ScanPort {
   readonly coordinator: Coordinator;
@@ -57,14 +53,9 @@ function scan(client: ConnectedClient, request: RequestArguments): void {
   const options = scanOptions(request);
   if (typeof options === "string") return client.replyError(options);
   if (options.type !== "string") return reply(client, ["0", []]);
-  const { cursors, settings } = client.port;
   const answer = replyLater(client);
-  scanPage(
-    { coordinator: client.coordinator, cursors, settings },
-    client.share,
-    { ...options, bucket: client.session.bucket, cursor },
-    (error, next, keys) => answer(error, [String(next), keys]),
-  );
+  const query = { ...options, bucket: client.session.bucket, cursor };
+  scanPage(client.port, client.share, query, (error, next, keys) => answer(error, [String(next), keys]));
 }
 
 /** The cursor as Redis parses it (`strtoul`): empty text is 0, a sign is permitted, up to 64 bits. Rounded above 2^53. */
@@ -114,8 +105,16 @@ export function scanPage(
   };
   if (found.order === "hashes") {
     const hashes = new LeastHashes(isShard ? found.from : 0, port.settings.outputBytesMax / 4);
-    return hashPage(coordinator, bucket, shard, pattern, hashes, share, (error) =>
-      finish(error, hashes.keys(), hashes.next === null ? null : { order: "hashes", shard, from: hashes.next }),
+    const done = (error: Result | null): void =>
+      finish(
+        errorOf(error),
+        hashes.keys(),
+        hashes.next === null ? null : { order: "hashes", shard, from: hashes.next },
+      );
+    return walkKeys(
+      { coordinator, bucket, shard, pattern, mode: "keys", pace: share },
+      (page) => hashes.addPage(page),
+      done,
     );
   }
   const resolve = (_: number, result: Result): void => {
@@ -132,22 +131,64 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
   const found: Uint8Array[] = [];
   const bytesMax = client.port.settings.outputBytesMax;
   let byteCount = 0;
-  const visitor = {
-    onPage(page: PageResult): boolean {
-      for (const key of page.keys) {
-        byteCount += key.length + KEY_OVERHEAD_BYTES;
-        found.push(key.slice());
-      }
-      return byteCount <= bytesMax;
-    },
-    onEnd(error: string | null): void {
-      const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
-      answer(error ?? tooLarge, found);
-    },
+  const collect = (page: PageResult): boolean => {
+    for (const key of page.keys) {
+      byteCount += key.length + REPLY_KEY_BYTES;
+      found.push(key.slice());
+    }
+    return byteCount <= bytesMax;
   };
-  new KeyWalk(client.coordinator, client.session.bucket, request.copy(1), "keys", visitor, client.share).start();
+  const { coordinator, session, share: pace } = client;
+  walkKeys({ coordinator, bucket: session.bucket, pattern: request.copy(1), mode: "keys", pace }, collect, (error) => {
+    const tooLarge = byteCount > bytesMax ? "ERR the keys do not fit into one reply, use SCAN" : null;
+    answer(errorOf(error) ?? tooLarge, found);
+  });
 }
 
 function dbsize(client: ConnectedClient): void {
-  countBucket(client, client.session.bucket, replyLater(client));
+  const answer = replyLater(client);
+  countBucket(client.coordinator, client.session.bucket, client.share, (error, count) => answer(errorOf(error), count));
+}
+
+/** Limit of keys that are counted in all shards together. */
+const COUNTED_KEYS_MAX = 8_192;
+/** The fractional parts of its multiples are spread evenly between 0 and 1. */
+const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
+
+/**
+ * RANDOMKEY: chooses a shard in proportion to its number of keys, and asks it for a sample. The count is bounded, so all shards
+ * with many keys have the same weight.
+ */
+function randomKey(client: ConnectedClient): void {
+  const { coordinator, session, port } = client;
+  const { shardCount } = coordinator.status;
+  const answer = replyLater(client);
+  // The chosen shard may have no key left. Then the following ones are asked.
+  const ask = (shard: number, shardsLeft: number): void => {
+    const resolve = (_: number, result: Result): void => {
+      if (result.kind === "nil" && shardsLeft > 1) ask((shard + 1) % shardCount, shardsLeft - 1);
+      else answer(errorOf(result), result.kind === "bytes" ? result.bytes : null);
+    };
+    coordinator.keysOf(session.bucket).sample(session.bucket, shard, { resolve }, 0);
+  };
+  if (shardCount === 1 || session.bucket.shard !== null) return ask(session.bucket.shard ?? 0, 1);
+  weighShards(client, (weights) => {
+    let rest = ((port.samplesAsked++ * GOLDEN_RATIO) % 1) * weights.reduce((sum, weight) => sum + weight);
+    let shard = 0;
+    while (shard < shardCount - 1 && rest >= weights[shard]!) rest -= weights[shard++]!;
+    ask(shard, shardCount);
+  });
+}
+
+/** A shard that fails has no weight. */
+function weighShards({ coordinator, session, share }: ConnectedClient, done: (weights: number[]) => void): void {
+  const { shardCount } = coordinator.status;
+  const examineMax = Math.ceil(pagedKeys(share, COUNTED_KEYS_MAX) / shardCount);
+  const page = { after: null, examineMax, pattern: null, mode: "count" } as const;
+  const weigh = (shard: number, answer: (weight: number) => void): void => {
+    const resolve = (_: number, result: Result): void =>
+      answer(result.kind !== "page" ? 0 : result.next === null ? result.matchCount : examineMax);
+    coordinator.keysOf(session.bucket).page(session.bucket, shard, page, { resolve }, 0);
+  };
+  gather(shardCount, weigh, done);
 }

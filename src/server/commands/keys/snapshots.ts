@@ -4,13 +4,19 @@ import type { Result, ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, ONE_KEY, subcommand } from "../../command/command-table.ts";
-import { errorOf, withGoneNamed } from "../../command/error-reply.ts";
-import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX } from "../../scan/past-points.ts";
-import { SYNTAX } from "../../command/texts.ts";
-import { INVALID_TOKEN, INVALID_VERSION, parseToken, parseVersion, tokenOf } from "./past-arguments.ts";
+import { command, type CommandEntry, containerCommand, ONE_KEY, subcommand } from "../../command/command-table.ts";
+import { errorOf, SYNTAX, withGoneNamed } from "../../command/texts.ts";
+import {
+  INVALID_LEASE,
+  INVALID_TOKEN,
+  INVALID_VERSION,
+  isLease,
+  parseToken,
+  parseVersion,
+  tokenOf,
+  VERSIONS_OF_PAGE_MAX,
+} from "../../scan/past-points.ts";
 import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
-import { containerCommand } from "../../command/subcommands.ts";
 
 const LEASE_MS = 60_000;
 const VERSIONS_DEFAULT = 100;

@@ -3,9 +3,9 @@
  * buckets, and the limits of a transaction apply. Main thread only.
  */
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
-import type { InteractiveTransaction, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
+import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { CommandType, rangeOf } from "../../../record/command-format.ts";
+import { CommandType } from "../../../record/command-format.ts";
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -13,9 +13,12 @@ import { AUDITED } from "../../command/command-rights.ts";
 import { bucketRights, keyRights } from "../../access/operation-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { numberedBucket, whenDone } from "../../admin/bucket-steps.ts";
-import { type Done, replyWhenDone } from "../../command/replies.ts";
+import { type Done, failureOf, waiterFor } from "../../admin/actor.ts";
+import { NO_SUCH_DATABASE } from "../../command/texts.ts";
+import { type Waiting, awaited, run } from "../../../core/waiting.ts";
+import { replyOutcome } from "../../admin/login-actor.ts";
+import { selectedName } from "../../access/bucket-name.ts";
+import { termsOf } from "./interactive.ts";
 
 /** Each key is written in both buckets, and a transaction writes 10,000. */
 const KEYS_MAX = 5_000;
@@ -33,90 +36,61 @@ function swapdb(client: ConnectedClient, request: RequestArguments): void {
   const numbers = [request.integer(1), request.integer(2)];
   const invalid = numbers.findIndex((number) => number === null || BigInt.asIntN(32, number) !== number);
   if (invalid >= 0) return client.replyError(`ERR invalid ${invalid === 0 ? "first" : "second"} DB index`);
-  if (!numbers.every((number) => NUMBERED_BUCKETS.includes(String(number))))
-    return client.replyError("ERR DB index is out of range");
+  if (!numbers.every((number) => NUMBERED_BUCKETS.includes(String(number)))) return client.replyError(NO_SUCH_DATABASE);
   const { coordinator } = client;
-  const done = replyWhenDone(client);
+  const done = replyOutcome(client);
   const refreshed: Done = (error) => {
-    const buckets = numbers.map((number) => numberedBucket(coordinator, String(number)).name);
+    const buckets = numbers.map((number) => selectedName(coordinator, String(number)));
     if (error !== null || buckets[0] === buckets[1]) done(error);
-    else new Swap(client, buckets, done).attempt();
+    else run(swap(client, buckets, done));
   };
-  coordinator.buckets.refresh(whenDone(refreshed), 0);
+  coordinator.buckets.refresh(waiterFor(refreshed), 0);
 }
 
-class Swap {
-  readonly #buckets: readonly string[];
-  readonly #done: Done;
-  readonly #terms: TransactionTerms;
-  readonly #bytesMax: number;
-  #transaction: InteractiveTransaction;
-  #attemptCount = 0;
-  /** `side` is the position of the entry's bucket. */
-  #found: (ScanEntry & { readonly side: number })[] = [];
-
-  constructor({ coordinator, login, limits }: ConnectedClient, buckets: readonly string[], done: Done) {
-    this.#buckets = buckets;
-    this.#done = done;
-    this.#bytesMax = limits.valueBytesMax;
-    this.#terms = {
-      timeoutMs: TIMEOUT_MS,
-      owner: login.sessionOwner,
-      mayLock: (bucket, key) => login.principal.may(keyRights("lock"), bucket, rangeOf(key)),
-    };
-    this.#transaction = coordinator.interactive.begin(this.#terms);
-  }
-
-  /** A failed call makes all later ones fail, so only reads and the commit look at their results. */
-  attempt(): void {
-    this.#attemptCount += 1;
-    this.#found = [];
-    this.#transaction.start(() => this.#read(0, null));
-  }
-
-  #read(side: number, after: Uint8Array | null): void {
-    const lower = after === null ? null : { key: after, isInclusive: false };
-    const query = { prefix: EMPTY_BYTES, lower, upper: null, isReverse: false, keysOnly: false, limit: 0 };
-    this.#transaction.range(this.#buckets[side]!, query, (page) => {
-      if (page.kind !== "entries") return this.#end(page);
-      for (const entry of page.entries) this.#found.push({ ...entry, side });
-      const byteCount = this.#found.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-      if (this.#found.length > KEYS_MAX || byteCount > this.#bytesMax)
-        this.#end(
-          errorResult(
-            "TOO_LARGE",
-            `SWAPDB moves at most ${KEYS_MAX} keys and ${this.#bytesMax} bytes; nothing was done`,
-          ),
-        );
-      else if (page.isCut) this.#read(side, page.entries.at(-1)!.key);
-      else if (side === 0) this.#read(1, null);
-      else this.#write();
-    });
-  }
-
-  #write(): void {
-    const transaction = this.#transaction;
-    for (const [side, bucket] of this.#buckets.entries()) {
-      const own = this.#found.filter((entry) => entry.side === side);
-      const others = this.#found.filter((entry) => entry.side !== side);
-      const operations = [
-        ...own.map(({ key }) => writeOf(CommandType.delete, { key, value: EMPTY_BYTES, expiryMs: 0 })),
-        ...others.map((entry) => writeOf(CommandType.put, entry)),
-      ];
-      transaction.execute(bucket, [{ conditions: [], operations }], 0, () => undefined);
-    }
-    transaction.commit(undefined, (result) => this.#end(result));
-  }
-
-  #end(result: Result): void {
+function* swap(client: ConnectedClient, buckets: readonly string[], done: Done): Waiting {
+  const terms = termsOf(client, TIMEOUT_MS);
+  let transaction = client.coordinator.interactive.begin(terms);
+  for (let attemptCount = 1; ; attemptCount++) {
+    const result = yield* attempt(transaction, buckets, client.limits.valueBytesMax);
     const isContended = result.kind === "error" && (result.code === "CONFLICT" || result.code === "DEADLOCK");
-    if (isContended && this.#attemptCount < ATTEMPTS_MAX) {
-      this.#transaction = this.#transaction.repeated(this.#terms);
-      return this.attempt();
+    if (!isContended || attemptCount === ATTEMPTS_MAX) {
+      transaction.rollBack("has ended");
+      return done(failureOf(result));
     }
-    this.#transaction.rollBack("has ended");
-    this.#done(errorOf(result));
+    transaction = transaction.repeated(terms);
   }
+}
+
+/** A failed call makes all later ones fail, so only the reads and the commit look at their results. */
+function* attempt(transaction: InteractiveTransaction, buckets: readonly string[], bytesMax: number): Waiting<Result> {
+  const found: (ScanEntry & { readonly bucket: string })[] = [];
+  yield (resume) => transaction.start(() => resume());
+  for (const bucket of buckets) {
+    let lower: PageQuery["lower"] = null;
+    do {
+      const query: PageQuery = { prefix: EMPTY_BYTES, lower, upper: null, isReverse: false, keysOnly: false, limit: 0 };
+      const page = yield* awaited<Result>((done) => transaction.range(bucket, query, done));
+      if (page.kind !== "entries") return page;
+      for (const entry of page.entries) found.push({ ...entry, bucket });
+      const byteCount = found.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      if (found.length > KEYS_MAX || byteCount > bytesMax)
+        return errorResult(
+          "TOO_LARGE",
+          `SWAPDB moves at most ${KEYS_MAX} keys and ${bytesMax} bytes; nothing was done`,
+        );
+      lower = page.isCut ? { key: page.entries.at(-1)!.key, isInclusive: false } : null;
+    } while (lower !== null);
+  }
+  for (const bucket of buckets) {
+    const own = found.filter((entry) => entry.bucket === bucket);
+    const others = found.filter((entry) => entry.bucket !== bucket);
+    const operations = [
+      ...own.map(({ key }) => writeOf(CommandType.delete, { key, value: EMPTY_BYTES, expiryMs: 0 })),
+      ...others.map((entry) => writeOf(CommandType.put, entry)),
+    ];
+    transaction.execute(bucket, [{ conditions: [], operations }], 0, () => undefined);
+  }
+  return yield* awaited<Result>((done) => transaction.commit(undefined, done));
 }
 
 function writeOf(type: CommandType, { key, value, expiryMs }: ScanEntry): TransactionOperation {

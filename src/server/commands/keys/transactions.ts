@@ -2,16 +2,16 @@
  * MULTI, EXEC, DISCARD, WATCH, UNWATCH. Queued commands become one transaction: all or nothing, and isolated. A
  * failing command has its error in its place, as in Redis.
  */
-import type { Waiter } from "../../../cluster/api/request.ts";
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { ALL_KEYS, command, type CommandEntry } from "../../command/command-table.ts";
-import { errorOf } from "../../command/error-reply.ts";
-import { addsData, OUT_OF_MEMORY } from "../admin/max-memory.ts";
+import { errorOf, OUT_OF_MEMORY } from "../../command/texts.ts";
 import { WatchList } from "../../command/watch-list.ts";
 import { NULL_ARRAY, reply, replyWhenDone } from "../../command/replies.ts";
+import { gather } from "../../../core/waiting.ts";
+import { addsData } from "../../command/command-info.ts";
 
 // biome-ignore format: a table
 export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [
@@ -52,10 +52,7 @@ function exec(client: ConnectedClient): void {
   client.transactions.watches = null;
   if (queue.isSpoiled) return client.replyError(ABORTED);
   const { commands, maxMemoryBytes } = client.port;
-  if (
-    maxMemoryBytes !== 0 &&
-    queue.requests.some(({ bytes, starts, ends }) => addsData(commands.find(bytes, starts[0]!, ends[0]!)!))
-  )
+  if (maxMemoryBytes !== 0 && queue.requests.some((request) => addsData(commands.at(request)!)))
     return client.replyError(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
   const conditions = watches === null ? [] : watches.conditions;
   if (conditions !== null) return client.transactions.run(queue, conditions);
@@ -74,24 +71,15 @@ function watch(client: ConnectedClient, request: RequestArguments): void {
   client.transactions.watches ??= new WatchList();
   const { watches } = client.transactions;
   if (watches.isFullWith(request.count - 1)) return client.replyError("ERR too many keys are watched");
-  const keys: Uint8Array[] = [];
-  for (let i = 1; i < request.count; i++) {
-    const key = request.copy(i);
-    if (watches.add(bucket.name, key)) keys.push(key);
-  }
-  if (keys.length === 0) return client.replyOk();
+  const keys = request.copies(1).filter((key) => watches.add(bucket.name, key));
   const done = replyWhenDone(client);
-  let missing = keys.length;
-  let error: string | null = null;
-  const waiter: Waiter = {
-    resolve(place: number, result: Result): void {
+  const ask = (place: number, answer: (error: string | null) => void): void => {
+    const resolve = (_: number, result: Result): void => {
       // After an error the transaction fails too, in case the client ignores this reply.
       watches.found(bucket.name, keys[place]!, result);
-      error ??= errorOf(result);
-      missing -= 1;
-      if (missing === 0) done(error);
-    },
+      answer(errorOf(result));
+    };
+    client.coordinator.keysOf(bucket).watch(client.session.ordering, bucket, keys[place]!, { resolve }, 0);
   };
-  for (const [i, key] of keys.entries())
-    client.coordinator.keysOf(bucket).watch(client.session.ordering, bucket, key, waiter, i);
+  gather(keys.length, ask, (errors) => done(errors.find((error) => error !== null) ?? null));
 }

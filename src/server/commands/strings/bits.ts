@@ -51,9 +51,7 @@ function bitOperation(client: CommandClient, request: RequestArguments): void {
   }
   if (!isCommandAgreed(CommandType.combineBits, client)) return replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
   if (request.count - 3 > TRANSACTION_OPERATIONS_MAX) return client.replyError(manyKeysAtOnce("bitop"));
-  const keys: Uint8Array[] = [];
-  for (let i = 3; i < request.count; i++) keys.push(request.copy(i));
-  const value = encodeCombinedBits({ combination, keys });
+  const value = encodeCombinedBits({ combination, keys: request.copies(3) });
   const { combineBits: type } = CommandType;
   const operation = { kind: "write", type, modifiers: 0, key: request.copy(2), value, expiryMs: 0 } as const;
   client.transact({ conditions: [], operations: [operation] }, ReplyShape.only);

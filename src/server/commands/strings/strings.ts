@@ -1,6 +1,6 @@
 /** Commands on strings: SET and GET in all their forms, parts of values, JGET and counters. */
 import { encodeAmount } from "../../../keys/strings/counters.ts";
-import { I64_MIN } from "../../../wire/resp-integer.ts";
+import { I64_MIN } from "../../../core/text/integer.ts";
 import { invalid } from "../../../keys/command.ts";
 import {
   CommandType,
@@ -116,10 +116,7 @@ function setRights(request: RequestArguments): Need {
 }
 
 function set(client: CommandClient, request: RequestArguments): void {
-  if (request.count === 3) {
-    client.write(CommandType.put, 0, request, 1, 2, 0, ReplyShape.plain);
-    return;
-  }
+  if (request.count === 3) return client.write(CommandType.put, 0, request, 1, 2, 0, ReplyShape.plain);
   const options = optionsFrom(request, 3, SET_MODIFIERS);
   if (options === null) return client.replyError(SYNTAX);
   const { modifiers, expiry, expiryIndex } = options;
@@ -130,18 +127,13 @@ function set(client: CommandClient, request: RequestArguments): void {
 }
 
 function getex(client: CommandClient, request: RequestArguments): void {
-  if (request.count === 2) {
-    client.read(request, 1, ReplyShape.plain);
-    return;
-  }
+  if (request.count === 2) return client.read(request, 1, ReplyShape.plain);
   const options = optionsFrom(request, 2, GETEX_MODIFIERS);
   if (options === null) return client.replyError(SYNTAX);
   const { modifiers, expiry, expiryIndex } = options;
   const expiryMs = expiry === null ? 0 : expiryFor(client, request, expiryIndex, expiry, "getex");
-  if (typeof expiryMs === "number") {
-    client.write(CommandType.getExpire, modifiers, request, 1, 0, expiryMs, ReplyShape.plain);
-    return;
-  }
+  if (typeof expiryMs === "number")
+    return client.write(CommandType.getExpire, modifiers, request, 1, 0, expiryMs, ReplyShape.plain);
   // A missing key has no expiry, so an invalid time is not an error.
   const error = invalid(expiryMs.replace(/^ERR /, ""));
   client.query(request, { run: (value) => (value === null ? NIL : error), encoded: undefined });

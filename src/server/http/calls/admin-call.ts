@@ -12,7 +12,7 @@ import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
-import { HttpError, thrown } from "../http-error.ts";
+import { HttpError, thrown } from "../http-reply.ts";
 
 /** The cost in the units of connection-share.ts. */
 const CALL_COST = 10;

@@ -10,9 +10,8 @@ import {
 } from "../../../core/bucket-settings.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import * as admin from "../../admin/buckets.ts";
-import { badRequest } from "../http-error.ts";
-import type { Caller } from "./caller.ts";
-import { checkNameSize } from "./request-sizes.ts";
+import { badRequest } from "../http-reply.ts";
+import { type Caller, checkNameSize } from "./caller.ts";
 
 function givenSchema({ form, max = Number.MAX_SAFE_INTEGER }: BucketSetting["type"]): z.ZodType {
   if (form === "duration") return z.union([z.string(), z.int().min(0), z.boolean()]);

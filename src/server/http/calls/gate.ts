@@ -9,7 +9,7 @@ import { Caller } from "./caller.ts";
 import { type CookieSession, CookieSessions, isSameSecret } from "../login/cookie-sessions.ts";
 import type { Exchange } from "../exchange.ts";
 import { HeaderLogins } from "../login/header-logins.ts";
-import { HttpError } from "../http-error.ts";
+import { HttpError } from "../http-reply.ts";
 import type { HttpNode } from "../http-node.ts";
 import { checkHost, corsHeaders, isOwnOrigin } from "../login/site-rules.ts";
 

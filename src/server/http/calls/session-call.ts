@@ -18,11 +18,11 @@ import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
-import { errorReply } from "../../command/error-reply.ts";
+import { errorReply } from "../../command/texts.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
-import { thrown } from "../http-error.ts";
+import { thrown } from "../http-reply.ts";
 import type { LongValues } from "./long-values.ts";
 
 const REQUEST_ID = 1;
@@ -66,11 +66,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   /** The next reply. Rejects with an error reply. */
   async next(): Promise<BinaryReply> {
-    if (this.#replies.length === 0) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    if (this.#replies.length === 0) await this.#arrival().promise;
     const reply = this.#replies.shift()!;
     if (reply.type === "error") throw thrown(reply);
     return reply;
@@ -79,8 +75,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   /** Waits for a reply without taking it. */
   async hasReplyWithin(ms: number): Promise<boolean> {
     if (this.#replies.length > 0) return true;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#wake = resolve;
+    const { promise, resolve } = this.#arrival();
     const timer = this.#port.clock.after(ms, resolve);
     await promise;
     timer.cancel();
@@ -187,6 +182,13 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   }
 
   eased(): void {}
+
+  /** The promise resolves with the next reply. */
+  #arrival(): PromiseWithResolvers<void> {
+    const arrival = Promise.withResolvers<void>();
+    this.#wake = arrival.resolve;
+    return arrival;
+  }
 
   get #isStream(): boolean {
     return "credits" in this.#request;

@@ -5,12 +5,10 @@
  */
 import { unreachable } from "../../../core/assert.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import type { Access, Identity, LoginOutcome } from "../../access/access.ts";
+import { type Access, type Identity, type LoginOutcome, TOKEN_USER, tooManyLogins } from "../../access/access.ts";
 import type { ExchangeOwner } from "../exchange.ts";
-import { HttpError } from "../http-error.ts";
+import { HttpError } from "../http-reply.ts";
 
-/** The user name that announces a token. */
-export const TOKEN_USER = "token";
 const COLON = 0x3a;
 
 interface LastLogin {
@@ -75,9 +73,8 @@ export async function logIn(
     case "unknown":
       throw new HttpError(503, "UNAVAILABLE", "this node does not know the users yet");
     case "wait": {
-      const seconds = Math.ceil(outcome.waitMs / 1_000);
-      const headers = { "retry-after": String(seconds) };
-      throw new HttpError(429, "RATE_LIMITED", `too many failed logins, try again in ${seconds} s`, { headers });
+      const headers = { "retry-after": String(Math.ceil(outcome.waitMs / 1_000)) };
+      throw new HttpError(429, "RATE_LIMITED", tooManyLogins(outcome.waitMs), { headers });
     }
     default:
       return unreachable(outcome);

@@ -2,9 +2,8 @@
  * Keeps web pages away from the data, with or without users. A page of another site is known by `Origin`. A page whose own name
  * was pointed at this node (DNS rebinding) is known by `Host`. The setting `httpCorsOrigins` admits other sites.
  */
-import { badRequest, HttpError } from "../http-error.ts";
+import { badRequest, HttpError, HttpReply, type ReplyHeaders } from "../http-reply.ts";
 import type { HttpSettings } from "../http-node.ts";
-import { HttpReply, type ReplyHeaders } from "../http-reply.ts";
 
 const AUTHORITY = /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+?)\.?(?::\d{1,5})?$/;
 /** No name server decides where these lead. */

@@ -24,7 +24,7 @@ import {
   type UserInfo,
   unlockUser,
 } from "../../admin/users.ts";
-import { GRANT, grantFrom, grantJson } from "../json-grants.ts";
+import { GRANT, grantFrom, grantJson } from "../json-values.ts";
 import { type Route, route } from "../route.ts";
 
 const USER_FIELDS = z.strictObject({
@@ -43,20 +43,14 @@ const USER_CHANGES = USER_FIELDS.extend({
 const ROLE = z.object({ name: z.string(), builtIn: z.boolean(), grants: z.array(GRANT) }).meta({ id: "Role" });
 const SOME_GRANTS = z.array(GRANT).min(1);
 
-const USERS: readonly Route[] = [
-  route({
-    id: "listUsers",
-    method: "GET",
-    path: "/v1/users",
+export const ADMIN_ROUTES: readonly Route[] = [
+  route("listUsers", "GET /v1/users", {
     summary: "All users",
     access: "login",
     reply: z.object({ users: z.array(USER) }),
     handle: async ({ caller }) => ({ users: (await caller.admin(listUsers)).map(userJson) }),
   }),
-  route({
-    id: "createUser",
-    method: "POST",
-    path: "/v1/users",
+  route("createUser", "POST /v1/users", {
     summary: "Adds a user",
     access: "login",
     body: USER_FIELDS.partial().extend({ name: z.string(), password: z.string() }),
@@ -67,66 +61,42 @@ const USERS: readonly Route[] = [
       return { name: body.name };
     },
   }),
-  route({
-    id: "getUser",
-    method: "GET",
-    path: "/v1/users/{name}",
+  route("getUser", "GET /v1/users/{name}", {
     summary: "One user",
     access: "login",
     reply: USER,
     handle: async ({ params, caller }) => userJson(await caller.admin(describeUser, params.name)),
   }),
-  route({
-    id: "changeUser",
-    method: "PATCH",
-    path: "/v1/users/{name}",
+  route("changeUser", "PATCH /v1/users/{name}", {
     summary: "Replaces the given fields of a user",
     access: "login",
     body: USER_CHANGES,
     handle: ({ params, body, caller }) => caller.admin(changeUser, params.name, userOptions(body)),
   }),
-  route({
-    id: "deleteUser",
-    method: "DELETE",
-    path: "/v1/users/{name}",
+  route("deleteUser", "DELETE /v1/users/{name}", {
     summary: "Removes a user",
     access: "login",
     handle: ({ params, caller }) => caller.admin(removeUser, params.name),
   }),
-  route({
-    id: "unlockUser",
-    method: "POST",
-    path: "/v1/users/{name}/unlock",
+  route("unlockUser", "POST /v1/users/{name}/unlock", {
     summary: "Forgets the failed logins of a user",
     access: "login",
     handle: ({ params, caller }) => caller.admin(unlockUser, params.name),
   }),
-  route({
-    id: "changeOwnPassword",
-    method: "PUT",
-    path: "/v1/session/password",
+  route("changeOwnPassword", "PUT /v1/session/password", {
     summary: "Changes the caller's own password",
     access: "login",
     body: z.strictObject({ oldPassword: z.string(), password: z.string() }),
     handle: ({ body: { oldPassword, password }, caller }) =>
       caller.admin(changeOwnPassword, utf8(oldPassword), userOptions({ password })),
   }),
-];
-
-const ROLES: readonly Route[] = [
-  route({
-    id: "listRoles",
-    method: "GET",
-    path: "/v1/roles",
+  route("listRoles", "GET /v1/roles", {
     summary: "All roles",
     access: "login",
     reply: z.object({ roles: z.array(ROLE) }),
     handle: async ({ caller }) => ({ roles: (await caller.admin(listRoles)).map(roleJson) }),
   }),
-  route({
-    id: "createRole",
-    method: "POST",
-    path: "/v1/roles",
+  route("createRole", "POST /v1/roles", {
     summary: "Adds a role",
     access: "login",
     body: z.strictObject({ name: z.string(), grants: SOME_GRANTS }),
@@ -137,49 +107,31 @@ const ROLES: readonly Route[] = [
       return { name: body.name };
     },
   }),
-  route({
-    id: "getRole",
-    method: "GET",
-    path: "/v1/roles/{name}",
+  route("getRole", "GET /v1/roles/{name}", {
     summary: "One role",
     access: "login",
     reply: ROLE,
     handle: async ({ params, caller }) => roleJson(await caller.admin(describeRole, params.name)),
   }),
-  route({
-    id: "changeRole",
-    method: "PUT",
-    path: "/v1/roles/{name}",
+  route("changeRole", "PUT /v1/roles/{name}", {
     summary: "Replaces the grants of a role",
     access: "login",
     body: z.strictObject({ grants: SOME_GRANTS }),
     handle: ({ params, body, caller }) => caller.admin(changeRole, params.name, body.grants.map(grantFrom)),
   }),
-  route({
-    id: "deleteRole",
-    method: "DELETE",
-    path: "/v1/roles/{name}",
+  route("deleteRole", "DELETE /v1/roles/{name}", {
     summary: "Removes a role",
     access: "login",
     query: { force: z.boolean().default(false).describe("Takes the role from the users who have it.") },
     handle: ({ params, query, caller }) => caller.admin(removeRole, params.name, query.force),
   }),
-];
-
-const TOKENS: readonly Route[] = [
-  route({
-    id: "listTokens",
-    method: "GET",
-    path: "/v1/tokens",
+  route("listTokens", "GET /v1/tokens", {
     summary: "Signing keys and revocations; issued tokens are not stored",
     access: "login",
     reply: z.object({ keys: z.array(z.object({ id: z.string(), signs: z.boolean() })), revoked: z.array(z.string()) }),
     handle: ({ caller }) => caller.admin(listTokens),
   }),
-  route({
-    id: "issueToken",
-    method: "POST",
-    path: "/v1/tokens",
+  route("issueToken", "POST /v1/tokens", {
     summary: "Issues a token for a user",
     access: "login",
     body: z.strictObject({
@@ -195,46 +147,29 @@ const TOKENS: readonly Route[] = [
       return { id, token, expiresAtMs: expires * 1_000 };
     },
   }),
-  route({
-    id: "revokeToken",
-    method: "DELETE",
-    path: "/v1/tokens/{id}",
+  route("revokeToken", "DELETE /v1/tokens/{id}", {
     summary: "Revokes a token",
     access: "login",
     handle: ({ params, caller }) => caller.admin(revokeToken, params.id),
   }),
-  route({
-    id: "revokeUserTokens",
-    method: "DELETE",
-    path: "/v1/users/{name}/tokens",
+  route("revokeUserTokens", "DELETE /v1/users/{name}/tokens", {
     summary: "Ends all tokens and cookie sessions of a user",
     access: "login",
     handle: ({ params, caller }) => caller.admin(revokeUserTokens, params.name),
   }),
-  route({
-    id: "rotateTokenKey",
-    method: "POST",
-    path: "/v1/token-keys",
+  route("rotateTokenKey", "POST /v1/token-keys", {
     summary: "Signs tokens with a new key",
     access: "login",
     body: z.strictObject({ now: z.boolean().optional().describe("Ends the tokens of all older keys.") }),
     handle: ({ body, caller }) => caller.admin(rotateTokenKey, body.now === true),
   }),
-];
-
-const BACKUPS: readonly Route[] = [
-  route({
-    id: "listBackups",
-    method: "GET",
-    path: "/v1/backups",
+  route("listBackups", "GET /v1/backups", {
     summary: "The latest runs of backup, archive and restore, newest first",
     access: "cluster",
     reply: z.object({ runs: z.array(BACKUP_RUN) }),
     handle: async ({ caller }) => ({ runs: await caller.admin(listBackups) }),
   }),
 ];
-
-export const ADMIN_ROUTES: readonly Route[] = [...USERS, ...ROLES, ...TOKENS, ...BACKUPS];
 
 function userOptions(changes: z.infer<typeof USER_CHANGES>): Parsed<UserOptions> {
   const { password, keepOldPassword, revokeTokens, enabled, roles, grants, rate, bucket } = changes;

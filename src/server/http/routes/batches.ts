@@ -1,6 +1,6 @@
 /** Routes for several operations at once. */
 import { z } from "zod";
-import { badRequest } from "../http-error.ts";
+import { badRequest } from "../http-reply.ts";
 import { OPERATION, operationOf, READ, RESULT, resultJson, TIMEOUT } from "../json-operations.ts";
 import { OPERATIONS_MAX, operateAll } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
@@ -11,10 +11,7 @@ const RESULTS = z
   .meta({ id: "Results" });
 
 export const BATCH_ROUTES: readonly Route[] = [
-  route({
-    id: "batch",
-    method: "POST",
-    path: "/v1/buckets/{bucket}/batch",
+  route("batch", "POST /v1/buckets/{bucket}/batch", {
     summary: "Runs operations on keys of one bucket",
     access: "login",
     query: { ...READ, ...TIMEOUT },
@@ -28,17 +25,13 @@ export const BATCH_ROUTES: readonly Route[] = [
       if (body.operations.some((operation) => (operation.bucket ?? bucket) !== bucket)) {
         throw badRequest("a batch stays within its bucket; /v1/transactions takes several");
       }
-      caller.setDeadline(query.timeoutMs);
       const operations = body.operations.map(operationOf);
       const buckets = operations.map(() => bucket);
       const outcomes = await operateAll(caller, { ...query, buckets, operations, isAtomic: body.atomic === true });
       return { results: outcomes.map(resultJson) };
     },
   }),
-  route({
-    id: "transact",
-    method: "POST",
-    path: "/v1/transactions",
+  route("transact", "POST /v1/transactions", {
     summary: "Runs operations on any buckets as one step, if all their conditions hold",
     access: "login",
     query: TIMEOUT,
@@ -48,12 +41,11 @@ export const BATCH_ROUTES: readonly Route[] = [
     }),
     carriesValues: true,
     reply: RESULTS,
-    handle: async ({ query, body, caller }) => {
+    handle: async ({ body, caller }) => {
       const buckets = body.operations.map(({ bucket = body.bucket }, i) => {
         if (bucket === undefined) throw badRequest(`operations[${i}] names no bucket`);
         return bucket;
       });
-      caller.setDeadline(query.timeoutMs);
       const outcomes = await operateAll(caller, {
         buckets,
         operations: body.operations.map(operationOf),

@@ -1,7 +1,6 @@
 /** Routes for buckets as a whole. */
 import type { GivenSettings } from "../../../core/bucket-settings.ts";
 import { z } from "zod";
-import { EnvelopeError } from "../../../core/errors.ts";
 import {
   BUCKET,
   BUCKET_CHANGES,
@@ -13,7 +12,7 @@ import {
 } from "../calls/bucket-calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type HttpReply, jsonReply } from "../http-reply.ts";
-import { Preconditions, preconditionFailed } from "../preconditions.ts";
+import { Preconditions, preconditionFailed, rethrowAsPrecondition } from "../preconditions.ts";
 import { type Route, type RouteRequest, route } from "../route.ts";
 
 const CREATED = z.object({ name: z.string() });
@@ -25,19 +24,13 @@ const CONDITIONS = {
 type BucketRequest = RouteRequest<{ readonly bucket: string }>;
 
 export const BUCKET_ROUTES: readonly Route[] = [
-  route({
-    id: "listBuckets",
-    method: "GET",
-    path: "/v1/buckets",
+  route("listBuckets", "GET /v1/buckets", {
     summary: "The buckets in which the caller has a right",
     access: "login",
     reply: z.object({ buckets: z.array(BUCKET) }),
     handle: async ({ caller }) => ({ buckets: await listBuckets(caller) }),
   }),
-  route({
-    id: "createBucket",
-    method: "POST",
-    path: "/v1/buckets",
+  route("createBucket", "POST /v1/buckets", {
     summary: "Creates a bucket",
     access: "login",
     body: BUCKET_CREATION.extend({ name: z.string() }),
@@ -45,10 +38,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
     reply: CREATED,
     handle: ({ body: { name, ...settings }, caller }) => create(caller, String(name), settings),
   }),
-  route({
-    id: "putBucket",
-    method: "PUT",
-    path: "/v1/buckets/{bucket}",
+  route("putBucket", "PUT /v1/buckets/{bucket}", {
     summary: "Creates the bucket of this path",
     access: "login",
     body: BUCKET_CREATION,
@@ -56,10 +46,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
     reply: CREATED,
     handle: ({ params, body, caller }) => create(caller, params.bucket, body),
   }),
-  route({
-    id: "getBucket",
-    method: "GET",
-    path: "/v1/buckets/{bucket}",
+  route("getBucket", "GET /v1/buckets/{bucket}", {
     summary: "The settings of a bucket",
     access: "login",
     query: { count: z.boolean().default(false).describe("Counts keys and bytes, by a walk over all keys.") },
@@ -70,10 +57,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
       return jsonReply(200, bucket, { etag: `"${bucket.id}"` });
     },
   }),
-  route({
-    id: "changeBucket",
-    method: "PATCH",
-    path: "/v1/buckets/{bucket}",
+  route("changeBucket", "PATCH /v1/buckets/{bucket}", {
     summary: "Changes the given settings of a bucket",
     access: "login",
     body: BUCKET_CHANGES,
@@ -83,19 +67,13 @@ export const BUCKET_ROUTES: readonly Route[] = [
       await changeBucket(request.caller, request.params.bucket, request.body);
     },
   }),
-  route({
-    id: "dropBucket",
-    method: "DELETE",
-    path: "/v1/buckets/{bucket}",
+  route("dropBucket", "DELETE /v1/buckets/{bucket}", {
     summary: "Removes a bucket with all its keys",
     access: "login",
     requestHeaders: CONDITIONS,
     handle: (request) => retire("dropBucket", request),
   }),
-  route({
-    id: "emptyBucket",
-    method: "POST",
-    path: "/v1/buckets/{bucket}/empty",
+  route("emptyBucket", "POST /v1/buckets/{bucket}/empty", {
     summary: "Removes all keys of a bucket",
     access: "login",
     requestHeaders: CONDITIONS,
@@ -120,7 +98,5 @@ async function wantedId({ params, headers, caller }: BucketRequest): Promise<num
 async function retire(type: "dropBucket" | "emptyBucket", request: BucketRequest): Promise<void> {
   const ifId = await wantedId(request);
   const change = { type, deadlineMs: 0, bucket: request.params.bucket, ...(ifId === undefined ? {} : { ifId }) };
-  await request.caller.ask(change).catch((cause: unknown) => {
-    throw cause instanceof EnvelopeError && cause.code === "CONFLICT" ? preconditionFailed() : cause;
-  });
+  await request.caller.ask(change).catch(rethrowAsPrecondition);
 }

@@ -5,12 +5,10 @@ import type { WatchReplyChange } from "../../../wire/binary-reply-format.ts";
 import type { Caller } from "../calls/caller.ts";
 import { changePages, versionsOf, type WatchOptions } from "../calls/change-calls.ts";
 import type { Exchange } from "../exchange.ts";
-import { badRequest, errorJson, HttpError, thrown } from "../http-error.ts";
-import { HttpReply, jsonText } from "../http-reply.ts";
-import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
+import { badRequest, errorJson, HttpError, HttpReply, jsonText, streamedReply, thrown } from "../http-reply.ts";
+import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
 import { TIMEOUT, VERSION } from "../json-operations.ts";
 import { type Route, route } from "../route.ts";
-import { streamedReply } from "../streamed-reply.ts";
 
 const EVENTS_TYPE = "text/event-stream";
 const RECONNECT_MS = 1_000;
@@ -21,10 +19,7 @@ const CHANGE = z
 const KEY_VERSION = z.object({ ...CONTENT, timeMs: z.int(), deleted: z.boolean() }).meta({ id: "KeyVersion" });
 
 export const CHANGE_ROUTES: readonly Route[] = [
-  route({
-    id: "watch",
-    method: "GET",
-    path: "/v1/buckets/{bucket}/changes",
+  route("watch", "GET /v1/buckets/{bucket}/changes", {
     summary: "Changes of a key or prefix as server-sent events; needs the bucket setting `changes`",
     access: "login",
     query: {
@@ -43,14 +38,10 @@ export const CHANGE_ROUTES: readonly Route[] = [
       const key = urlKey(query.key ?? query.prefix ?? "", query.keyEncoding);
       const since = headers["last-event-id"]?.toString() || query.since || null;
       const options = { bucket, key, isPrefix: query.key === undefined, since, withPrevious: query.previous };
-      caller.setDeadline(query.timeoutMs);
       return streamedReply(EVENTS_TYPE, events(caller, options), errorEvent);
     },
   }),
-  route({
-    id: "getHistory",
-    method: "GET",
-    path: "/v1/buckets/{bucket}/keys/{key}/history",
+  route("getHistory", "GET /v1/buckets/{bucket}/keys/{key}/history", {
     summary: "The versions of a key, newest first; needs the bucket setting `history`",
     access: "login",
     query: {
@@ -62,7 +53,6 @@ export const CHANGE_ROUTES: readonly Route[] = [
     reply: z.object({ versions: z.array(KEY_VERSION), more: z.boolean().describe("Older versions may follow.") }),
     handle: async ({ params, query, caller }) => {
       const before = query.before === undefined ? null : BigInt(query.before);
-      caller.setDeadline(query.timeoutMs);
       const found = await versionsOf(caller, params.bucket, urlKey(params.key, query.keyEncoding), before, query.limit);
       const versions = found.versions.map(({ version, timeMs, deleted, value, expiresAtMs }) => {
         const content = deleted ? {} : bytesJson("value", value);

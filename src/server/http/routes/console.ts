@@ -4,13 +4,12 @@
  */
 import { hotKeys } from "../../admin/buckets.ts";
 import { z } from "zod";
-import { HttpError } from "../http-error.ts";
-import { HttpReply } from "../http-reply.ts";
+import { HttpError, HttpReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
 
 const PAGE = "index.html";
 const POLICY = "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-const HIDDEN = { method: "GET", summary: "The web console", access: "public", isHidden: true } as const;
+const HIDDEN = { summary: "The web console", access: "public", isHidden: true } as const;
 
 const KEY_USE = z.object({
   bucket: z.string(),
@@ -28,18 +27,13 @@ const toConsole = (): HttpReply => new HttpReply(302, { location: "console/" });
 const compressed = new Map<string, Uint8Array>();
 
 export const CONSOLE_ROUTES: readonly Route[] = [
-  route({ ...HIDDEN, id: "getRoot", path: "/", handle: ({ headers }) => rootReply(String(headers.accept)) }),
-  route({ ...HIDDEN, id: "getConsole", path: "/console", handle: toConsole }),
-  route({
+  route("getRoot", "GET /", { ...HIDDEN, handle: ({ headers }) => rootReply(String(headers.accept)) }),
+  route("getConsole", "GET /console", { ...HIDDEN, handle: toConsole }),
+  route("getConsoleFile", "GET /console/{file*}", {
     ...HIDDEN,
-    id: "getConsoleFile",
-    path: "/console/{file*}",
     handle: ({ params, headers }) => fileReply(params.file || PAGE, String(headers["accept-encoding"])),
   }),
-  route({
-    id: "getHotKeys",
-    method: "GET",
-    path: "/v1/buckets/{bucket}/hot-keys",
+  route("getHotKeys", "GET /v1/buckets/{bucket}/hot-keys", {
     summary: "The hottest keys and the number of distinct keys in use; the first request starts the counting",
     access: "login",
     reply: KEY_USE,

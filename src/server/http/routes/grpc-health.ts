@@ -8,9 +8,8 @@
  */
 import { byteString } from "../../../core/bytes/bytes.ts";
 import type { Caller } from "../calls/caller.ts";
-import { HttpError } from "../http-error.ts";
+import { HttpError, HttpReply, type ReplyBody } from "../http-reply.ts";
 import type { HttpNode } from "../http-node.ts";
-import { HttpReply, type ReplyBody } from "../http-reply.ts";
 import { RAW_BODY, type Route, route } from "../route.ts";
 import { isReady } from "./health.ts";
 
@@ -34,10 +33,7 @@ export const GRPC_HEALTH_ROUTES: readonly Route[] = [
 ];
 
 function method(name: string, answer: (isKnown: boolean, node: HttpNode, caller: Caller) => HttpReply): Route {
-  return route({
-    id: `grpcHealth${name}`,
-    method: "POST",
-    path: `/grpc.health.v1.Health/${name}`,
+  return route(`grpcHealth${name}`, `POST /grpc.health.v1.Health/${name}`, {
     summary: "The readiness of the node, for gRPC",
     access: "public",
     body: RAW_BODY,

@@ -13,19 +13,13 @@ const HEALTH = z.object({
 });
 
 export const HEALTH_ROUTES: readonly Route[] = [
-  route({
-    id: "getLiveness",
-    method: "GET",
-    path: "/health/live",
+  route("getLiveness", "GET /health/live", {
     summary: "Succeeds while the process answers, whatever the state of its cluster",
     access: "public",
     reply: z.object({ status: z.literal("ok"), node: z.string() }),
     handle: ({ node }) => ({ status: "ok" as const, node: node.port.coordinator.status.nodeName }),
   }),
-  route({
-    id: "getReadiness",
-    method: "GET",
-    path: "/health/ready",
+  route("getReadiness", "GET /health/ready", {
     summary: "Whether clients can log in and read every shard through this node",
     access: "public",
     reply: HEALTH.extend({ reason: z.string().optional() }).meta({ id: "Readiness" }),
@@ -36,10 +30,7 @@ export const HEALTH_ROUTES: readonly Route[] = [
       return reason === null ? health : jsonReply(503, { ...health, status: "unavailable", reason });
     },
   }),
-  route({
-    id: "getHealth",
-    method: "GET",
-    path: "/health",
+  route("getHealth", "GET /health", {
     summary: "Whether reads of every shard are answered through this node",
     access: "public",
     reply: HEALTH.meta({ id: "Health" }),
@@ -49,10 +40,7 @@ export const HEALTH_ROUTES: readonly Route[] = [
       return jsonReply(health.status === "ok" ? 200 : 503, health);
     },
   }),
-  route({
-    id: "getStatus",
-    method: "GET",
-    path: "/status",
+  route("getStatus", "GET /status", {
     summary: "The state of the node, its shards and the members of its cluster",
     access: "login",
     reply: z.looseObject({ node: z.string(), cluster: z.string(), version: z.string() }),

@@ -3,9 +3,8 @@ import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { Condition, KeyOperation } from "../../../wire/binary-messages.ts";
-import { badRequest } from "../http-error.ts";
-import { HttpReply, jsonReply, type ReplyHeaders } from "../http-reply.ts";
-import { KEY_ENCODING, urlKey } from "../json-bytes.ts";
+import { badRequest, HttpReply, jsonReply, type ReplyHeaders } from "../http-reply.ts";
+import { KEY_ENCODING, urlKey } from "../json-values.ts";
 import {
   CALL,
   callOf,
@@ -20,7 +19,7 @@ import {
   TIMEOUT,
 } from "../json-operations.ts";
 import { type Outcome, operate, operateAll, succeeded } from "../calls/key-calls.ts";
-import { PRECONDITION_HEADERS, Preconditions, preconditionFailed } from "../preconditions.ts";
+import { PRECONDITION_HEADERS, Preconditions, rethrowAsPrecondition } from "../preconditions.ts";
 import { RAW_BODY, type Route, type RouteRequest, route } from "../route.ts";
 
 const KEY = "/v1/buckets/{bucket}/keys/{key}";
@@ -36,10 +35,7 @@ type KeyRequest<Query extends z.ZodRawShape = typeof KEY_QUERY> = RouteRequest<
 >;
 
 export const KEY_ROUTES: readonly Route[] = [
-  route({
-    id: "getValue",
-    method: "GET",
-    path: KEY,
+  route("getValue", `GET ${KEY}`, {
     summary: "The value of a key, or one field of it",
     access: "login",
     query: GET_QUERY,
@@ -49,11 +45,8 @@ export const KEY_ROUTES: readonly Route[] = [
     otherStatuses: { 304: "The key has the version of If-None-Match" },
     handle: getValue,
   }),
-  route({
+  route("putValue", `PUT ${KEY}`, {
     ...WRITE,
-    id: "putValue",
-    method: "PUT",
-    path: KEY,
     summary: "Stores the body as the value of a key",
     query: { ...KEY_QUERY, ...PUT_EXPIRY },
     body: RAW_BODY,
@@ -66,11 +59,8 @@ export const KEY_ROUTES: readonly Route[] = [
       return written(await write(request, (key, condition) => ({ ...put, key, condition })));
     },
   }),
-  route({
+  route("deleteKey", `DELETE ${KEY}`, {
     ...WRITE,
-    id: "deleteKey",
-    method: "DELETE",
-    path: KEY,
     summary: "Removes a key",
     handle: async (request) => {
       const { found } = await write(request, (key, condition) => ({
@@ -82,11 +72,8 @@ export const KEY_ROUTES: readonly Route[] = [
       if (found !== true) throw noKey();
     },
   }),
-  route({
+  route("increment", `POST ${KEY}/increment`, {
     ...WRITE,
-    id: "increment",
-    method: "POST",
-    path: `${KEY}/increment`,
     summary: "Adds to a counter; a missing one counts as 0",
     body: z.strictObject({
       by: z.union([z.number(), INTEGER_TEXT]).optional().describe("Default: 1. Integers beyond 53 bits are text."),
@@ -102,22 +89,16 @@ export const KEY_ROUTES: readonly Route[] = [
       return written(await write(request, (key) => ({ type: "increment", key, by: BigInt(by) })));
     },
   }),
-  route({
+  route("append", `POST ${KEY}/append`, {
     ...WRITE,
-    id: "append",
-    method: "POST",
-    path: `${KEY}/append`,
     summary: "Appends the body to a value",
     body: RAW_BODY,
     reply: RESULT,
     replyHeaders: ETAG,
     handle: async (request) => written(await write(request, (key) => ({ type: "append", key, value: request.body }))),
   }),
-  route({
+  route("call", `POST ${KEY}/call`, {
     ...WRITE,
-    id: "call",
-    method: "POST",
-    path: `${KEY}/call`,
     summary: "Runs a command on the key by its name",
     body: z.strictObject(CALL),
     carriesValues: true,
@@ -125,16 +106,13 @@ export const KEY_ROUTES: readonly Route[] = [
     replyHeaders: ETAG,
     handle: async (request) => written(await write(request, (key) => callOf(key, request.body))),
   }),
-  route({
-    id: "getTtl",
-    method: "GET",
-    path: `${KEY}/ttl`,
+  route("getTtl", `GET ${KEY}/ttl`, {
     summary: "When a key expires; null: never",
     access: "login",
     query: KEY_QUERY,
     reply: z.object({ ttlMs: z.int().nullable(), expiresAtMs: z.int().nullable() }),
     handle: async (request) => {
-      const key = begin(request);
+      const key = keyOf(request);
       const { found, expiresAtMs } = await metadata(request, key);
       if (found !== true) throw noKey();
       if (expiresAtMs === undefined) return { ttlMs: null, expiresAtMs: null };
@@ -144,11 +122,8 @@ export const KEY_ROUTES: readonly Route[] = [
       return { ttlMs: Math.max(0, expiresAtMs - nowMs), expiresAtMs };
     },
   }),
-  route({
+  route("setTtl", `PUT ${KEY}/ttl`, {
     ...WRITE,
-    id: "setTtl",
-    method: "PUT",
-    path: `${KEY}/ttl`,
     summary: "Lets a key expire",
     body: z.strictObject(TIME).refine((time) => Object.keys(time).length === 1, "give ttlMs or expiresAtMs"),
     handle: async (request) => {
@@ -161,11 +136,8 @@ export const KEY_ROUTES: readonly Route[] = [
       if (changed !== true) throw noKey();
     },
   }),
-  route({
+  route("removeTtl", `DELETE ${KEY}/ttl`, {
     ...WRITE,
-    id: "removeTtl",
-    method: "DELETE",
-    path: `${KEY}/ttl`,
     summary: "Removes the expiry of a key; `changed` says whether it had one",
     reply: RESULT,
     handle: async (request) => written(await write(request, (key) => ({ type: "persist", key }))),
@@ -175,7 +147,7 @@ export const KEY_ROUTES: readonly Route[] = [
 async function getValue(request: KeyRequest<typeof GET_QUERY>): Promise<HttpReply> {
   const { params, query, method, caller } = request;
   const { path } = query;
-  const key = begin(request);
+  const key = keyOf(request);
   const preconditions = new Preconditions(request.headers);
   const whole = { type: method === "HEAD" ? "metadata" : "get", key, versioned: true } as const;
   const outcome = await operate(
@@ -200,21 +172,17 @@ async function write(
 ): Promise<Outcome> {
   const { caller } = request;
   const { bucket } = request.params;
-  const key = begin(request);
+  const key = keyOf(request);
   const condition = await new Preconditions(request.headers).condition(() => metadata(request, key));
   const operation = create(key, condition);
-  try {
-    if (condition.kind === "always" || "condition" in operation) return await operate(caller, bucket, operation);
-    const operations = [{ type: "check", key, condition } as const, operation];
-    return succeeded((await operateAll(caller, { buckets: [bucket, bucket], operations, isAtomic: true }))[1]!);
-  } catch (cause) {
-    throw cause instanceof EnvelopeError && cause.code === "CONFLICT" ? preconditionFailed() : cause;
-  }
+  if (condition.kind === "always" || "condition" in operation)
+    return operate(caller, bucket, operation).catch(rethrowAsPrecondition);
+  const operations = [{ type: "check", key, condition } as const, operation];
+  const outcomes = operateAll(caller, { buckets: [bucket, bucket], operations, isAtomic: true });
+  return outcomes.then(([, outcome]) => succeeded(outcome!)).catch(rethrowAsPrecondition);
 }
 
-/** Starts the request's time, and returns its key. */
-function begin({ params, query, caller }: KeyRequest): Uint8Array {
-  caller.setDeadline(query.timeoutMs);
+function keyOf({ params, query }: KeyRequest): Uint8Array {
   return urlKey(params.key, query.keyEncoding);
 }
 

@@ -2,9 +2,8 @@
 import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { ClusterReport, Reports } from "../../../core/reports/node-figures.ts";
-import { metricsOf } from "../../monitor/metrics.ts";
+import { metricsOf, visibleClusterFigures, visibleFigures } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
-import { visibleClusterFigures, visibleFigures } from "../../monitor/visible-figures.ts";
 import { type Actor, type Done, isLoggedIn, isOperator, perform } from "../../admin/actor.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { NodeReports } from "../../port/node-control.ts";
@@ -41,10 +40,7 @@ const SLOW = z.looseObject({
 const EVENT = z.looseObject({ timeMs: z.number(), level: z.string(), module: z.string(), message: z.string() });
 
 export const MONITOR_ROUTES: readonly Route[] = [
-  route({
-    id: "getMetrics",
-    method: "GET",
-    path: "/metrics",
+  route("getMetrics", "GET /metrics", {
     summary: "The metrics of this node as Prometheus text, or as OpenMetrics if Accept prefers that",
     access: "login",
     replyType: "text/plain",
@@ -55,10 +51,7 @@ export const MONITOR_ROUTES: readonly Route[] = [
       return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
     },
   }),
-  route({
-    id: "getClusterFigures",
-    method: "GET",
-    path: "/v1/cluster/figures",
+  route("getClusterFigures", "GET /v1/cluster/figures", {
     summary: "Counters, latencies and shards of every node",
     access: "login",
     reply: ofAllNodes(FIGURES),
@@ -70,19 +63,13 @@ export const MONITOR_ROUTES: readonly Route[] = [
   listRoute("getClusterSlowOperations", "slow", "The slow operations of every node, newest first", SLOW),
   listRoute("getClusterEvents", "events", "The recent log lines of every node, newest first", EVENT),
   listRoute("getClusterSettings", "settings", "The settings of every node", SETTING),
-  route({
-    id: "getSettings",
-    method: "GET",
-    path: "/v1/settings",
+  route("getSettings", "GET /v1/settings", {
     summary: "The settings of this node",
     access: "cluster",
     reply: SETTINGS,
     handle: ({ node }) => ownSettings(node),
   }),
-  route({
-    id: "changeSettings",
-    method: "PATCH",
-    path: "/v1/settings",
+  route("changeSettings", "PATCH /v1/settings", {
     summary: "Changes settings by name and keeps the changes; null resets one",
     access: "cluster",
     body: CHANGES,
@@ -101,10 +88,7 @@ function ping(actor: Actor, done: Done): void {
 }
 
 function listRoute(id: string, name: keyof Reports, summary: string, item: z.ZodType): Route {
-  return route({
-    id,
-    method: "GET",
-    path: `/v1/cluster/${name}`,
+  return route(id, `GET /v1/cluster/${name}`, {
     summary,
     access: "cluster",
     reply: ofAllNodes(z.array(item)),

@@ -1,12 +1,11 @@
 /** The route for scans: one line of JSON for each key. */
 import { z } from "zod";
 import type { Caller } from "../calls/caller.ts";
-import { jsonText } from "../http-reply.ts";
-import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-bytes.ts";
+import { jsonText, streamedReply } from "../http-reply.ts";
+import { bytesFields, bytesJson, KEY_ENCODING, urlKey } from "../json-values.ts";
 import { TIMEOUT } from "../json-operations.ts";
 import { type ScanOptions, scanPages } from "../calls/key-calls.ts";
 import { type Route, route } from "../route.ts";
-import { streamedReply } from "../streamed-reply.ts";
 
 const LINES_TYPE = "application/x-ndjson";
 const ENTRY = z
@@ -14,10 +13,7 @@ const ENTRY = z
   .meta({ id: "Entry" });
 
 export const SCAN_ROUTES: readonly Route[] = [
-  route({
-    id: "scan",
-    method: "GET",
-    path: "/v1/buckets/{bucket}/keys",
+  route("scan", "GET /v1/buckets/{bucket}/keys", {
     summary: "Keys in the order of their bytes, as JSON lines; an error on the way is the last line",
     access: "login",
     query: {
@@ -34,21 +30,11 @@ export const SCAN_ROUTES: readonly Route[] = [
     replyType: LINES_TYPE,
     reply: ENTRY,
     handle: ({ params: { bucket }, query, caller }) => {
-      const { keyEncoding, reverse, keysOnly, limit = 0 } = query;
+      const { keyEncoding, limit = 0 } = query;
       const [start, end, after] = [query.start, query.end, query.after].map((key) =>
         key === undefined ? undefined : urlKey(key, keyEncoding),
       );
-      const options = {
-        bucket,
-        prefix: urlKey(query.prefix, keyEncoding),
-        start,
-        end,
-        after,
-        reverse,
-        keysOnly,
-        limit,
-      };
-      caller.setDeadline(query.timeoutMs);
+      const options = { ...query, bucket, prefix: urlKey(query.prefix, keyEncoding), start, end, after, limit };
       return streamedReply(LINES_TYPE, lines(caller, options), (error) => `${error}\n`);
     },
   }),

@@ -1,14 +1,13 @@
 /** Login by cookie, for pages that the node serves. */
 import { z } from "zod";
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import type { Access } from "../../access/access.ts";
+import { type Access, TOKEN_USER } from "../../access/access.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import { givenRoles } from "../../access/roles.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
-import { logIn, TOKEN_USER } from "../login/header-logins.ts";
-import { badRequest } from "../http-error.ts";
-import { HttpReply, jsonReply } from "../http-reply.ts";
-import { GRANT, grantJson } from "../json-grants.ts";
+import { logIn } from "../login/header-logins.ts";
+import { badRequest, HttpReply, jsonReply } from "../http-reply.ts";
+import { GRANT, grantJson } from "../json-values.ts";
 import { type Route, route } from "../route.ts";
 
 const SESSION = z
@@ -23,19 +22,13 @@ const SESSION = z
   .meta({ id: "Session" });
 
 export const SESSION_ROUTES: readonly Route[] = [
-  route({
-    id: "getSession",
-    method: "GET",
-    path: "/v1/session",
+  route("getSession", "GET /v1/session", {
     summary: "The user of this request, and the user's rights",
     access: "public",
     reply: SESSION,
     handle: ({ caller, node }) => sessionJson(node.port.access, caller.login, caller.session),
   }),
-  route({
-    id: "logIn",
-    method: "POST",
-    path: "/v1/session",
+  route("logIn", "POST /v1/session", {
     summary: "Logs in with user and password, or with a token, and sets a cookie for this node",
     access: "public",
     body: z.strictObject({ user: z.string(), password: z.string(), token: z.string() }).partial(),
@@ -55,10 +48,7 @@ export const SESSION_ROUTES: readonly Route[] = [
       return jsonReply(200, sessionJson(access, caller.login, session), cookie);
     },
   }),
-  route({
-    id: "logOut",
-    method: "DELETE",
-    path: "/v1/session",
+  route("logOut", "DELETE /v1/session", {
     summary: "Ends the session of the cookie",
     access: "login",
     handle: ({ caller, headers, sessions }) => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/core/bytes/bytes.ts";
-import { parseI64 } from "../../src/wire/resp-integer.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { parseI64 } from "../../../src/core/text/integer.ts";
 
 const parse = (text: string): bigint | null => parseI64(utf8(text), 0, text.length);
 

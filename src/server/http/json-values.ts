@@ -1,9 +1,10 @@
 /** Bytes in JSON. A field such as `key` holds text; bytes that are no text are in `keyBase64` instead. */
-import { isUtf8 } from "node:buffer";
 import { z } from "zod";
-import { utf8 } from "../../core/bytes/bytes.ts";
-import { badRequest } from "./http-error.ts";
+import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { badRequest } from "./http-reply.ts";
 import { LongValue } from "./calls/long-values.ts";
+import { type Grant, Right } from "../../record/system/access-format.ts";
+import { exactText } from "../access/bucket-name.ts";
 
 type BytesJson<Name extends string> = { [Field in Name | `${Name}Base64`]?: string | undefined };
 
@@ -26,7 +27,7 @@ export function bytesJson<Name extends string>(name: Name, bytes: Uint8Array): B
 }
 
 function textOf(bytes: Uint8Array): string | null {
-  const text = isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString() : null;
+  const text = exactText(bytes);
   return text === null || CONTROL.test(text) ? null : text;
 }
 
@@ -59,4 +60,31 @@ export function urlKey(given: Uint8Array | string, encoding: z.infer<typeof KEY_
   const bytes = typeof given === "string" ? utf8(given) : given;
   if (encoding === "text") return bytes;
   return fromBase64("a key", Buffer.from(bytes).toString().replace(/^=$/, ""), "base64url");
+}
+
+// Grants in JSON.
+
+const RIGHT = z.enum(["read", "write", "admin", "cluster"]);
+
+export const GRANT = z
+  .strictObject({
+    bucket: z.string().min(1).describe("A name, or a pattern such as `stock-*`."),
+    ...bytesFields("prefix"),
+    rights: z.array(RIGHT).min(1),
+  })
+  .meta({ id: "Grant" });
+
+type GrantJson = z.infer<typeof GRANT>;
+
+export function grantJson({ bucket, prefix, rights }: Grant): GrantJson {
+  return {
+    bucket,
+    ...bytesJson("prefix", prefix),
+    rights: RIGHT.options.filter((name) => (rights & Right[name]) !== 0),
+  };
+}
+
+export function grantFrom(grant: GrantJson): Grant {
+  const rights = grant.rights.reduce((all, name) => all | Right[name], 0);
+  return { bucket: grant.bucket, prefix: new Uint8Array(bytesFrom("prefix", grant) ?? EMPTY_BYTES), rights };
 }
