@@ -1,6 +1,6 @@
 /**
- * A batch of writes. An atomic one is one request and one command. Otherwise each step is a request: steps on the same key are
- * sent in order, the others in parallel.
+ * A batch of writes. An atomic one is one request and one command. Otherwise each step is a request: steps on the same
+ * key are sent in order, the others in parallel.
  */
 
 import { EnvelopeError } from "../core/errors.ts";
@@ -18,7 +18,7 @@ import type { Values } from "./values.ts";
 interface Step {
   /** Values go through the schema when the batch is committed, because a schema may be asynchronous. */
   readonly operation: () => Promise<KeyOperation>;
-  /** The result of an `increment` has the type of this. */
+  /** The result of an `increment` has the same type as this field. */
   readonly by: number | bigint;
 }
 
@@ -139,7 +139,9 @@ export class WriteBatch<T> implements Batch<T> {
   }
 }
 
-/** The version is not enumerable, because programs compare results deeply and write them as JSON, which has no bigint. */
+/**
+ * The version is not enumerable, because programs compare results deeply and write them as JSON, which has no bigint.
+ */
 function withVersion(result: StepResult, version: Version | undefined): StepResult {
   return version === undefined ? result : Object.defineProperty(result, "version", { value: version });
 }

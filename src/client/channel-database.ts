@@ -104,7 +104,8 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
-    // A default needs no word, so an older node accepts it. A limit of 0 lifts the limit of a dropped bucket.
+    // Defaults are not sent, so that an older node accepts the request. A limit of 0 is sent, because it lifts the
+    // limit of a dropped bucket.
     const settings = settingsWhere(
       settingsIn(given, BUCKET_SETTINGS),
       (row, value) => isSet(row, value) || isLimit(row),
@@ -171,7 +172,7 @@ function settingRequest(bucket: string, creates: boolean, settings: Partial<Buck
   return { type: "configureBucket", bucket, durability: creates ? durability : null, historyMs, changesMs };
 }
 
-/** A call that any node can answer. */
+/** Sends a call that any node can answer. */
 async function ask<Type extends BinaryReply["type"]>(
   caller: RetryingCaller,
   kind: CallKind,

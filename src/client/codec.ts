@@ -1,13 +1,13 @@
 /**
- * Converts values to bytes and back. A codec is lossless: `decode` returns what `encode` got, or one of them throws. Runs on Bun,
- * Node and Deno.
+ * Converts values to bytes and back. A codec is lossless: `decode` returns what `encode` got, or one of them throws.
+ * Runs on Bun, Node and Deno.
  */
 import { utf8 } from "../core/bytes/bytes.ts";
 import { InvalidArgumentError, NotJsonError } from "./errors.ts";
 import { findLoss } from "./lost-values.ts";
 
 export interface Codec<T> {
-  /** For error messages. */
+  /** The codec's name in error messages. */
   readonly name: string;
   encode(value: T): Uint8Array;
   /** `stored` may be a view of a larger buffer; parts of it that are returned must be copied. */
@@ -21,7 +21,7 @@ const SHORT_BYTES_MAX = 4096;
 /** Up to this length a loop is faster than the calls of the runtime that check and encode text. */
 const SHORT_TEXT_MAX = 32;
 
-/** Bytes unchanged. A long array with its own buffer is returned without a copy. */
+/** Stores bytes unchanged. A long array with its own buffer is returned without a copy. */
 export const bytes: Codec<Uint8Array> = {
   name: "bytes",
   encode: checkedBytes,
@@ -32,7 +32,7 @@ function isWholeBuffer(stored: Uint8Array): boolean {
   return stored.length > SHORT_BYTES_MAX && stored.length === stored.buffer.byteLength;
 }
 
-/** Text as UTF-8. */
+/** Stores text as UTF-8. */
 export const text: Codec<string> = {
   name: "text",
   encode: encodeText,
@@ -43,12 +43,12 @@ export const text: Codec<string> = {
   },
 };
 
-/** JSON text. Only a schema can check that a value is a T. */
+/** Stores values as JSON text. Only a schema can check that a value is a T. */
 export function json<T>(): Codec<T> {
   return { name: "json", encode: encodeJson, decode: (stored) => decodeJson(stored) as T };
 }
 
-/** UTF-8 of the text. INVALID_ARGUMENT for unpaired surrogates. */
+/** Encodes text as UTF-8. Throws INVALID_ARGUMENT for unpaired surrogates. */
 export function encodeText(value: string): Uint8Array {
   if (typeof value !== "string" || value.length > SHORT_TEXT_MAX) return utf8(checkedText(value));
   const ascii = new Uint8Array(value.length);
@@ -66,7 +66,7 @@ export function writeAscii(value: string, target: Uint8Array): boolean {
   return allBits < 0x80;
 }
 
-/** The same check for text that is sent as it is: names and paths. */
+/** Checks names and paths, which are sent as text, for unpaired surrogates. */
 export function checkedText(value: string): string {
   if (typeof value !== "string") throw new InvalidArgumentError(`text is needed, not ${typeof value}`);
   if (!value.isWellFormed())
@@ -74,7 +74,7 @@ export function checkedText(value: string): string {
   return value;
 }
 
-/** INVALID_ARGUMENT if the value is no Uint8Array. */
+/** Throws INVALID_ARGUMENT if the value is not a Uint8Array. */
 export function checkedBytes(value: Uint8Array): Uint8Array {
   if (!(value instanceof Uint8Array)) throw new InvalidArgumentError(`bytes are needed, not ${typeof value}`);
   return value;
@@ -117,7 +117,7 @@ function toJson(value: unknown): string | undefined {
   }
 }
 
-/** NOT_JSON if the bytes are no JSON. */
+/** Throws NOT_JSON if the bytes are not JSON. */
 export function decodeJson(stored: Uint8Array): unknown {
   const written = decodeText(stored);
   if (written === null) throw new NotJsonError("the value is not JSON");

@@ -1,6 +1,6 @@
 /**
- * Finds the key and the step of a batch whose condition failed. The node reports only that a condition does not hold. If only one
- * step has a condition, it is that one; otherwise the client checks the conditions again.
+ * Finds the key and the step of a batch whose condition failed. The node reports only that a condition does not hold.
+ * If only one step has a condition, it is that one; otherwise the client checks the conditions again.
  */
 import { compareBytes } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -13,7 +13,7 @@ import { keyText } from "./keys.ts";
 const LOOKED_AT_MAX = 64;
 const SHOWN_LENGTH_MAX = 100;
 
-/** Carries out operations on several keys in one request. */
+/** Executes operations on several keys in one request. */
 interface BatchCalls {
   batch(
     operations: readonly KeyOperation[],
@@ -38,7 +38,7 @@ export function locatedConflict(cause: unknown, key: Uint8Array, step: number | 
   return new ConflictError(message, cause.retry, cause.cause, text, step);
 }
 
-/** The same for an atomic batch. The key in the error is null if all conditions hold by now. */
+/** Like `locatedConflict`, for an atomic batch. The key in the error is null if all conditions hold by now. */
 export async function locatedBatchConflict(
   cause: unknown,
   calls: BatchCalls,

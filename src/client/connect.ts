@@ -10,8 +10,8 @@ import { openSocketChannel } from "./transport/open-socket.ts";
 import { type ConnectOptions, settingsOf } from "./settings.ts";
 
 /**
- * Connects to a cluster through any of its nodes. UNAVAILABLE if none of the given nodes can be reached; BAD_CREDENTIALS if they
- * refuse the user.
+ * Connects to a cluster through any of its nodes. Rejects with UNAVAILABLE if none of the given nodes can be reached,
+ * and with BAD_CREDENTIALS if they refuse the user.
  */
 export async function connect(options: ConnectOptions): Promise<Database> {
   checkOptions("connect", options);

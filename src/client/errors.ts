@@ -1,7 +1,7 @@
 /**
- * One class for each stable code (core/errors.ts), so that `catch` can distinguish them by `instanceof` as well as by `code`. The
- * table at the end covers the closed set: a new code breaks the compile here. Errors of the server and of the client are of the
- * same classes.
+ * One class for each stable code (core/errors.ts), so that `catch` can distinguish errors by `instanceof` as well as by
+ * `code`. The table at the end must list every code, or this file does not compile. Errors of the server and of the
+ * client have the same classes.
  */
 import { EnvelopeError, type ErrorCode, type Retry } from "../core/errors.ts";
 import type { SchemaIssue } from "./standard-schema.ts";
@@ -93,7 +93,7 @@ export class NoKeyError extends withCode("NO_KEY") {}
 export class DeadlineExceededError extends withCode("DEADLINE_EXCEEDED") {}
 export class CancelledError extends withCode("CANCELLED") {}
 
-/** The bucket's schema refuses a value, written or read. */
+/** The bucket's schema rejects a value that was written or read. */
 export class SchemaError extends InvalidArgumentError {
   readonly issues: readonly SchemaIssue[];
 

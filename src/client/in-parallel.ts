@@ -3,8 +3,8 @@
 const PARALLEL_MAX = 256;
 
 /**
- * Runs all, at most PARALLEL_MAX at the same time, started in order. After a failure no more are started; it rejects with the first
- * failure when the running ones have ended.
+ * Runs a function for each item, started in order and at most PARALLEL_MAX at a time. After a failure it starts no
+ * more, waits for the running ones, and rejects with the first failure.
  */
 export async function inParallel<Item>(
   items: Iterable<Item>,

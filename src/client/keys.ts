@@ -11,7 +11,7 @@ export function keyBytes(key: Key): Uint8Array {
   return typeof key === "string" ? encodeText(key) : checkedBytes(key);
 }
 
-/** Bytes that the program cannot change any more, and never a Buffer, whose `slice` does not copy. */
+/** Returns a copy that the program cannot change. It is never a Buffer, whose `slice` does not copy. */
 export function copiedKey(key: Key): Uint8Array {
   return typeof key === "string" ? encodeText(key) : new Uint8Array(checkedBytes(key));
 }
@@ -48,7 +48,7 @@ export function wireEnd(when: number | Date): WireExpiry {
 
 export function wireCondition<T>(condition: Condition<T>, values: Values<T>): WireCondition {
   const { ifAbsent, ifPresent, ifVersion } = condition;
-  // An undefined `ifValue` means that it is absent, because JSON has no undefined.
+  // An undefined `ifValue` counts as not given, because JSON has no undefined.
   const isValue = condition.ifValue !== undefined;
   const count =
     Number(ifAbsent === true) + Number(ifPresent === true) + Number(ifVersion !== undefined) + Number(isValue);
@@ -77,7 +77,7 @@ function checkedVersion(version: Version): Version {
   throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
 }
 
-/** Checks that a list is an array: a text can be iterated too, but its letters are never meant. */
+/** Checks that a list is an array. A string can be iterated too, but a caller never means its characters. */
 export function checkedList<T>(list: readonly T[], what: string): readonly T[] {
   if (Array.isArray(list)) return list;
   throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
@@ -98,7 +98,7 @@ export function sumLike(by: number | bigint, sum: bigint): number | bigint {
   return typeof by === "bigint" ? sum : Number(sum);
 }
 
-/** From milliseconds since 1970; 0 means never. */
+/** Converts milliseconds since 1970 to a date; 0 means never. */
 export function dateOf(expiryMs: number): Date | null {
   return expiryMs === 0 ? null : new Date(expiryMs);
 }

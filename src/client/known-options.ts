@@ -1,6 +1,7 @@
 /**
- * The options of each call. An unknown option is ignored, for compatibility, but named in a warning, once. So a program with `{
- * ttl: 5 }` learns about `ttlMs`. The tables follow the types: a new option breaks the compile here.
+ * The options of each call. For compatibility an unknown option is ignored, but it causes one warning. So a program
+ * with `{ ttl: 5 }` learns about `ttlMs`. The tables must list every option of the types, or this file does not
+ * compile.
  */
 import { BUCKET_SETTINGS, type BucketSetting, CHANGEABLE_SETTINGS } from "../core/bucket-settings.ts";
 import type {
@@ -88,7 +89,7 @@ const OPTIONS = {
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
-/** INVALID_ARGUMENT if the options are no object. */
+/** Throws INVALID_ARGUMENT if the options are not an object. */
 export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   if (typeof options !== "object" || options === null) {
     throw new InvalidArgumentError(`options are an object, not ${options === null ? "null" : typeof options}`);
@@ -97,7 +98,7 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   for (const name in options) if (!Object.hasOwn(known, name)) warnOfUnknown(name, Object.keys(known));
 }
 
-/** A condition that is present but undefined is no condition, although its writer usually means an absent key. */
+/** Warns of a condition that is present but undefined. It has no effect, but its author usually means an absent key. */
 export function warnIfUndefined(condition: Condition<unknown>): void {
   if (condition.ifVersion === undefined && "ifVersion" in condition) {
     warnOnce(
@@ -120,7 +121,7 @@ function warnOfUnknown(name: string, known: readonly string[]): void {
 function warnOnce(subject: string, text: string): void {
   if (warned.has(subject) || warned.size >= WARNINGS_MAX) return;
   warned.add(subject);
-  // Does not exist in browser-like runtimes.
+  // `process.emitWarning` does not exist in browser-like runtimes.
   if (typeof globalThis.process?.emitWarning === "function") globalThis.process.emitWarning(text);
   else console.warn(text);
 }

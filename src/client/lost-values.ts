@@ -1,4 +1,4 @@
-/** Finds values that an encoding would lose, and their place: an error is better than another value after reading. */
+/** Finds the parts of a value that an encoding would lose. An error is better than reading back a different value. */
 
 /** The problem of a value, or null. Called for everything except text, booleans, null and plain objects and arrays. */
 export type Loss = (value: unknown) => string | null;

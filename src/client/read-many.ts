@@ -6,7 +6,7 @@ import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { errorFrom } from "./transport/retry-policy.ts";
 
-/** Keys of one request. */
+/** The most keys in one request. */
 export const KEYS_OF_REQUEST_MAX = 64;
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;

@@ -1,6 +1,6 @@
 /**
- * Scans a bucket: the node sends pages as long as it has credits, and gets one more for each consumed page. If the connection is
- * lost, another node continues after the last returned entry.
+ * Scans a bucket: the node sends pages as long as it has credits, and gets one more for each consumed page. If the
+ * connection is lost, another node continues after the last returned entry.
  */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../core/errors.ts";
@@ -101,11 +101,11 @@ class Walk {
         // The node may still be busy with a scan that has just been closed here.
         nodes.channelThat(hasRoom) ??
         (await this.#caller.channel(null, avoided, patience).catch((cause: unknown) => {
-          // This scan may have been woken for a place that it does not take.
+          // Pass the wake-up on, because this scan may have been woken for a slot that it does not take.
           queue.wakeOne();
           throw cause;
         }));
-      // A place may have become free during the wait for a channel.
+      // A slot may have become free during the wait for a channel.
       const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
       if (free !== null) {
         this.#stream = new PageStream(free, this.#request, patience.traceparent, queue);
@@ -125,7 +125,10 @@ class Walk {
   }
 }
 
-/** The scan that continues after `count` entries and the key `lastKey`. Null without such a key, or if the limit is reached. */
+/**
+ * The scan that continues after `count` entries and the key `lastKey`. Null without such a key, or if the limit is
+ * reached.
+ */
 export function restOfScan<Scan extends AnyScan>(scan: Scan, lastKey: Uint8Array | null, count: number): Scan | null {
   if (lastKey === null || (scan.limit > 0 && count >= scan.limit)) return null;
   const bound: ScanBound = { key: lastKey, isInclusive: false };
@@ -133,7 +136,7 @@ export function restOfScan<Scan extends AnyScan>(scan: Scan, lastKey: Uint8Array
   return scan.isReverse ? { ...scan, limit, upper: bound } : { ...scan, limit, lower: bound };
 }
 
-/** The scans that wait because as many are open as may be. */
+/** The scans that wait because the limit of open scans is reached. */
 export class ScanQueue {
   static readonly #ofOwner = new WeakMap<object, ScanQueue>();
   readonly #waiters = new Set<(isWoken: true) => void>();

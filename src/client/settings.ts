@@ -4,9 +4,9 @@ import type { ReadMode } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 
 export interface TlsOptions {
-  /** PEM of the trusted authorities; default: those of the system. */
+  /** The trusted certificate authorities, as PEM (default: those of the system). */
   readonly ca?: string;
-  /** PEM of the client's own certificate and key, if the server requires one. */
+  /** The client's own certificate and key, as PEM, if the server requires one. */
   readonly cert?: string;
   readonly key?: string;
   /** The name that the server's certificate must contain; default: the host of the address. */
@@ -14,39 +14,39 @@ export interface TlsOptions {
 }
 
 export interface ConnectOptions {
-  /** `host:port` of some nodes. The client learns the others from them. */
+  /** The `host:port` of one or more nodes. The client learns the others from them. */
   readonly nodes: readonly string[];
   readonly user?: string;
   readonly password?: string;
-  /** Replaces user and password. A function is called for each new connection. */
+  /** A token to log in with, instead of a user and password. A function is called for each new connection. */
   readonly token?: string | (() => Promise<string>);
   readonly tls?: TlsOptions;
   /** Identifies this client in the nodes' lists of connections. */
   readonly clientName?: string;
-  /** Default timeout of a call. */
+  /** The default timeout of a call. */
   readonly timeoutMs?: number;
   /** Timeout for connecting to a node, including its greeting. */
   readonly connectTimeoutMs?: number;
-  /** A connection is closed if nothing has arrived for this long while answers are due. */
+  /** A connection is closed if it receives nothing for this long while requests are open. */
   readonly silenceMs?: number;
   readonly connectionsPerNode?: number;
-  /** Compress large requests and replies if both sides support it. */
+  /** Compresses large requests and replies if both sides support it. */
   readonly compress?: boolean;
-  /** How reads are answered, unless the bucket or the call sets it. */
+  /** The consistency of reads, unless the bucket or the call sets another. */
   readonly read?: ReadMode;
   /**
-   * Execute each write once, even if it must be sent several times. Otherwise a write whose connection is lost is not repeated
-   * but rejected with UNKNOWN_OUTCOME.
+   * Executes each write exactly once, even if it must be sent several times. If this is off, a write whose connection
+   * is lost is not repeated, and rejects with UNKNOWN_OUTCOME.
    */
   readonly exactlyOnce?: boolean;
-  /** How long the cluster remembers the writes of a silent client. */
+  /** How long the cluster remembers the writes of an idle client, so that it can recognize their retries. */
   readonly sessionTtlMs?: number;
-  /** Limit of open calls, and of the bytes of their keys and values. Further calls wait. */
+  /** The limits of open calls, and of the bytes of their keys and values. Further calls wait. */
   readonly pendingMax?: number;
   readonly pendingBytesMax?: number;
   /**
-   * Limit of waiting calls; more are refused with OVERLOADED. 0: no call waits, which is the default if `pendingMax` or
-   * `pendingBytesMax` is set.
+   * The limit of waiting calls. Further calls reject with OVERLOADED. With 0 no call waits; that is the default if
+   * `pendingMax` or `pendingBytesMax` is set.
    */
   readonly waitingMax?: number;
 }
@@ -69,7 +69,7 @@ const DEFAULTS = {
   waitingMax: 131_072,
 } as const;
 
-/** INVALID_ARGUMENT for invalid options. */
+/** Throws INVALID_ARGUMENT for invalid options. */
 export function settingsOf(options: ConnectOptions): Settings {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
   const settings: Settings = { ...DEFAULTS, ...(hasOwnLimit ? { waitingMax: 0 } : {}), ...options };
@@ -92,7 +92,7 @@ export function settingsOf(options: ConnectOptions): Settings {
   return settings;
 }
 
-/** INVALID_ARGUMENT for a time beyond the longest timer, which would fire at once. */
+/** Throws INVALID_ARGUMENT for a time beyond the longest timer, which would fire at once. */
 export function refuseEndless(name: string, ms: number): void {
   if (typeof ms === "number" && ms >= 0 && ms <= TIMER_MS_MAX) return;
   throw new InvalidArgumentError(`${name} is ${ms}; it must be from 0 to ${TIMER_MS_MAX} (24 days)`);

@@ -1,6 +1,6 @@
 /**
- * The used part of the Standard Schema interface (standardschema.dev, version 1), which validators like zod, valibot and arktype
- * implement. Only types.
+ * The part of the Standard Schema interface (standardschema.dev, version 1) that the client uses. Validators like zod,
+ * valibot and arktype implement it. Types only.
  */
 
 export interface StandardSchema<T> {

@@ -25,7 +25,7 @@ const options = { extensionCodec, maxDepth: DEPTH_MAX, ignoreUndefined: true } a
 extensionCodec.register({
   type: MAP,
   encode: (value) => {
-    // Called first for every object. The decoder refuses such a field, so it must not be written.
+    // This is called first for every object. The decoder refuses such a field, so it must not be written.
     if (typeof value === "object" && value !== null && Object.hasOwn(value, "__proto__")) {
       throw new InvalidArgumentError("the codec structured cannot hold a field called __proto__");
     }
@@ -47,7 +47,10 @@ extensionCodec.register({
   decode: (body) => BigInt(text(body)),
 });
 
-/** Keeps Date, Map, Set, BigInt and bytes, even nested. Undefined fields are omitted, as in JSON. */
+/**
+ * Stores values as MessagePack. It preserves Date, Map, Set, BigInt and bytes, even nested. Undefined fields are
+ * omitted, as in JSON.
+ */
 export function structured<T>(): Codec<T> {
   return { name: "structured", encode: encodeStructured, decode: (stored) => decodeStructured(stored) as T };
 }

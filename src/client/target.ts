@@ -13,7 +13,7 @@ export interface TargetTls {
 export interface Target {
   readonly host: string;
   readonly port: number;
-  /** As the user wrote it. */
+  /** The address as the user wrote it. */
   readonly address: string;
   /** Null without TLS. */
   readonly tls: TargetTls | null;
@@ -23,7 +23,7 @@ export interface Target {
 
 /** The credentials of a client. */
 export interface Login {
-  /** "token": the password is a token. */
+  /** With the user "token", the password is a token. */
   readonly user: string;
   readonly password: string;
 }

@@ -9,7 +9,7 @@ import { copiedKey, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { impatienceError } from "./transport/retry-policy.ts";
 
-/** A conflict is over much sooner than the outage for which the client's pauses are made. */
+/** The client's pauses are made for outages. A conflict ends much sooner, so its pauses are shorter. */
 const PAUSE_DIVISOR = 10;
 
 /** For each client, the last update of each key. Updates of one key take turns, because all but one would conflict. */

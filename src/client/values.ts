@@ -1,6 +1,6 @@
 /**
- * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the schema
- * validates asynchronously.
+ * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the
+ * schema validates asynchronously.
  */
 import { bytes, type Codec, checkedBytes, json } from "./codec.ts";
 import type { BucketOptions } from "./database.ts";
@@ -14,7 +14,7 @@ export class Values<T> {
   readonly #codec: Codec<T>;
   readonly #schema: StandardSchema<T> | null;
 
-  /** INVALID_ARGUMENT for invalid options. */
+  /** Throws INVALID_ARGUMENT for invalid options. */
   constructor(options: BucketOptions<T>) {
     checkOptions("bucket", options);
     const codec: Codec<T> = options.codec ?? json<T>();
@@ -37,7 +37,7 @@ export class Values<T> {
       : this.encodeUnchecked(valid);
   }
 
-  /** For a value in a condition, which is compared as bytes. */
+  /** Encodes a value for a condition, which compares bytes, without the schema. */
   encodeUnchecked(value: T): Uint8Array {
     return checkedBytes(this.#codec.encode(value));
   }

@@ -1,6 +1,6 @@
 /**
- * The pages of a watch, over any number of connections. The node sends pages while it has credits, and gets more as they are
- * consumed. When a connection is lost, the watch resumes on another one with the token of the last page.
+ * The pages of a watch, over any number of connections. The node sends pages while it has credits, and gets more as
+ * they are consumed. When a connection is lost, the watch resumes on another one with the token of the last page.
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { ChangesReply } from "../wire/binary-reply-format.ts";
@@ -73,7 +73,7 @@ export class WatchPages {
     this.#wake();
   }
 
-  /** The timer keeps the process alive, which a database inside it does not. */
+  /** The timer keeps the process alive, because an embedded database does not. */
   async #arrival(): Promise<void> {
     const timer = setInterval(() => undefined, KEEP_ALIVE_MS);
     await new Promise<void>((resolve) => {
@@ -82,7 +82,7 @@ export class WatchPages {
     clearInterval(timer);
   }
 
-  /** The first page of a new stream, or the error of the timeout. Throws what no repetition can change. */
+  /** Returns the first page of a new stream, or the error of the timeout. Throws errors that a retry cannot change. */
   async #connect(firstAvoided: Channel | null): Promise<ChangesReply | EnvelopeError> {
     const { nodes } = this.#caller;
     const patience = this.#caller.patience(this.#options);

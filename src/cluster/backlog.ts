@@ -1,7 +1,7 @@
 /**
- * The lanes in which operations may wait or that may be congested, and the clients that are paused because of them. A lane is
- * noted when something happens that may fill it, and dropped when it is found empty. So no command and no turn looks at all
- * shards. Main thread only.
+ * Tracks the lanes that may have waiting operations or be congested, and the clients that are paused because of them. A
+ * lane is added when an event may fill it, and dropped when it is found empty. So no command and no turn has to examine
+ * all shards. Main thread only.
  */
 import type { Lane } from "./routing/lane.ts";
 

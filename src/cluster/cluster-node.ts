@@ -1,6 +1,7 @@
 /**
- * A node of the cluster on its main thread: makes its parts, connects them, starts and stops them. The work is done in turns
- * (turns.ts), at ticks (ticks.ts), for frames of peers (peer-frames.ts) and for clients (node-coordinator.ts). Main thread only.
+ * A node of the cluster on its main thread. It creates and connects the parts, and starts and stops them. They work in
+ * turns (turns.ts), at ticks (ticks.ts), for frames of peers (peer-frames.ts) and for clients (node-coordinator.ts).
+ * Main thread only.
  */
 import type { ErrorCode } from "../core/errors.ts";
 import { NO_NODE, type NodeId } from "../core/ids.ts";
@@ -82,7 +83,7 @@ export class ClusterNode implements NodeParts {
   #onFailure: ((shard: number, code: ErrorCode, message: string) => void) | null = null;
   #onPeerRefused: Refused = () => undefined;
   #timer: Timer | null = null;
-  /** Not null: this node is about to stop. */
+  /** Set when this node begins to stop. */
   #departure: Departure | null = null;
 
   constructor(environment: Environment, settings: ClusterSettings, identity: Identity, openShard: OpenShard) {
@@ -205,12 +206,12 @@ export class ClusterNode implements NodeParts {
     );
   }
 
-  /** Runs after each turn: where replies gathered in it are written. */
+  /** Registers the function that writes the replies of each turn at its end. */
   onTurnEnd(run: () => void): void {
     this.turns.flushClients = run;
   }
 
-  /** Runs when a shard has failed: its disk is not to be trusted until a restart has read it again. */
+  /** Registers the handler for a failed shard. Its disk cannot be trusted until a restart has read it again. */
   onFailure(run: (shard: number, code: ErrorCode, message: string) => void): void {
     this.#onFailure = run;
   }
@@ -225,7 +226,7 @@ export class ClusterNode implements NodeParts {
     this.membership.onForgotten(run);
   }
 
-  /** Leaves the cluster in order (departure.ts), then lets the shards finish. `stopped` tells when they have. */
+  /** Hands over its work (departure.ts), then stops the shards. `stopped` becomes true when they have finished. */
   stop(): void {
     if (this.#departure !== null) return;
     const isConnected = (peer: NodeId): boolean => this.transport.connected(peer);
@@ -343,7 +344,7 @@ export class ClusterNode implements NodeParts {
   }
 }
 
-/** Whether a frame makes a voter do something. */
+/** Whether a frame goes to Raft. A node ignores these until its cluster is founded. */
 function isRaftFrame(type: FrameType): boolean {
   return type === FrameType.raft || type === FrameType.heartbeats || type === FrameType.heartbeatReplies;
 }

@@ -1,7 +1,7 @@
 /**
- * The requests that a client port can make to its node. The node finds the shard, and proposes the operation or forwards
- * it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later.
- * Main thread only.
+ * The requests that a client port can make to its node. The node finds the shard, and proposes the operation or
+ * forwards it to the leader. Each request is resolved exactly once: during the call (a read from memory) or later. Main
+ * thread only.
  */
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
@@ -28,7 +28,7 @@ import type { Moments } from "./moments/moments.ts";
 export type { ShardStats };
 
 export interface Coordinator {
-  /** Returns the part that serves the keys of a bucket. Ask for each operation: the bucket may have been created anew. */
+  /** Returns the part that serves a bucket's keys. Call it for each operation: the bucket may have been recreated. */
   keysOf(bucket: BucketRef): Keys;
   readonly buckets: Buckets;
   readonly members: Members;
@@ -49,10 +49,10 @@ export interface Keys {
   /** Proposes a command on one key. The caller may reuse `write` and its bytes after the call. */
   write(ordering: Ordering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void;
   /**
-   * Executes operations on keys of any shards and buckets atomically and in isolation. The result is `results`, with one
-   * for each operation; an operation that fails has its error there and undoes nothing. If a condition does not hold, the
-   * result is CONFLICT and nothing is done. The caller may reuse the transaction's bytes after the call. Later operations
-   * of the connection on the same keys wait for the transaction.
+   * Executes operations on keys of any shards and buckets atomically and in isolation. The result is `results`, with
+   * one for each operation; an operation that fails has its error there and undoes nothing. If a condition does not
+   * hold, the result is CONFLICT and nothing is done. The caller may reuse the transaction's bytes after the call.
+   * Later operations of the connection on the same keys wait for the transaction.
    */
   transact(
     ordering: Ordering,
@@ -77,7 +77,7 @@ export interface Keys {
     tag: number,
     query?: Uint8Array,
   ): void;
-  /** Reads one key and the stamp of its version at the leader, whatever the connection's read mode: stamped or nil. */
+  /** Reads one key and its stamp at the leader, whatever the connection's read mode. Result: stamped or nil. */
   readStamped(
     ordering: Ordering,
     bucket: BucketRef,
@@ -151,13 +151,13 @@ export interface Status {
   /** The hottest keys of buckets. */
   readonly keyUse: Pick<KeyUse, "report">;
   shards(): readonly ShardStatus[];
-  /** Plain figures for INFO, by name. */
+  /** Statistics for INFO, by name. */
   figures(): Readonly<Record<string, number>>;
   /** The storage figures of every shard on this node, in order; null for a shard that has failed. */
   shardStats(done: (stats: readonly (ShardStats | null)[]) => void): void;
-  /** The locks of two-phase commits in all shards and the operations that wait for them, or the error of a shard. */
+  /** Reports the locks of two-phase commits in all shards and the operations that wait for them, or an error. */
   locks(done: (reports: readonly LockReport[] | Result) => void): void;
-  /** Writes the memtables of every shard on this node to tables (`flush`), or compacts all tables (`compact`); ok. */
+  /** Flushes the memtables of every shard on this node, or compacts all tables; ok. */
   maintain(what: "flush" | "compact", waiter: Waiter, tag: number): void;
 }
 
@@ -187,7 +187,7 @@ export interface Clients {
   readonly isTurnAhead: boolean;
 }
 
-/** News from the whole cluster (changes/node-changes.ts). The caller checks rights. */
+/** Watches, notices of writes and published messages (changes/node-changes.ts). The caller checks rights. */
 export interface Changes {
   /** Every committed change of some keys, once and in the order of each key. */
   watch(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch;

@@ -1,19 +1,21 @@
 /**
- * The orderly stop of a node. It hands over the leadership of its shards, and answers what it has accepted as soon as the next
- * leader has committed it. It refuses further operations of peers as not executed, and they send them to the next leader. It is
- * done when nothing has arrived for a heartbeat interval, because by then every peer has heard the next leader, or when the time
- * is up. Main thread only.
+ * Stops a node gracefully. The node hands over the leadership of its shards, and answers the operations that it has
+ * accepted once the next leader has committed them. It refuses further operations of peers as not executed, so the
+ * peers send them to the next leader.
+ *
+ * The node may stop when nothing has arrived for a heartbeat interval, because by then every peer has heard from the
+ * next leader. It also stops when the time is up. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ForwardServers } from "./routing/forward-servers.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 
-/** Time for the transfer, a second attempt, and the answers: limited in election timeouts and in absolute time. */
+/** The time for the transfer, a second attempt and the answers is limited in election timeouts and in milliseconds. */
 const ELECTIONS_MAX = 5;
 const DEPARTURE_MS_MAX = 2_000;
 
-/** The used part of the way to a shard. */
+/** The part of a lane that a departure uses. */
 interface LeavingLane {
   /** Whether operations of this node's clients are under way to others. */
   readonly isWaiting: boolean;
@@ -49,7 +51,7 @@ export class Departure {
     for (const { group } of lanes) group.leave(isConnected);
   }
 
-  /** Whether the node may go. Called at every tick and after every turn. `hasPeers`: another member is connected. */
+  /** Whether the node may stop. Called at every tick and after every turn. `hasPeers`: a peer is connected. */
   isOver(hasPeers: boolean): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= this.#deadlineMs) return true;

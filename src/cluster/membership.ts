@@ -1,6 +1,6 @@
 /**
- * A node's duties about members: sends the list to others when it changes, maintains its own record, admits nodes that join, and
- * notices its own removal. Main thread only.
+ * Manages a node's membership. It sends the list to others when it changes, maintains its own record, admits nodes that
+ * join, and notices its own removal. Main thread only.
  */
 import type { NodeId } from "../core/ids.ts";
 import { decodeMemberList, encodeMemberList, type MemberRecord } from "../record/system/member-format.ts";
@@ -50,12 +50,12 @@ export class Membership {
     if (this.#node.members.get(this.#node.identity.nodeId) === null) run();
   }
 
-  /** A list from another node. Throws PROTOCOL. */
+  /** Takes a list of members that another node has sent. Throws PROTOCOL. */
   heard(body: Uint8Array): void {
     this.#node.members.adopt(decodeMemberList(body));
   }
 
-  /** Sends the newer list to a node that reports an older one, because the former frame may have been lost. */
+  /** Resends the list to a node that reports an older version, because the earlier frame may have been lost. */
   heardVersion(from: NodeId, version: number): void {
     if (version < this.#node.members.version) this.#tell(from);
   }
@@ -63,7 +63,8 @@ export class Membership {
   /** As `Coordinator.members.add`. */
   add(name: string, peerAddress: string, done: Done): void {
     if (this.staysAlone) return done(STAYS_ALONE);
-    // A known member has moved. A connected one reports its address itself, and a wrong address would cut it off.
+    // Adding a known member changes its address. A connected member reports its address itself, and a wrong one would
+    // cut it off.
     const known = this.#named(name);
     if (known !== null && known.peerAddress !== peerAddress && this.#node.health.isConnected(known.id)) {
       const why = `${name} is connected at ${known.peerAddress}; it tells the others when it moves`;

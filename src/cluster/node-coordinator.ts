@@ -1,4 +1,4 @@
-/** The coordinator of a real node. Each of its parts passes requests on to the code that serves them. Main thread only. */
+/** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
 import { gather } from "../core/waiting.ts";
 import { errorAmong, errorResult, OK, type Result } from "../record/result.ts";
@@ -78,7 +78,7 @@ function bucketsOf({ catalog, features }: NodeParts, { buckets }: Dispatcher): B
       ? NOT_UPGRADED
       : errorResult("UNAVAILABLE", `${early.name} needs a newer build on every member`);
   };
-  // Replicas of older builds would ignore the terms. Until they are gone, only the caller's check protects a bucket.
+  // Older builds would ignore the terms. Until all are upgraded, only the caller's check protects a bucket.
   const agreed = (terms: Retirement = {}): Retirement => (features.isAgreed(Feature.tenantShares) ? terms : {});
   return {
     ref: (name) => catalog.ref(name),

@@ -24,7 +24,7 @@ export class PeerFrames {
     );
   }
 
-  /** `session`: the sender's process. Throws PROTOCOL if the frame does not parse. */
+  /** `session` identifies the sender's process. Throws PROTOCOL if the frame does not parse. */
   received(from: NodeId, session: number, frame: Frame): void {
     const { type, shard, body } = frame;
     const to = this.#to;

@@ -1,7 +1,9 @@
 /**
- * Routes operations on keys (see `coordinator.ts` for what each means). If this node leads the key's shard and nothing is queued
- * before the operation, it goes straight to the admission and nothing is copied. All others take the long way (dispatcher.ts).
- * Clients give and get times of this node's wall clock; behind the router they are the cluster's. Main thread only.
+ * Routes operations on keys (coordinator.ts defines them). If this node leads the key's shard and nothing is queued
+ * before the operation, it takes the fast path: straight to the admission, without a copy. All others take the slow
+ * path (dispatcher.ts).
+ *
+ * Clients use this node's wall clock. The router converts their times to and from the cluster's time. Main thread only.
  */
 import type { ReadRequest } from "../bridge/shard-protocol.ts";
 import { NO_NODE } from "../core/ids.ts";
@@ -45,7 +47,7 @@ export class Router implements Keys {
   readonly commits: Commits;
   readonly keyUse: KeyUse;
   readonly #node: RoutingParts;
-  /** Reused for every read on the short way. */
+  /** Reused for every read on the fast path. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
   readonly #terms: ReadTerms = { minIndex: 0, asker: NO_NODE, proof: "round", source: 0 };
 
@@ -110,7 +112,7 @@ export class Router implements Keys {
     return read;
   }
 
-  /** False if the read must take the long way. */
+  /** Returns false if the read must take the slow path. */
   #readDirectly(ordering: ConnectionOrdering, lane: Lane, read: KeyRead, waiter: Waiter, tag: number): boolean {
     const { shard, self, locks } = lane.group;
     if (read.bucket === 0 || this.dispatcher.lookUps.any) return false;
@@ -189,7 +191,7 @@ export class Router implements Keys {
     if (!isEncodable(bucket.name, transaction)) return false;
     const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
     if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
-    // The place of an unknown bucket is unknown too. Without locks, `splitRefusal` checks the keys later.
+    // The shards of an unknown bucket are unknown too. Without locks, `splitRefusal` checks the keys later.
     if (bucket.id === 0 ? hasLocks && keys.length > 1 : !areTogether(tokens, bucket, keys)) return false;
     if (transaction.isBulk === true && bulkBytes(transaction) > this.#node.commonValueBytesMax) return false;
     const value = encodeTransaction(transactionBy(transaction, time.aheadMs));
@@ -203,7 +205,7 @@ export class Router implements Keys {
     return true;
   }
 
-  /** Plain reads see one moment if this node leads their shards, and no transaction on their keys is under way. */
+  /** Plain reads are atomic if this node leads their shards and no transaction on their keys is under way. */
   #readAtOnce({ ordering, bucket, waiter, tag }: KeyOrigin, transaction: Transaction): boolean {
     const { conditions, operations, isBulk } = transaction;
     if (isBulk !== true || conditions.length > 0 || bucket.id === 0 || this.dispatcher.lookUps.any) return false;

@@ -1,4 +1,7 @@
-/** The periodic work of a node: Raft's timers, deadlines, gossip, the balance of leaders, unfinished catalog work. Main thread only. */
+/**
+ * The periodic work of a node: Raft's timers, deadlines, gossip, balancing leaders, and unfinished changes of the
+ * catalog. Main thread only.
+ */
 import type { NodeId } from "../core/ids.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
 import { recoverCommits } from "./commit/recovery.ts";
@@ -63,7 +66,7 @@ export class Ticks {
     if (turns.touched.any || turns.backlog.awaitsTurn || servers.awaitsTurn) turns.wake();
   }
 
-  /** The cluster is founded. The wait for that counts as an election timeout. */
+  /** Called when the cluster has been founded. The wait for that counts as an election timeout. */
   catchUp(): void {
     const { lanes, times, settings, turns } = this.#node;
     for (const { group } of lanes) {
@@ -79,7 +82,7 @@ export class Ticks {
     if (isBeat) group.beat();
   }
 
-  /** A replica that was removed may never hear of that, so the leader's report decides. */
+  /** A removed replica may never learn of its removal, so this goes by the leader's report. */
   #followCatalog(): void {
     const { health, identity, environment } = this.#node;
     const { voters } = health.configurationOf(0);

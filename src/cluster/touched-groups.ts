@@ -1,11 +1,12 @@
 /**
- * The groups of a node that have work. A turn serves only these, so that unused shards cost next to nothing. A group is *touched*
- * by every event that concerns it, including the heartbeats that it sends or receives. Shards without a thread of their own are
- * asked for their background steps after a turn, one at a time, and then for the time of their next turn. Main thread only.
+ * The groups of a node that have work. A turn serves only these, so that unused shards cost next to nothing. A group is
+ * *touched* by every event that concerns it, including the heartbeats that it sends or receives. Shards without a
+ * thread of their own are asked for their background steps after a turn, one at a time, and then for the time of their
+ * next turn. Main thread only.
  */
 import type { ShardGroup } from "./group/shard-group.ts";
 
-/** The used part of a group. */
+/** The part of a group that a turn uses. */
 export type ServedGroup = Pick<
   ShardGroup,
   "shard" | "beginTurn" | "drive" | "flush" | "endTurn" | "executeReads" | "steps"
@@ -13,7 +14,7 @@ export type ServedGroup = Pick<
 
 export class TouchedGroups {
   #groups: readonly ServedGroup[] = [];
-  /** By number, in the order of their events. */
+  /** The numbers of the touched shards, in the order of their events. */
   shards: number[] = [];
   #emptyList: number[] = [];
   readonly #isTouched: Uint8Array;
@@ -32,7 +33,7 @@ export class TouchedGroups {
     this.#dueMs = new Float64Array(count).fill(Number.POSITIVE_INFINITY);
   }
 
-  /** All groups, because they may have had events during their construction. Each is served once. */
+  /** Takes the groups and touches each one, because it may have had events during its construction. */
   serve(groups: readonly ServedGroup[]): void {
     this.#groups = groups;
     for (const { shard } of groups) this.touch(shard);
@@ -96,7 +97,7 @@ export class TouchedGroups {
     return this.#owing.length > 0;
   }
 
-  /** One background step of each group that has some. */
+  /** Runs one background step of each group that has any. */
   step(nowMs: number): void {
     const owing = this.#owing;
     let count = 0;
@@ -119,7 +120,7 @@ export class TouchedGroups {
     return nextMs;
   }
 
-  /** Stirs and touches the groups whose time has come. */
+  /** Gives another turn to the groups whose due time has come. */
   touchDue(nowMs: number): void {
     for (const group of this.#groups) {
       const { shard } = group;

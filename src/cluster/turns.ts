@@ -1,14 +1,14 @@
 /**
- * The turns of a node. A turn runs after the events of the loop that filled it, so that one sync, one frame and one write to each
- * socket serve all of them:
+ * The turns of a node. A turn runs after the events of the loop that filled it, so that one sync, one frame and one
+ * write to each socket serve all of them:
  *
- *   waiting operations move → groups are driven → peers get their frames → shards get their requests, and the disks work
+ *   waiting operations move → groups are driven → peers get their frames → shards get requests, and disks work
  *                                    ▲                                            │
  *                                    └──── replies of shards on this thread ──────┤
  *                                          clients get their answers ◄────────────┘ → shards on this thread apply
  *
- * Frames leave before the disk works, so that followers sync while the leader does. Between turns, shards on this thread do their
- * flushes and compactions, one bounded step at a time. Main thread only.
+ * Frames leave before the disk works, so that followers sync while the leader does. Between turns, shards on this
+ * thread do their flushes and compactions, one bounded step at a time. Main thread only.
  */
 import type { Timer } from "../env/clock.ts";
 import { Backlog } from "./backlog.ts";
@@ -17,9 +17,12 @@ import type { GroupEvents } from "./group/group-events.ts";
 import type { Lane } from "./routing/lane.ts";
 import { TouchedGroups } from "./touched-groups.ts";
 
-/** A turn waits for at most this many more polls of the sockets while requests keep arriving: a larger entry, a sync less. */
+/** While requests keep arriving, a turn waits for up to this many polls of the sockets, which saves syncs. */
 const LINGER_POLLS_MAX = 4;
-/** A turn goes from Raft to the disk and back at most so often: to write, to answer, and for the work that the answers cause. */
+/**
+ * The most passes from Raft to the disk and back in one turn: to write, to answer, and for the work that the answers
+ * cause.
+ */
 const PASSES_MAX = 4;
 
 /** The node's own work in a turn. */
@@ -87,7 +90,7 @@ export class Turns {
     if (this.#phase !== "driving") this.wake();
   };
 
-  /** How the group of a shard asks for turns. */
+  /** Returns the callbacks with which the group of a shard asks for turns. */
   eventsOf(shard: number): Pick<GroupEvents, "touched" | "gathered" | "wake" | "replied" | "turnWallMs"> {
     const { touched, backlog } = this;
     return {

@@ -1,16 +1,17 @@
-/** What a database inside the process offers beyond the client's interface (client/database.ts). Types only. */
+/** The interface of an embedded database, which extends that of the client (client/database.ts). Types only. */
 import type { Bucket, BucketOptions, Database, Entry, Key, KeyEntry, ScanOptions } from "../client/database.ts";
 import type { ServeOptions } from "./options.ts";
 
 export type SyncScanOptions = Omit<ScanOptions, "versions" | "timeoutMs" | "signal">;
 
 /**
- * The synchronous reads see every acknowledged write, and throw what `get` and `scan` reject with. INVALID_ARGUMENT if the
- * database has `workers`, or if the bucket's schema validates asynchronously.
+ * A bucket with synchronous reads. They see every acknowledged write, and throw the errors with which `get` and `scan`
+ * reject. They throw INVALID_ARGUMENT if the database has `workers`, or if the bucket's schema validates
+ * asynchronously.
  */
 export interface EmbeddedBucket<T> extends Bucket<T> {
   getSync(key: Key): T | undefined;
-  /** Reads a page at a time, like `scan`. An unfinished iterator holds nothing in the database. */
+  /** Reads a page at a time, like `scan`. An unfinished iterator holds no resources in the database. */
   scanSync(options: SyncScanOptions & { readonly keysOnly: true }): IterableIterator<KeyEntry>;
   scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): IterableIterator<Entry<T>>;
 }
@@ -24,8 +25,8 @@ export interface ServedAddresses {
 export interface EmbeddedDatabase extends Database {
   bucket<T = unknown>(name: string, options?: BucketOptions<T>): EmbeddedBucket<T>;
   /**
-   * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. Can be called once. CONFIG if
-   * an address is in use, or can be reached from other machines while there are no users.
+   * Opens ports for Redis clients, for `connect` in other processes, and for HTTP, until `close`. It can be called
+   * once. Rejects with CONFIG if an address is in use, or if other machines can reach it while there are no users.
    */
   serve(options: ServeOptions): Promise<ServedAddresses>;
 }

@@ -1,6 +1,6 @@
 /**
- * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and `putMany` sends
- * its entries together. Single writes have a short way too (direct-writes.ts). Main thread.
+ * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and
+ * `putMany` sends its entries together. Single writes have a fast path too (direct-writes.ts). Main thread.
  */
 import { keyEntry, TypedBucket, valueEntry } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
@@ -105,7 +105,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     if (scan !== null) yield* scanPages(caller, scan, options);
   }
 
-  /** NOT_NOW also if the read would overtake an earlier call. */
+  /** Also returns NOT_NOW if the read would overtake an earlier call. */
   #getInOrder(key: Key): Uint8Array | null | typeof NOT_NOW {
     const { caller, readMode } = this.calls;
     // A direct read satisfies every mode, but an invalid one is still an error.

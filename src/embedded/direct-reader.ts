@@ -1,10 +1,10 @@
 /**
- * Reads that go straight to the shards on this thread (node/local-reads.ts), with the checks that a request would pass. Main
- * thread.
+ * Reads that go straight to the shards on this thread (node/local-reads.ts), with the checks that a request would pass.
+ * Main thread.
  *
- * A read returns NOT_NOW whenever anything is unusual: no such bucket, a key that is too long, a shard that is behind, a closed or
- * failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A synchronous call uses
- * `insist`, which does the same by blocking.
+ * A read returns NOT_NOW whenever anything is unusual: no such bucket, a key that is too long, a shard that is behind,
+ * a closed or failed database. An asynchronous call then sends an ordinary request, which waits or gets the error. A
+ * synchronous call uses `insist`, which does the same by blocking.
  */
 import type { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import {
@@ -28,7 +28,7 @@ import { classified, GATE_CLOSED, reportDefect } from "./failures.ts";
 
 /** Asynchronous reads pause for the event loop after this many bytes: about a millisecond of work. */
 const BURST_BYTES = 2 * 1024 * 1024;
-/** What finding a key costs, in copied bytes. */
+/** The cost of finding a key, expressed in copied bytes. */
 const KEY_COST_BYTES = 1024;
 /** Garbage of a read besides its bytes. */
 const KEY_GARBAGE_BYTES = 32;
@@ -81,7 +81,7 @@ export class DirectReader {
     }
   }
 
-  /** What an asynchronous read awaits before it returns, so that timers and sockets are served. Usually null. */
+  /** An asynchronous read awaits this before it returns, so that timers and sockets are served. It is usually null. */
   pauseIfDue(): Promise<void> | null {
     if (this.#burstBytes < BURST_BYTES) return null;
     this.#pause ??= new Promise((resolve) => realSetImmediate(resolve)).then(() => {

@@ -1,7 +1,7 @@
 /**
- * Single writes that go straight to the coordinator, without a request, a timer and a retry loop for each. They count against the
- * same limits as other calls and use the channel's session, so they keep their order with requests. A write that is invalid, has
- * to wait or has to be repeated becomes an ordinary request. Main thread.
+ * Single writes that go straight to the coordinator, without a request, a timer and a retry loop for each. They count
+ * against the same limits as other calls and use the channel's session, so they keep their order with requests. A write
+ * that is invalid, has to wait or has to be repeated becomes an ordinary request. Main thread.
  */
 import type { RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, ReadMode } from "../client/database.ts";

@@ -1,12 +1,12 @@
 /**
- * Connects a client to a database in the same process, as the network's channel does with a socket. Requests go directly to the
- * session that serves the binary protocol, without framing and without a copy. Replies are in memory that will be reused, so they
- * are copied once. Part of the composition root; main thread.
+ * Connects a client to a database in the same process, as the network's channel does with a socket. Requests go
+ * directly to the session that serves the binary protocol, without framing and without a copy. Replies are in memory
+ * that will be reused, so they are copied once. Part of the composition root; main thread.
  *
  *   send → session.handle → coordinator ──reply──▶ sink
  *
- * Reads that are started in the same turn are looked up together at its end. A program that only reads would then block timers
- * and sockets for ever, so after a number of such rounds the next one waits for the event loop.
+ * Reads that are started in the same turn are looked up together at its end. A program that only reads would then block
+ * timers and sockets for ever, so after a number of such rounds the next one waits for the event loop.
  */
 import type { Channel, ChannelEvents, ReplySink } from "../client/transport/channel.ts";
 import { assert } from "../core/assert.ts";

@@ -1,4 +1,4 @@
-/** How errors of the node reach the program. Main thread. */
+/** Passes errors of the node on to the program. Main thread. */
 import { errorOf } from "../client/errors.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";

@@ -1,6 +1,7 @@
 /**
- * The program's writes that have no answer yet. An asynchronous read may bypass the node's queues only if it cannot overtake one
- * of them. Writes of one key are counted by a hash of the key; a collision only makes a read slower. Main thread.
+ * The program's writes that have no answer yet. An asynchronous read may bypass the node's queues only if it cannot
+ * overtake one of them. Writes of one key are counted by a hash of the key; a collision only makes a read slower. Main
+ * thread.
  */
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { isWrite } from "../server/binary/key-commands.ts";

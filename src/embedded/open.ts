@@ -1,11 +1,12 @@
 /**
- * A database inside the process, on the files of one directory, without a server. `open` composes the same node as a server but
- * without its ports, and `serve` opens these. So both use the same directories: each can open those of the other.
+ * A database inside the process, on the files of one directory, without a server. `open` composes the same node as a
+ * server but without its ports, and `serve` opens these. So both use the same directories: each can open those of the
+ * other.
  *
- * The shards are on the caller's thread unless `workers` is set. Only open calls and open ports keep the process alive, and no
- * signals are handled. The process may end at any moment; acknowledged writes are as durable as their bucket requires.
- * A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun does during a top-level
- * await, the database does not answer any more (env/disk/node-gate.ts).
+ * The shards are on the caller's thread unless `workers` is set. Only open calls and open ports keep the process alive,
+ * and no signals are handled. The process may end at any moment; acknowledged writes are as durable as their bucket
+ * requires. A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun
+ * does during a top-level await, the database does not answer any more (env/disk/node-gate.ts).
  */
 import { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import { ChannelDatabase } from "../client/channel-database.ts";
@@ -42,8 +43,9 @@ import { resolve } from "node:path";
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
 
 /**
- * Opens the database of a directory, or creates it. DIRECTORY_IN_USE if this or another process has it open; FOREIGN_DIRECTORY if
- * it belongs to a node of a cluster; CORRUPTION, with file and offset; CONFIG.
+ * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
+ * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
+ * damaged, and with CONFIG for invalid settings.
  */
 export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> {
   const release = holdProcess();
@@ -201,8 +203,9 @@ function gateOf({ gate }: NodeCore): NodeGate {
   return gate;
 }
 
-// The databases that this thread has open, by directory. They are stored in `globalThis`, because `bun --hot` evaluates all
-// modules again and keeps everything else: a reloaded program finds its open databases here. Part of the composition root.
+// The databases that this thread has open, by directory. They are stored in `globalThis`, because `bun --hot` evaluates
+// all modules again and keeps everything else: a reloaded program finds its open databases here. Part of the
+// composition root.
 
 /** Closes the database. Resolves when the directory is free. */
 type Close = () => Promise<void>;

@@ -1,7 +1,7 @@
 /**
- * `putMany` inside the process: one request for many entries. Over the network each entry is a request, because only those can be
- * repeated safely after a lost reply. A long input is sent in parts, one after the other, which bounds memory and lets the node
- * apply back-pressure. Main thread.
+ * `putMany` inside the process: one request for many entries. Over the network each entry is a request, because only
+ * those can be repeated safely after a lost reply. A long input is sent in parts, one after the other, which bounds
+ * memory and lets the node apply back-pressure. Main thread.
  */
 import type { CallOptions, Key, PutOptions } from "../client/database.ts";
 import type { KeyCalls } from "../client/key-calls.ts";

@@ -31,7 +31,10 @@ const CLIENT_SETTINGS = [
   "waitingMax",
 ] as const satisfies readonly (keyof Settings)[];
 
-/** One shard, unless the directory has more, on the caller's thread, and only warnings and errors are logged. */
+/**
+ * By default there is one shard (unless the directory has more) on the caller's thread, and only warnings and errors
+ * are logged.
+ */
 const DEFAULTS: SettingValues = { shards: 1, workers: 0, compactors: 0, logLevel: "warn" };
 /** With files in memory, blocks need no cache, and no check for damage by a disk. */
 const MEMORY_DEFAULTS: SettingValues = { blockCacheBytes: 0, scrubBytesPerSecond: 0 };

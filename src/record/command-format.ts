@@ -51,7 +51,7 @@ export const SystemCommand = {
   foundCluster: 19,
   /**
    * Catalog (shard 0): the member named by the key joins, or has a new address; value: Admission (member-format.ts).
-   * Result: integer, its id, or MEMBER_EXISTS, or UNAVAILABLE before the first members are stored. /
+   * Result: integer, its id, or MEMBER_EXISTS, or UNAVAILABLE before the first members are stored.
    */
   admitMember: 20,
   /**
@@ -67,7 +67,7 @@ export const SystemCommand = {
   /**
    * Catalog (shard 0): sets the user, role, token key or revocation named by the key to the value
    * (record/system/access-format.ts). Result: integer, its revision, or CONFLICT if its old revision is not the one
-   * that the value expects. /
+   * that the value expects.
    */
   changeAccess: 29,
   /**
@@ -81,14 +81,14 @@ export const SystemCommand = {
   foundAccess: 31,
   /**
    * Catalog (shard 0): changes settings of the bucket named by the key; value: MessagePack map of the profile fields
-   * that change. Result: integer, its id, or NO_BUCKET. /
+   * that change. Result: integer, its id, or NO_BUCKET.
    */
   alterBucket: 32,
   /** In the system bucket of every shard: sets the limits for all later entries (limits-format.ts). Result: ok. */
   setLimits: 33,
   /**
    * Catalog (shard 0): sets the number of replicas of each shard (u32). Result: ok, or INVALID_ARGUMENT, or UNAVAILABLE
-   * before the first members are stored. /
+   * before the first members are stored.
    */
   setReplication: 34,
   /** The steps of a two-phase commit, in the system bucket (commit-format.ts). */
@@ -149,7 +149,7 @@ export const CommandType = {
   rollback: 4,
   /**
    * Several operations on keys of one bucket (transaction-format.ts); the command's key is one of them. Result:
-   * `results`, one for each operation, or CONFLICT if a condition fails, or TOO_LARGE. /
+   * `results`, one for each operation, or CONFLICT if a condition fails, or TOO_LARGE.
    */
   transaction: 26,
 } as const;

@@ -1,11 +1,11 @@
 /**
- * The body of an entry of kind `configuration`: the members of the shard's group from that entry on, and their addresses. The
- * same bytes are stored wherever a configuration must be known without the log.
+ * The body of an entry of kind `configuration`: the members of the shard's group from that entry on, and their
+ * addresses. The same bytes are stored wherever a configuration must be known without the log.
  *
  *   offset  bytes
  *        0      4  CRC-32 of the rest
  *        4         MessagePack map: members, an array of maps, by ascending id
- *                    id           integer, 1–65535: an id is never reused for another node, and a node never changes its id
+ *                    id           integer, 1–65535: an id is never reused, and a node never changes its id
  *                    name         string
  *                    incarnation  string: the data directory of the member; empty until it has connected once
  *                    peerAddress  string

@@ -1,7 +1,7 @@
 /**
- * Decodes untrusted MessagePack. The library allocates room for as many items as an array announces, so a few bytes could make it
- * allocate gigabytes. This code first checks that all announced items are present and the nesting is limited, and only then
- * decodes. So decoding takes a small multiple of the message's bytes. Any thread.
+ * Decodes untrusted MessagePack. The library allocates room for as many items as an array announces, so a few bytes
+ * could make it allocate gigabytes. This code first checks that all announced items are present and the nesting is
+ * limited, and only then decodes. So decoding takes a small multiple of the message's bytes. Any thread.
  */
 import { decode } from "@msgpack/msgpack";
 import { viewOf } from "../core/bytes/bytes.ts";
@@ -18,7 +18,7 @@ const FIXED_BYTES = [
 const FIRST_TABLED = 0xc0;
 const NEVER_USED = 0xc1;
 
-/** The value; `what` names the message in the error. Throws PROTOCOL. */
+/** Decodes one value. `what` names the message in the error. Throws PROTOCOL. */
 export function decodePack(bytes: Uint8Array, what: string): unknown {
   if (!isWhole(bytes)) throw new EnvelopeError("PROTOCOL", `${what} that is not MessagePack: it is not whole`);
   try {
@@ -62,7 +62,7 @@ function itemCount(view: DataView, offset: number, head: number): number {
   return lengthAt(view, offset + 1, head % 2 === 0 ? 2 : 4) * (head >= 0xde ? 2 : 1);
 }
 
-/** Bytes after the head, without nested values. For an invalid head more than there are. */
+/** The bytes after the head, without nested values. For an invalid head it returns more than there are. */
 function payloadBytes(view: DataView, offset: number, head: number): number {
   if (head < 0xa0 || head > 0xdf) return 0;
   if (head < FIRST_TABLED) return head - 0xa0;

@@ -76,7 +76,9 @@ export function configurationEntry(index: LogIndex, entryTerm: Term, body: Uint8
   return entry;
 }
 
-/** Decodes and checks the header at `offset`; an error if it is invalid or reaches past `limit`. `view` is of `bytes`. */
+/**
+ * Decodes and checks the header at `offset`; an error if it is invalid or reaches past `limit`. `view` is of `bytes`.
+ */
 export function decodeEntryHeader(
   bytes: Uint8Array,
   view: DataView,
@@ -108,7 +110,10 @@ export function decodeEntryHeader(
   };
 }
 
-/** Splits and fully verifies consecutive entries (as they arrive from a peer): headers, order, every command and configuration. */
+/**
+ * Splits and fully verifies consecutive entries (as they arrive from a peer): headers, order, every command and
+ * configuration.
+ */
 export function decodeEntries(bytes: Uint8Array, source: string): Uint8Array[] | EnvelopeError {
   const entries: Uint8Array[] = [];
   const view = viewOf(bytes);

@@ -1,6 +1,7 @@
 /**
- * The keys of a bucket that a node's watches may match: a Bloom filter with one hash (murmur3) over the first bytes of their
- * prefixes. The notice of any other key comes without its values. An outdated filter only costs a read of the feed. Any thread.
+ * The keys of a bucket that a node's watches may match: a Bloom filter with one hash (murmur3) over the first bytes of
+ * their prefixes. The notice of any other key comes without its values. An outdated filter only costs a read of the
+ * feed. Any thread.
  *
  *   u32 bucket, u32 length of the shortest prefix, blob bits
  */
@@ -10,7 +11,7 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 const BYTES_PER_PREFIX = 4;
 const BYTES_MAX = 8192;
 
-/** A copy, because a filter outlives its message. */
+/** The bits are copied, because a filter outlives its message. */
 const BITS: Field<Uint8Array> = { write: blob.write, read: (from) => new Uint8Array(from.blob()) };
 
 export const FEED_FILTER = record({ bucket: u32, prefixBytes: u32, bits: BITS });

@@ -1,5 +1,6 @@
 /**
- * The change feed of one bucket in one shard. It is a companion space (core/companions.ts). Numbers in keys are big-endian.
+ * The change feed of one bucket in one shard. It is a companion space (core/companions.ts). Numbers in keys are
+ * big-endian.
  *
  *   key                          value
  *   1                            head: u64 sequence of the last change
@@ -10,7 +11,7 @@
  *
  *   change   u8 type, u8 stored apart, u32 stamp high, u32 stamp low, u64 expiry, blob key, optional blob value,
  *            optional blob previous value; values that are stored apart are empty here
- *   page     u32 bucket, u32 epoch, u64 head, u64 last sequence examined, u32 count, then u64 sequence and change for each
+ *   page     u32 bucket, u32 epoch, u64 head, u64 last sequence examined, u32 count, then each: u64 sequence, change
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
@@ -18,14 +19,14 @@ import { type Field, list, record, u32, u64, type ValueOf } from "../core/bytes/
 
 const KeyKind = { head: 1, change: 2, timer: 3, due: 4 } as const;
 export const ChangePart = { record: 1, value: 2, previous: 3 } as const;
-/** Stored as their positions, from 1. */
+/** A type is stored as its position in this list, from 1. */
 const TYPES = ["put", "delete", "expire"] as const;
 const NUMBER_BYTES = 8;
 const TWO_32 = 0x1_0000_0000;
 const CHANGE_BYTES_MIN = 24;
 
 export const HEAD_KEY: Uint8Array = Uint8Array.of(KeyKind.head);
-/** Above all keys of a feed. */
+/** A key above all keys of a feed. */
 export const FEED_END: Uint8Array = Uint8Array.of(0xff);
 
 export interface Change {
@@ -51,7 +52,7 @@ export function encodeChange(change: Change, into: ByteWriter): void {
   into.optionalBlob(change.previous);
 }
 
-/** Its bytes are views. Throws the reader's error. */
+/** The bytes of the result are views. Throws the reader's error. */
 export function decodeChange(from: ByteReader): Change {
   const type = TYPES[from.u8() - 1];
   if (type === undefined) throw from.invalid("a change of unknown type");

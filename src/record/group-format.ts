@@ -1,7 +1,7 @@
 /**
- * A group: the entries of one write to the log. It begins at a multiple of 64 bytes. A synced group is padded with zeros to the
- * end of its block of 4096 bytes, so that a synced block is never written again. An unsynced one is padded to 64 bytes, and the
- * next group follows directly, or at the next block if a sync came in between.
+ * A group: the entries of one write to the log. It begins at a multiple of 64 bytes. A synced group is padded with
+ * zeros to the end of its block of 4096 bytes, so that a synced block is never written again. An unsynced one is padded
+ * to 64 bytes, and the next group follows directly, or at the next block if a sync came in between.
  *
  *   offset  bytes
  *        0      4  magic "EVPG"
@@ -13,12 +13,13 @@
  *       32      8  synced through, u64: the log position that was proven durable before this group was written
  *       40      8  commit index known then, u64
  *       48      4  entry count, u32; 0 with an empty body: a group that only proves that earlier ones are durable
- *       52      4  bytes of the group with header and padding, u32; 0 in segments of format version 1: as many as its blocks have
+ *       52      4  bytes of the group with header and padding, u32; 0 in version 1, whose groups fill their blocks
  *       56      8  term of the entry before the first one here (of the log's last entry when the group is empty), u64
  *       64         entries, then zeros
  *
- * The checksum covers segment id and group number and starts from the seed. So bytes of another segment or shard, or of an
- * earlier use of the file, are never taken for a group of this segment. Neither is a client's value that contains such bytes.
+ * The checksum covers segment id and group number and starts from the seed. So bytes of another segment or shard, or of
+ * an earlier use of the file, are never taken for a group of this segment. Neither is a client's value that contains
+ * such bytes.
  */
 import { getU64, setU64 } from "../core/bytes/bytes.ts";
 import { crc32Range } from "../core/bytes/crc32.ts";
@@ -49,7 +50,9 @@ export function blockBehind(offset: number): number {
   return Math.ceil(offset / LOG_BLOCK_BYTES) * LOG_BLOCK_BYTES;
 }
 
-/** Length of a group with such a body at `offset`: up to the end of its last unit, or of its last block if it is synced. */
+/**
+ * Length of a group with such a body at `offset`: up to the end of its last unit, or of its last block if it is synced.
+ */
 export function groupBytesAt(offset: number, bodyBytes: number, isSynced: boolean): number {
   const bytes = Math.ceil((GROUP_HEADER_BYTES + bodyBytes) / GROUP_UNIT_BYTES) * GROUP_UNIT_BYTES;
   return isSynced ? blockBehind(offset + bytes) - offset : bytes;
@@ -77,8 +80,9 @@ export function encodeGroupHeader(
 }
 
 /**
- * Reads the header at `offset` into `into`. False if there is no header of this segment, or if the group does not fit. `room` is
- * the number of bytes from `offset` to the end of the segment; pass it if `bytes` is only a part of the segment.
+ * Reads the header at `offset` into `into`. False if there is no header of this segment, or if the group does not fit.
+ * `room` is the number of bytes from `offset` to the end of the segment; pass it if `bytes` is only a part of the
+ * segment.
  */
 export function decodeGroupHeader(
   bytes: Uint8Array,

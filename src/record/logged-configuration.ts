@@ -1,6 +1,6 @@
 /**
- * A configuration as the log holds it: the body of the entry, which only Raft's driver decodes, and the entry's index. Any
- * thread.
+ * A configuration as the log holds it: the body of the entry, which only Raft's driver decodes, and the entry's index.
+ * Any thread.
  */
 import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
 import { type LogIndex, logIndex } from "../core/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * Notices: what the leader of a shard reports about the writes that it has applied, to the nodes that listen. They are not stored.
- * A batch is a run of
+ * Notices: what the leader of a shard reports about the writes that it has applied, to the nodes that listen. They are
+ * not stored. A batch is a run of
  *
  *   u8 kind, u32 bucket, blob key, then
  *     1 key event   u8 event (position in KEY_EVENTS, from 1), u8 flags; builds ignore those that they do not know
@@ -120,7 +120,7 @@ export class NoticeReader {
     return this.bytes.subarray(this.keyStart, this.keyEnd);
   }
 
-  /** Null if it has to be read from the feed. */
+  /** The change of the current notice; null if it has to be read from the feed. */
   change(): Change | null {
     const { bytes, offset } = this.#from;
     return offset === this.#changeStart ? null : decodeChange(this.#change.over(bytes, this.#changeStart, offset));

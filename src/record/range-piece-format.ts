@@ -1,7 +1,7 @@
 /**
- * A piece of a member's data between two keys, sent to another member that has lost it. It holds the newest version of each key
- * at one moment, in the order of versions, without tombstones. Pieces of a transfer are numbered; asking for a number again gives
- * the same piece.
+ * A piece of a member's data between two keys, sent to another member that has lost it. It holds the newest version of
+ * each key at one moment, in the order of versions, without tombstones. Pieces of a transfer are numbered; asking for a
+ * number again gives the same piece.
  *
  *   offset  bytes
  *        0      4  magic "EVPP"
@@ -14,8 +14,8 @@
  *       28         the versions: bucket u32, stamp high u32, stamp low u32, origin u16, expiry u64 (0: never),
  *                  key and value, each after its length u32
  *
- * Format 2 is sent by a shard with histories or durable pins. It has the older versions and tombstones that these need, and each
- * version ends with a u8: 1 for a tombstone.
+ * Format 2 is sent by a shard with histories or durable pins. It has the older versions and tombstones that these need,
+ * and each version ends with a u8: 1 for a tombstone.
  *
  * Any thread.
  */
@@ -100,7 +100,7 @@ export class RangePieceWriter {
   }
 }
 
-/** Keys and values are views of the bytes. Throws PROTOCOL if they are no piece, and NEWER_FORMAT. */
+/** Keys and values are views of the bytes. Throws PROTOCOL if they are not a piece, or NEWER_FORMAT. */
 export function decodeRangePiece(bytes: Uint8Array): RangePiece {
   const reader = new ByteReader("PROTOCOL", "a piece of a range").over(bytes);
   const isWhole = bytes.length >= HEADER_BYTES && reader.u32() === MAGIC;

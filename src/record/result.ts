@@ -46,7 +46,7 @@ export interface VersionResult {
 
 /** A value at its place in another owner's memory. A view is created only on demand. */
 export class ValueInPlace implements VersionResult {
-  // Only declared: defined fields would be written twice for every GET.
+  // These fields are only declared, because defined fields would be written twice for every GET.
   declare readonly kind: "version";
   declare readonly expiryMs: number;
   declare readonly valueBytes: number;

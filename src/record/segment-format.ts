@@ -1,12 +1,13 @@
 /**
- * A segment (`.evp`): a header block, groups, then zeros that were written in advance (or old bytes of a reused file). A file
- * gets this name only after its whole length, its header and the range of `proven bytes` have been synced, so an incomplete
- * segment cannot exist.
+ * A segment (`.evp`): a header block, groups, then zeros that were written in advance (or old bytes of a reused file).
+ * A file gets this name only after its whole length, its header and the range of `proven bytes` have been synced, so an
+ * incomplete segment cannot exist.
  *
  *   offset  bytes
  *        0      4  magic "EVPS"
  *        4      4  CRC-32 of bytes 8–4095: also the seed of every group's checksum
- *        8      2  format version, u16: 2, or 3 if it has an origin; in version 1 groups begin blocks and have no length
+ *        8      2  format version, u16: 2, or 3 if it has an origin; in version 1 groups begin blocks and have no
+ *                  length
  *       10      2  shard, u16
  *       12      2  1: the file is a reused segment, and its unwritten bytes are old ones; 0: they are zeros
  *       14      2  zero
@@ -16,13 +17,13 @@
  *       40     16  cluster id
  *       56      8  first group number, u64; 0: the segment was made in advance, when the number was not known
  *       64      8  cut position, u64: bytes of earlier segments at or past this log position are void; 0: no cut
- *       72      8  proven bytes, u64: this many bytes from the start of the file were synced before the file got its name
+ *       72      8  proven bytes, u64: the first bytes of the file that were synced before it got its name
  *       80      8  origin index, u64: the log begins after this entry, which is in a snapshot; 0: no origin
  *       88      8  origin term, u64: of that entry
  *       96         zeros to 4096
  *
- * A recovery writes the last two groups of fields: it copies entries of unproven durability to a new segment, whose header tells
- * where the old bytes end.
+ * A recovery writes the last two groups of fields: it copies entries of unproven durability to a new segment, whose
+ * header tells where the old bytes end.
  */
 import { getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";

@@ -26,9 +26,9 @@ import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import { decodeCombinedBits } from "./strings/bit-combination-format.ts";
 import { type ByteRange, CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
-/** The limit applies to the conditions and to the operations of one encoded transaction, each. */
+/** The most conditions, and the most operations, of one encoded transaction. */
 export const TRANSACTION_OPERATIONS_MAX = 1024;
-/** The same for a transaction in two phases, whose coordinator keeps about a kilobyte for each key. */
+/** The same limit for a two-phase commit, whose coordinator keeps about a kilobyte for each key. */
 export const TRANSACTION_KEYS_MAX = 131_072;
 
 /** A key. `bucket` names another bucket than that of the transaction; it is never encoded. */
@@ -61,13 +61,13 @@ interface WriteOperation extends KeyIn {
   readonly modifiers: number;
   readonly value: Uint8Array;
   readonly expiryMs: number;
-  /** Of `rename` and `copy`: the bucket of the new key, if that is another. Result: 1 if it was done, else 0. */
+  /** For `rename` and `copy`: the bucket of the new key, if it differs. Result: 1 if it was done, else 0. */
   readonly toBucket?: string | undefined;
 }
 
 export type TransactionOperation = ReadOperation | WriteOperation;
 
-/** Holds if exactly `count` visible keys lie from `low` on and below `high` (null: no bound). */
+/** Holds if exactly `count` visible keys are at least `low` and below `high` (null: no bound). */
 export interface RangeCondition {
   readonly bucket?: string | undefined;
   readonly low: Uint8Array;
@@ -105,7 +105,7 @@ const OPERATION_WRITE = 3;
 const ITEM_BYTES_MIN = 5;
 const KEPT_BYTES = 64 * 1024;
 
-/** One of each for the thread. */
+/** The thread reuses these objects for every transaction. */
 const WRITER = new ByteWriter();
 const READER = new ByteReader("INVALID_ARGUMENT", "a transaction");
 const COMMAND = new CommandReader();
@@ -122,9 +122,7 @@ export function encodeTransaction({ conditions, operations }: Transaction): Uint
   }
 }
 
-/**
- * The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are no transaction, or have too many operations.
- */
+/** The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are invalid or have too many operations. */
 export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
   const reader = READER.over(bytes);
   const conditions: Condition[] = [];

@@ -8,7 +8,9 @@
 import { compareBytes } from "../core/bytes/bytes.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
-/** A `pointer` occurs only in tables: its value is the place of the real value (storage/values/value-pointer-format.ts). */
+/**
+ * A `pointer` occurs only in tables: its value is the place of the real value (storage/values/value-pointer-format.ts).
+ */
 export const VersionKind = { value: 1, tombstone: 2, pointer: 3 } as const;
 export type VersionKind = (typeof VersionKind)[keyof typeof VersionKind];
 
@@ -27,7 +29,7 @@ export interface VersionCursor {
   /** Milliseconds since 1970, 0: never. */
   readonly expiryMs: number;
   readonly value: Uint8Array;
-  /** To the first version whose (bucket, key) is at or after the given one. */
+  /** Moves to the first version whose (bucket, key) is at or after the given one. */
   seek(bucket: number, key: Uint8Array): void;
   next(): void;
   /**
@@ -57,8 +59,8 @@ export interface TwoWayCursor extends VersionCursor {
 }
 
 /**
- * The result of a look-up: the newest version of a key at one source. `value` is a view into that source, at [valueStart,
- * valueEnd) of `valueBytes`.
+ * The result of a look-up: the newest version of a key at one source. `value` is a view into that source, at
+ * [valueStart, valueEnd) of `valueBytes`.
  */
 export interface FoundVersion {
   readonly stampHigh: number;
@@ -89,5 +91,8 @@ export function isVisible(kind: VersionKind, expiryMs: number, nowMs: number): b
   return kind !== VersionKind.tombstone && (expiryMs === 0 || expiryMs > nowMs);
 }
 
-/** The origin of a version whose stamp may come from another shard. An unrelated command of this log may have the same stamp. */
+/**
+ * The origin of a version whose stamp may come from another shard. An unrelated command of this log may have the same
+ * stamp.
+ */
 export const FOREIGN_ORIGIN = 0xffff;

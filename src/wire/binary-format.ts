@@ -209,8 +209,8 @@ export class BinaryFrameReader {
   }
 
   /**
-   * Copies the bytes to the own buffer, with room for `byteCount` after the cursor: twice the old length, or the
-   * frame's.
+   * Copies the bytes to the reader's own buffer, with room for `byteCount` after the cursor. The buffer doubles, up to
+   * the length of the frame.
    */
   #hold(byteCount: number, frameBytes: number): void {
     if (this.#isHeld && this.#cursor + byteCount <= this.#bytes.length) return;

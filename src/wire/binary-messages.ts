@@ -17,7 +17,7 @@ export type CompressionName = "zstd" | "deflate";
 /** The expiry of a key. Times are in milliseconds; `at` counts from 1970, `ttl` from the arrival of the request. */
 export type Expiry =
   | { readonly kind: "none" }
-  /** The key's present expiry. */
+  /** Keeps the key's present expiry. */
   | { readonly kind: "keep" }
   | { readonly kind: "ttl"; readonly ms: number }
   | { readonly kind: "at"; readonly ms: number };
@@ -94,7 +94,7 @@ export interface OperationRequest {
   readonly type: "operation";
   readonly deadlineMs: number;
   readonly bucket: string;
-  /** For reads. */
+  /** The consistency of a read. */
   readonly mode: BinaryReadMode;
   readonly staleMs: number;
   /** For writes; null: after a lost connection it is unknown whether the write was executed. */
@@ -116,7 +116,7 @@ export interface BatchRequest {
   readonly staleMs: number;
   readonly once: Once | null;
   readonly isAtomic: boolean;
-  /** Of an atomic batch from HTTP: the bucket of each operation. It is never encoded. */
+  /** The bucket of each operation, in an atomic batch from HTTP. It is never encoded. */
   readonly buckets?: readonly string[];
   readonly operations: readonly KeyOperation[];
   /** As for an operation. All keys that an atomic batch writes get the same version. */
@@ -129,10 +129,10 @@ export type SettingTexts = readonly (readonly [name: string, text: string])[];
 export interface BucketDescription {
   readonly name: string;
   readonly id: number;
-  /** For the tokens of its keys. */
+  /** The seed for the tokens of the bucket's keys. */
   readonly seed: number;
   readonly durability: string;
-  /** −1: not counted. */
+  /** The number of keys; −1 if they were not counted. */
   readonly keyCount: number;
   /** Absent if neither was ever set. */
   readonly historyMs?: number;
@@ -160,7 +160,7 @@ export interface ErrorReply {
   readonly type: "error";
   readonly code: ErrorCode;
   readonly message: string;
-  /** What the client may do now; may be more precise than the code. */
+  /** Whether the client may retry. This may be more precise than the code. */
   readonly retry: Retry;
 }
 

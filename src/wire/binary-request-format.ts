@@ -44,7 +44,7 @@ import {
   unsigned64,
 } from "./pack-fields.ts";
 
-/** For names, passwords and similar texts. Their users check them further. */
+/** The limit of names, passwords and similar texts. The code that uses them checks them further. */
 const NAME_BYTES_MAX = 1024;
 const TOKEN_BYTES_MAX = 16 * 1024;
 const TRACE_BYTES_MAX = 16 * 1024;
@@ -184,7 +184,7 @@ function closeRequest<Request>(from: PackReader, extra: number, request: Request
 }
 
 const TRANSACTION_REQUESTS = {
-  /** With the number of a transaction that has failed, it repeats that one. */
+  /** Given the number of a transaction that has failed, it repeats that transaction. */
   begin: [17, { deadlineMs, transaction, timeoutMs: count }],
   /** `results` of the first operations, as many as fit into a reply. The others were not executed. */
   step: [18, { deadlineMs, transaction, bucket, operations: listOf(operation, STEP_OPERATIONS_MAX) }],

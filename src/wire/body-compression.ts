@@ -1,7 +1,7 @@
 /**
- * Compresses bodies of the binary protocol with node:zlib, which Bun, Node and Deno provide: zstd if the runtime has it,
- * otherwise deflate (zlib's format). A body is never expanded beyond its announced length, which `compressedParts` has checked
- * against the limits.
+ * Compresses bodies of the binary protocol with node:zlib, which Bun, Node and Deno provide: zstd if the runtime has
+ * it, otherwise deflate (zlib's format). A body is never expanded beyond its announced length, which `compressedParts`
+ * has checked against the limits.
  */
 import * as zlib from "node:zlib";
 import { plainBytes } from "../core/bytes/bytes.ts";
@@ -23,8 +23,8 @@ export function chosenCompression(wanted: readonly CompressionName[]): Compressi
 }
 
 /**
- * The compressed body, or null to send the original: if it is short, if compression saves little, or if the other side would
- * refuse the expansion as too large.
+ * The compressed body, or null to send the original: if it is short, if compression saves little, or if the other side
+ * would refuse the expansion as too large.
  */
 export function compressedBody(name: CompressionName, body: Uint8Array): Uint8Array | null {
   if (body.length < COMPRESSED_BODY_BYTES_MIN) return null;

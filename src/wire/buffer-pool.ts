@@ -1,11 +1,14 @@
 /**
- * Shared buffers for replies. A connection holds one only while it has something to send. So ten thousand idle connections hold
- * none, and the few in use stay in the processor's cache.
+ * Shared buffers for replies. A connection holds one only while it has something to send. So ten thousand idle
+ * connections hold none, and the few in use stay in the processor's cache.
  */
 const PIECE_BYTES_MIN = 16 * 1024;
 /** Pieces of 16 KiB, 32 KiB, … 1 MiB. */
 const SIZE_COUNT = 7;
-/** For the smallest pieces, and again for all others, so that large replies do not crowd out the usual ones. */
+/**
+ * The smallest pieces have this limit and all others share a second one, so that large replies do not crowd out the
+ * usual ones.
+ */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
 export class BufferPool {

@@ -1,6 +1,6 @@
 /**
- * A queue of received chunks. A client that sends a few bytes at a time while its requests wait would produce one chunk for each.
- * Small chunks are joined with the last one, so that their memory is close to their length.
+ * A queue of received chunks. A client that sends a few bytes at a time while its requests wait would produce one chunk
+ * for each. Small chunks are joined with the last one, so that their memory is close to their length.
  *
  *   ├ chunk ┤├ chunk ┤├ chunk ┤├ small, small, small …      ┤
  *    first                      joined, with room for more

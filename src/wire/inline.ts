@@ -1,10 +1,10 @@
 /**
- * Commands typed as a line. Arguments are split as by Redis (`sdssplitargs`): blanks separate, "…" supports \n \r \t \b \a \xHH
- * and \anything, '…' only \', and a closing quote must end its argument.
+ * Commands typed as a line. Arguments are split as by Redis (`sdssplitargs`): blanks separate, "…" supports \n \r \t \b
+ * \a \xHH and \anything, '…' only \', and a closing quote must end its argument.
  *
- * One addition: a last argument that begins with `{` or `[` is read unchanged to the end of the line, so that JSON can be typed.
- * It counts as the last one if its bracket closes at the end of the line or never. If the bracket closes earlier (`SET {tag}key
- * value`), Redis's rules apply.
+ * One addition: a last argument that begins with `{` or `[` is read unchanged to the end of the line, so that JSON can
+ * be typed. It counts as the last one if its bracket closes at the end of the line or never. If the bracket closes
+ * earlier (`SET {tag}key value`), Redis's rules apply.
  */
 import type { RequestArguments } from "./request-arguments.ts";
 

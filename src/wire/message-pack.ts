@@ -1,7 +1,7 @@
 /**
- * The part of MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md) that the binary protocol needs, directly
- * between fields and bytes. There are no intermediate objects whose keys, depth and size a client could choose. The writer uses
- * the shortest form; the reader accepts every form. Any runtime, any thread, one at a time.
+ * The part of MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md) that the binary protocol needs,
+ * directly between fields and bytes. There are no intermediate objects whose keys, depth and size a client could
+ * choose. The writer uses the shortest form; the reader accepts every form. Any runtime, any thread, one at a time.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
@@ -306,7 +306,7 @@ export class PackReader {
     else throw this.invalid("a byte that means nothing");
   }
 
-  /** Call this last. */
+  /** Call this after the last value of a message. */
   finish(): void {
     if (this.remaining !== 0) throw this.invalid(`${this.remaining} bytes too many`);
   }

@@ -9,8 +9,8 @@
  *       10      2  shard, u16 (0xffff: none)
  *       12         body
  *
- * A connection carries frames in one direction: the node that dialed sends, and receives only one `welcome` or `refused`. Both
- * sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
+ * A connection carries frames in one direction: the node that dialed sends, and receives only one `welcome` or
+ * `refused`. Both sides regularly send `alive`, so that a lost connection can be distinguished from an idle one.
  */
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, plainBytes } from "../core/bytes/bytes.ts";
@@ -33,10 +33,10 @@ const CALL_FRAMES = {
   /** A member that has lost ranges of keys fetches them from another one. */
   repairAsk: 16,
   repairGiven: 17,
-  /** About the receiver itself, for reports on the whole cluster. */
+  /** A question about the receiver itself, for reports on the whole cluster. */
   question: 24,
   answer: 25,
-  /** The leader of shard 0 has the other leaders pause and pin a moment (Feature.moments). */
+  /** The leader of shard 0 asks the other leaders to pause and pin a moment (Feature.moments). */
   momentAsk: 28,
   momentGiven: 29,
 } as const;
@@ -52,7 +52,7 @@ export const FrameType = {
   /** Operations for the leader of a shard, and their results. */
   forward: 5,
   forwardReply: 6,
-  /** Without a body, in both directions. */
+  /** A sign of life without a body, sent in both directions. */
   alive: 7,
   /** Health and load of nodes, as known to the sender. */
   report: 8,
@@ -61,7 +61,7 @@ export const FrameType = {
   joined: 12,
   /** The newest list of members. */
   members: 13,
-  /** For all groups with a heartbeat for this peer. */
+  /** The heartbeats of all groups for this peer. */
   heartbeats: 14,
   heartbeatReplies: 15,
   /** Asks the receiver, which leads the shard, to transfer its leadership. */
@@ -110,8 +110,8 @@ export function nodeFrame(type: FrameType, body: Uint8Array = EMPTY_BYTES): Uint
 }
 
 /**
- * Splits a byte stream into frames. Bodies are views of the received chunk, or of a separate buffer if the frame came in several
- * chunks. Invalid framing throws PROTOCOL, and the connection must be closed.
+ * Splits a byte stream into frames. Bodies are views of the received chunk, or of a separate buffer if the frame came
+ * in several chunks. Invalid framing throws PROTOCOL, and the connection must be closed.
  */
 export class FrameReader {
   /** A larger frame is invalid. The limit may change between two frames. */

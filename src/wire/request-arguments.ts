@@ -1,6 +1,6 @@
 /**
- * The arguments of one request: offsets into one array, so that a command on its way from socket to shard needs no slices and
- * strings. The parser owns and reuses the object; its content is valid until the parser continues.
+ * The arguments of one request: offsets into one array, so that a command on its way from socket to shard needs no
+ * slices and strings. The parser owns and reuses the object; its content is valid until the parser continues.
  */
 import { EMPTY_BYTES, text } from "../core/bytes/bytes.ts";
 import { freeBytes } from "../core/bytes/slab-bytes.ts";

@@ -15,13 +15,13 @@ export interface RespLimits {
   readonly valueBytesMax: number;
   readonly argumentsMax: number;
   readonly lineBytesMax: number;
-  /** For all arguments of one request together. */
+  /** The limit of all arguments of one request together. */
   readonly frameBytesMax: number;
 }
 
 /**
- * Reads a complete, valid frame of few arguments that is within all limits, and returns the offset after it. Returns −1 for
- * everything else, which the parser then reads step by step.
+ * Reads a complete, valid frame of few arguments that is within all limits, and returns the offset after it. Returns −1
+ * for everything else, which the parser then reads step by step.
  */
 export function readWholeFrame(
   bytes: Uint8Array,

@@ -3,13 +3,13 @@
  *
  *   *<count>\r\n  then <count> times  $<bytes>\r\n<payload>\r\n        or any other line: an inline command
  *
- * A frame that is complete in a received chunk is read in place. Only an incomplete frame is *held*: its bytes are copied to a
- * separate array, which grows with the bytes that arrive, never by an announced length, and which contains nothing after the
- * frame's end. The result does not depend on how the stream was divided into chunks.
+ * A frame that is complete in a received chunk is read in place. Only an incomplete frame is *held*: its bytes are
+ * copied to a separate array, which grows with the bytes that arrive, never by an announced length, and which contains
+ * nothing after the frame's end. The result does not depend on how the stream was divided into chunks.
  *
- * A frame above a configured limit (arguments, bytes of one argument, bytes of a frame) is skipped to its end and *refused*, and
- * the connection continues. After invalid framing the stream is *broken*: the error has Redis's words, and nothing more can be
- * read.
+ * A frame above a configured limit (arguments, bytes of one argument, bytes of a frame) is skipped to its end and
+ * *refused*, and the connection continues. After invalid framing the stream is *broken*: the error has Redis's words,
+ * and nothing more can be read.
  *
  * Unusual lengths are parsed again by `parseI64`, which is strict.
  */
@@ -321,7 +321,7 @@ export class RespParser {
   #letGo(): void {
     this.#holding = false;
     if (this.#held.length > HELD_BYTES_KEPT) {
-      // A command on many keys has copied them.
+      // Free large offset arrays at once. A command on many keys has copied them.
       if (this.request.offsetBytes > OFFSET_BYTES_KEPT) freeBytes(this.#held);
       this.#held = EMPTY_BYTES;
     }

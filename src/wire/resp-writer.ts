@@ -106,7 +106,7 @@ export class RespWriter {
     this.encoded(this.version === 3 ? NULL_3 : NULL_2);
   }
 
-  /** Replaces an array that does not exist. */
+  /** Writes the reply for an array that does not exist. */
   nullArray(): void {
     this.encoded(this.version === 3 ? NULL_3 : NULL_ARRAY_2);
   }
@@ -116,8 +116,8 @@ export class RespWriter {
   }
 
   /**
-   * `text` begins with the code word, and may contain the result of `rawText`. Line breaks at its end are removed and others
-   * become blanks, so that an error can never contain a second reply.
+   * `text` begins with the code word, and may contain the result of `rawText`. Line breaks at its end are removed and
+   * others become blanks, so that an error can never contain a second reply.
    */
   error(text: string): void {
     this.#line(MINUS, text.replace(LAST_LINE_BREAKS, "").replace(LINE_BREAKS, " "));

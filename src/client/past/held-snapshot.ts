@@ -60,7 +60,7 @@ export class HeldSnapshot implements Snapshot {
     return this.close();
   }
 
-  /** The nodes would still answer while another holder shares the moment. */
+  /** The client checks for a closed snapshot, because the nodes still answer while another holder shares the moment. */
   #point(): PastPoint {
     if (this.#closed !== null) throw new HistoryGoneError("the snapshot was closed or has expired");
     return { kind: "snapshot", value: this.version };

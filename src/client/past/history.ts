@@ -1,4 +1,6 @@
-/** The versions of a key, and the differences between two moments of a bucket. Both are fetched as they are consumed. */
+/**
+ * The versions of a key, and the differences between two moments of a bucket. Both are fetched as they are consumed.
+ */
 import type { Call } from "../transport/retrying-caller.ts";
 import type { Difference, DifferenceOptions, Key, KeyVersion, PastTime, VersionsOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
@@ -38,7 +40,9 @@ export async function* keyVersions<T>(
   }
 }
 
-/** Pages have the later values. The earlier ones are read separately, because two long values may not fit into a frame. */
+/**
+ * Pages have the later values. The earlier ones are read separately, because two long values may not fit into a frame.
+ */
 export async function* differences<T>(
   { caller, bucket }: KeyCalls,
   values: Values<T>,

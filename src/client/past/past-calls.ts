@@ -29,7 +29,7 @@ export class PastCalls extends KeyCalls {
     return expected(reply, types);
   }
 
-  /** There is at least one operation. */
+  /** The batch must have at least one operation. */
   override async batch(
     operations: readonly KeyOperation[],
     _isAtomic: boolean,

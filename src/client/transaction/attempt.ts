@@ -1,7 +1,7 @@
 /**
- * One run of a transaction's function. The transaction lives at one node, so all requests use one channel. They are sent one at a
- * time, in the order of the calls; operations on one bucket that wait together share a request. The first request that fails
- * ends the attempt, even if the function catches the error.
+ * One run of a transaction's function. The transaction lives at one node, so all requests use one channel. They are
+ * sent one at a time, in the order of the calls; operations on one bucket that wait together share a request. The first
+ * request that fails ends the attempt, even if the function catches the error.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { STEP_OPERATIONS_MAX } from "../../wire/binary-format.ts";

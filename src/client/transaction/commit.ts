@@ -11,7 +11,7 @@ import { errorFrom, impatienceError, lostError } from "../transport/retry-policy
 import type { Grant } from "../transport/sessions.ts";
 import { type TransactionAttempt, nodeLost } from "./attempt.ts";
 
-/** Null if it is committed. Otherwise nothing was done, unless `retry` of the error is "unknown". */
+/** Returns null if the attempt is committed. After an error nothing was done, unless its `retry` is "unknown". */
 export async function commit(
   caller: RetryingCaller,
   attempt: TransactionAttempt,

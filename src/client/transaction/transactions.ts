@@ -1,4 +1,7 @@
-/** Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is time. */
+/**
+ * Runs `db.transaction`: begins, calls the function, commits, and repeats all of it while that is safe and there is
+ * time.
+ */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import { CallLimiter } from "../transport/call-limiter.ts";

@@ -1,6 +1,6 @@
 /**
- * Limits the open calls and their bytes. Further calls wait in order until their timeout. The number of waiting calls is limited
- * too; more are refused at once.
+ * Limits the open calls and their bytes. Further calls wait in order until their timeout. The number of waiting calls
+ * is limited too; more are refused at once.
  */
 import { OverloadedError } from "../errors.ts";
 import type { Patience } from "./patience.ts";

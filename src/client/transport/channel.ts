@@ -1,6 +1,6 @@
 /**
- * A connection to one node with many open requests: a socket (socket-channel.ts), or a call inside the process. It does not
- * reconnect or repeat anything; its users do (nodes.ts, caller.ts).
+ * A connection to one node with many open requests: a socket (socket-channel.ts), or a call inside the process. It does
+ * not reconnect or repeat anything; its users do (nodes.ts, retrying-caller.ts).
  */
 import type { BinaryLimits, BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
@@ -25,7 +25,10 @@ export interface Channel {
   send(request: BinaryRequest, sink: ReplySink): number;
   /** Allows a scan to send this many more pages. */
   grant(id: number, credits: number): void;
-  /** Cancels a request: its sink gets no more calls, and the node is informed. Returns whether the request had been sent. */
+  /**
+   * Cancels a request: its sink gets no more calls, and the node is informed. Returns whether the request had been
+   * sent.
+   */
   drop(id: number): boolean;
   /** All open requests are lost. */
   close(reason: string): void;
@@ -38,5 +41,7 @@ export interface ChannelEvents {
   closed(reason: string): void;
 }
 
-/** Opens a channel to an address; rejects with an EnvelopeError. Before it resolves, `learned` gets the first topology. */
+/**
+ * Opens a channel to an address; rejects with an EnvelopeError. Before it resolves, `learned` gets the first topology.
+ */
 export type OpenChannel = (address: string, events: ChannelEvents) => Promise<Channel>;

@@ -19,7 +19,7 @@ export interface PoolEvents {
 
 export class NodePool {
   readonly address: string;
-  /** From the topology, or from the node itself. */
+  /** The node's name, from the topology or from the node itself. */
   name: string | null;
   /** Why the last attempt to connect failed; null if it succeeded, or there was none. */
   failure: EnvelopeError | null = null;
@@ -63,7 +63,10 @@ export class NodePool {
     return this.#channels.includes(channel);
   }
 
-  /** The channel with the fewest open requests; null if none is open. Opens another in the background if there may be more. */
+  /**
+   * The channel with the fewest open requests; null if none is open. Opens another in the background if there may be
+   * more.
+   */
   pick(): Channel | null {
     if (this.#channels.length < this.#channelsMax) this.tryToOpen();
     let best: Channel | null = null;

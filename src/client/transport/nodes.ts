@@ -1,9 +1,9 @@
 /**
- * The nodes that a client knows, from its settings and from other nodes. Selects the channel for a request: to the wanted node,
- * or if that cannot be reached, to any other, which forwards the request.
+ * The nodes that a client knows, from its settings and from other nodes. Selects the channel for a request: to the
+ * wanted node, or if that cannot be reached, to any other, which forwards the request.
  *
- * A node counts once for all its addresses, because the client's setting may differ from the cluster's (localhost, a gateway).
- * The address that worked is kept.
+ * A node counts once for all its addresses, because the client's setting may differ from the cluster's (localhost, a
+ * gateway). The address that worked is kept.
  */
 import type { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
@@ -52,7 +52,9 @@ export class Nodes {
     return this.#random.fraction() * Math.min(1_000, 25 * 2 ** attempt);
   }
 
-  /** An open channel: to this node if possible, otherwise to another, preferably not `avoided`. Null if none is open. */
+  /**
+   * An open channel: to this node if possible, otherwise to another, preferably not `avoided`. Null if none is open.
+   */
   channelTo(name: string | null, avoided: Channel | null): Channel | null {
     const wanted = name === null ? undefined : this.#pools.find((pool) => pool.name === name);
     const channel = wanted?.pick() ?? null;
@@ -63,8 +65,8 @@ export class Nodes {
   }
 
   /**
-   * Waits until any channel is open; null after the timeout. An error if every node refuses the client (its password, say), or if
-   * `isHasty` and one attempt to reach each node has failed.
+   * Waits until any channel is open; null after the timeout. Gives an error if every node refuses the client, for
+   * example for its password, or if `isHasty` and one attempt to reach each node has failed.
    */
   wait(patience: Patience, isHasty: boolean): Promise<Found | null> {
     if (this.#isClosed) return Promise.resolve(new ShuttingDownError("the database was closed"));

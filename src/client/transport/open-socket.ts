@@ -1,6 +1,6 @@
 /**
- * Opens a channel to a node: connects, with TLS if configured, sends hello with credentials if there are any, and waits for the
- * welcome. Runs on Bun, Node and Deno.
+ * Opens a channel to a node: connects, with TLS if configured, sends hello with credentials if there are any, and waits
+ * for the welcome. Runs on Bun, Node and Deno.
  */
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";

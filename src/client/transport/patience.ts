@@ -2,7 +2,8 @@
  * The timeout and the abort signal of one call: one timer and one listener for everything that the call waits for.
  */
 
-// Registers one listener at a signal for all calls that it can abort, because runtimes warn of many listeners as a leak.
+// Registers one listener at a signal for all calls that it can abort, because runtimes warn of many listeners as a
+// leak.
 
 interface Listeners {
   readonly runs: Set<() => void>;
@@ -60,7 +61,7 @@ export class Patience {
     if (signal?.aborted === true) this.#end("abort");
   }
 
-  /** At least 1. */
+  /** The remaining time; at least 1. */
   get remainingMs(): number {
     return Math.max(1, Math.ceil(this.#endsAt - performance.now()));
   }

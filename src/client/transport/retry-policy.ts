@@ -1,6 +1,6 @@
 /**
- * Decides how to continue after an attempt. A call is repeatable if executing it twice has the same effect as once: a read, or a
- * write with a session and a sequence. Pure.
+ * Decides how to continue after an attempt. A call is repeatable if executing it twice has the same effect as once: a
+ * read, or a write with a session and a sequence. Pure.
  */
 import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
@@ -14,18 +14,21 @@ export type Outcome =
 
 export type Verdict =
   | { readonly kind: "done"; readonly reply: BinaryReply }
-  /** `inDoubt`: it may have been executed. */
+  /** `inDoubt`: the attempt may have been executed. */
   | { readonly kind: "again"; readonly inDoubt: boolean; readonly error: EnvelopeError }
   | { readonly kind: "failed"; readonly error: EnvelopeError };
 
-/** Safe to repeat, but waiting does not help: the caller must know. */
+/** These errors are safe to retry, but waiting does not help, so the caller gets them. */
 const FINAL: ReadonlySet<ErrorCode> = new Set(["CONFLICT", "DISKFULL", "QUOTA_EXCEEDED"]);
-/** Results of the command itself, which are the same for every attempt in a session. All other errors belong to one attempt. */
+/**
+ * Results of the command itself, which are the same for every attempt in a session. All other errors belong to one
+ * attempt.
+ */
 const OF_COMMAND: ReadonlySet<ErrorCode> = new Set([
   ...(["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"] as const),
   ...(["TOO_LARGE", "INVALID_ARGUMENT", "CROSS_SHARD"] as const),
 ]);
-/** The caller's own timeout has passed too. */
+/** With these errors the caller's own timeout has passed too. */
 const TOO_LATE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "CANCELLED"]);
 
 export function judge(outcome: Outcome, isRepeatable: boolean): Verdict {

@@ -1,8 +1,7 @@
 /**
- * Executes one call: finds the channel, sends, and repeats where that is safe, until there is an answer or the call's
- * timeout. retry-policy.ts decides what is safe. Sessions and sequences make writes repeatable.
- *
- * admission.ts limits open and waiting calls.
+ * Executes one call: finds the channel, sends, and repeats where that is safe, until there is an answer or the call
+ * times out. retry-policy.ts decides what is safe. Sessions and sequences make writes repeatable. call-limiter.ts
+ * limits open and waiting calls.
  */
 import type { BucketPlace } from "../../core/token-table.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -25,11 +24,11 @@ const SESSION_CLOSE_MS = 1_000;
 
 /** The effect of a call on the data, which decides whether it may be repeated. */
 export type CallKind =
-  /** None: it may be repeated at any time. */
+  /** It has no effect, and may be repeated at any time. */
   | "read"
-  /** Repeated with the same session and sequence. */
+  /** It is repeated with the same session and sequence. */
   | "write"
-  /** Repeated only if it was certainly not executed. */
+  /** It is repeated only if it was certainly not executed. */
   | "admin";
 
 export interface Call {
@@ -96,7 +95,7 @@ export class RetryingCaller {
     return this.#isClosed;
   }
 
-  /** INVALID_ARGUMENT for a time that no timer can wait for. */
+  /** Throws INVALID_ARGUMENT for a timeout that no timer can wait for. */
   patience({ timeoutMs, signal, traceparent }: CallOptions): Patience {
     if (timeoutMs !== undefined) refuseEndless("timeoutMs", timeoutMs);
     // Also accept an AbortSignal of another realm or of a library.

@@ -1,6 +1,6 @@
 /**
- * Which node leads the shard of a key, as far as known from the nodes' reports and the places of buckets. It may be
- * wrong, because nodes forward requests for shards that they do not lead.
+ * Finds the node that leads the shard of a key, from the nodes' reports and the places of buckets. A wrong result is
+ * harmless, because nodes forward requests for shards that they do not lead.
  */
 import { type BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { Topology } from "../../wire/binary-reply-format.ts";

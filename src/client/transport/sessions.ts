@@ -1,10 +1,10 @@
 /**
- * Sessions and sequences for writes that must be executed once. A session permits SESSION_WINDOW unanswered writes: a sequence is
- * used only after the one lower by that number has ended. So there are several sessions, and a new one is opened when the others
- * are full.
+ * Sessions and sequences for writes that must be executed once. A session permits SESSION_WINDOW unanswered writes: a
+ * sequence is used only after the one lower by that number has ended. So there are several sessions, and a new one is
+ * opened when the others are full.
  *
- * A session is replaced long before the cluster could forget it. After half of its lifetime it takes no new writes, and after all
- * of it its writes are not repeated any more.
+ * A session is replaced long before the cluster could forget it. After half of its lifetime it takes no new writes, and
+ * after all of it its writes are not repeated any more.
  */
 
 import type { EnvelopeError } from "../../core/errors.ts";
@@ -30,7 +30,7 @@ export interface Grant {
 export interface OpenSession {
   readonly number: number;
   readonly openedAt: number;
-  /** Until then its writes may be repeated. */
+  /** The session's writes may be repeated until this time. */
   readonly endsAt: number;
   nextSequence: number;
   readonly busy: Uint8Array;

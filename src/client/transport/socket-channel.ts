@@ -1,8 +1,9 @@
 /**
  * A channel over a socket, plain or TLS, in frames of the binary protocol (wire/binary-format.ts).
  *
- * All requests of one turn are sent with one write. Requests above the node's limit wait here. If answers are due and nothing has
- * arrived for half of `silenceMs`, the node is pinged; after all of it the connection is closed. Runs on Bun, Node and Deno.
+ * All requests of one turn are sent with one write. Requests above the node's limit wait here. If answers are due and
+ * nothing has arrived for half of `silenceMs`, the node is pinged; after all of it the connection is closed. Runs on
+ * Bun, Node and Deno.
  */
 import type { Socket } from "node:net";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
@@ -36,7 +37,7 @@ import { buf } from "crc-32";
 
 // CRC-32 of frames on any runtime. The runtime's own function is ten times as fast and is used if it exists.
 
-/** Missing in some supported releases of the runtimes, whatever the types say. */
+/** Some supported releases of the runtimes lack `zlib.crc32`, although the types declare it. */
 const native = (zlib as { readonly crc32?: (bytes: Uint8Array) => number }).crc32;
 
 export const portableChecksum: Checksum = (bytes, start, end) => buf(bytes.subarray(start, end)) >>> 0;
@@ -242,7 +243,7 @@ export class SocketChannel implements Channel {
 
   #take(frame: BinaryFrame): void {
     const reply = decodeReply(frame.type, this.#pack.over(this.#bodyOf(frame)));
-    // An unknown message of a later version.
+    // Ignore an unknown message of a later version.
     if (reply === null) return;
     if (this.#welcome === null) this.#greet(reply);
     else if (frame.requestId === NO_REQUEST) this.#hear(reply);

@@ -1,7 +1,7 @@
 /**
- * Tells a waiter how its answer came about, for the slow-operation log and for traces. Operations are answered in batches: all
- * writes of an entry, all reads of a round. The code that answers a batch describes it here, and waiters pick the description up
- * during their `resolve`. So no operation carries or reads a time of its own. Main thread only.
+ * Reports where the time of an operation went, for the slow-operation log and for traces. Operations are answered in
+ * batches: all writes of an entry, all reads of a round. The code that answers a batch describes it here, and waiters
+ * pick the description up during their `resolve`. So no operation carries or reads a time of its own. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { Stages } from "../../core/reports/node-figures.ts";
@@ -9,13 +9,13 @@ import type { Stages } from "../../core/reports/node-figures.ts";
 /** Times are on the monotonic clock; NOT_YET if the step has not happened. */
 export type AnswerTimes = EntryTimes | { readonly source: WaitedFor; readonly answeredMs: number };
 
-/** A majority that confirms the leadership, or the leader on another node. */
+/** The operation waited for a majority to confirm the leadership, or for the leader on another node. */
 type WaitedFor = "round" | "leader";
 
 export interface EntryTimes {
   readonly source: "entry";
   proposedMs: number;
-  /** On this node's disk. */
+  /** When the entry was synced on this node's disk. */
   syncedMs: number;
   committedMs: number;
   answeredMs: number;
@@ -34,7 +34,9 @@ export function endAnswers(): void {
   ANSWERING.times = null;
 }
 
-/** Divides the time from `arrivedMs` to `endedMs` into stages, in whole microseconds. `takenMs`: when its handler ran. */
+/**
+ * Divides the time from `arrivedMs` to `endedMs` into stages, in whole microseconds. `takenMs`: when its handler ran.
+ */
 export function stageMicros(arrivedMs: number, takenMs: number, times: AnswerTimes | null, endedMs: number): Stages {
   let reached = 0;
   const until = (ms: number): number => {

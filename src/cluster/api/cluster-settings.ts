@@ -10,7 +10,7 @@ export interface ClusterSettings {
   readonly clusterName: string;
   /** Where this node listens for its peers. */
   readonly peerAddress: string;
-  /** The addresses of members, including this node, for this node. They have priority over reported ones. */
+  /** The addresses at which this node reaches members, itself included. They override reported addresses. */
   readonly peers: readonly PeerAddress[];
   /** Nodes with the same rack may fail together; empty: none. */
   readonly rack: string;
@@ -21,19 +21,22 @@ export interface ClusterSettings {
   readonly electionMs: number;
   /** After this long an unanswered write is "unknown" and an unanswered read is given up. */
   readonly requestTimeoutMs: number;
-  /** Durability of writes at their answer (core/durability.ts), for buckets without their own. */
+  /** The durability of acknowledged writes (core/durability.ts), for buckets without their own setting. */
   readonly durability: number;
-  /** A single voter syncs even the pins that a restart may end. The simulator sets it: its rules take every entry as durable. */
+  /**
+   * Makes a single voter sync even the pins that a restart may end. The simulator sets it, because its checks assume
+   * that every entry is durable.
+   */
   readonly syncsAllPins?: boolean;
   /** The longest value; must be equal on all nodes. */
   readonly valueBytesMax: number;
   /** Bytes of proposed, uncommitted entries of a shard. */
   readonly uncommittedBytesMax: number;
-  /** Log that a shard keeps for members that are behind, once it is in tables. */
+  /** Bytes of flushed log that a shard retains for members that are behind. */
   readonly logRetainBytes: number;
   /** Entry bytes in one append message. */
   readonly appendBytesMax: number;
-  /** Bytes and number of appends of a shard that may be on their way to one follower. */
+  /** The limits of a shard's appends in flight to one follower, in bytes and in messages. */
   readonly inflightBytesMax: number;
   readonly inflightCountMax: number;
   /** Entry bytes that each shard keeps in memory for followers that are slightly behind. */
@@ -42,11 +45,12 @@ export interface ClusterSettings {
 
 // Raft's times in ticks of its own clock, and the length of a lease on the leader's clock.
 //
-// A voter that has heard the leader waits for `electionTicks` ticks before it helps to replace it. The first tick may come at
-// once and none comes early, so it waits for at least electionTicks − 1 intervals of its own clock. The leader counts from before
-// it sent the heartbeat, on its monotonic clock, and uses only a part of that time. So if the rates of the two clocks differ by
-// less than a quarter, the lease ends before the voter's promise. The leader's clock continues while its machine is suspended
-// (env/boot-time.ts). A voter's ticks stop during a suspension, so it only keeps its promise for longer.
+// A voter that has heard the leader waits for `electionTicks` ticks before it helps to replace it. The first tick may
+// come at once and none comes early, so it waits for at least electionTicks − 1 intervals of its own clock. The leader
+// counts from before it sent the heartbeat, on its monotonic clock, and uses only a part of that time. So if the rates
+// of the two clocks differ by less than a quarter, the lease ends before the voter's promise. The leader's clock
+// continues while its machine is suspended (env/boot-time.ts). A voter's ticks stop during a suspension, so it only
+// keeps its promise for longer.
 
 export interface RaftTimes {
   readonly tickMs: number;
@@ -57,7 +61,7 @@ export interface RaftTimes {
 
 /** Ticks per heartbeat: the resolution of Raft's clock. */
 const TICKS_PER_HEARTBEAT = 3;
-/** The used part of the voter's minimum wait. The rest allows for clocks with different rates. */
+/** The lease is this share of the voter's minimum wait. The rest allows for clocks with different rates. */
 const LEASE_SHARE = 0.8;
 
 /** `electionMs`: the least election timeout. */

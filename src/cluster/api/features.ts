@@ -1,10 +1,11 @@
 /**
- * Features of the protocol and the log that older builds lack. A node announces the numbers of its features when it introduces
- * itself to a peer. Every frame type, command type, command flag or new meaning that older builds reject is a feature, and is not
- * sent or proposed before all members have announced it.
+ * Features of the protocol and the log that older builds lack. A node announces the numbers of its features when it
+ * introduces itself to a peer. Every frame type, command type, command flag or new meaning that older builds reject is
+ * a feature, and is not sent or proposed before all members have announced it.
  *
- * To add one, give it the next free number here. Ask `isAgreed` before proposing the new command, or `peerHas` before sending the
- * new frame to one peer. Do not ask when applying or receiving, because another node may have agreed earlier.
+ * To add one, give it the next free number here. Ask `isAgreed` before proposing the new command, or `peerHas` before
+ * sending the new frame to one peer. Do not ask when applying or receiving, because another node may have agreed
+ * earlier.
  */
 import { BUCKET_SETTINGS, HISTORY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -67,11 +68,11 @@ const NAMES: ReadonlyMap<number, string | undefined> = new Map([
   ...Object.entries(Feature).map(([name, feature]) => [feature, name] as const),
 ]);
 
-/** What this build announces, in ascending order. */
+/** The features that this build announces, in ascending order. */
 export const OWN_FEATURES: readonly number[] = [...NAMES.keys()].sort((a, b) => a - b);
 
 export interface Features {
-  /** Whether every member of the cluster has announced it. Once true it stays true, even after restarts. */
+  /** Whether every member has announced the feature. Once true it stays true, even after restarts. */
   isAgreed(feature: Feature): boolean;
   /** Whether this one peer has it. */
   peerHas(node: NodeId, feature: Feature): boolean;

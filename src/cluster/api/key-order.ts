@@ -1,8 +1,8 @@
 /**
- * Keeps the order of one connection's operations while it has transactions in two phases, which may need several attempts. A later
- * write of one command waits until they are answered. Reads and further transactions in two phases wait only for earlier
- * operations on their own keys, so that a connection can have many under way. The port limits the unanswered requests of a
- * connection, and so the length of these queues. Main thread only.
+ * Keeps the order of one connection's operations while it has transactions in two phases, which may need several
+ * attempts. A later plain write waits until they are answered. Reads and further transactions in two phases wait only
+ * for earlier operations on their own keys, so that a connection can have many under way. The port limits the
+ * unanswered requests of a connection, and so the length of these queues. Main thread only.
  */
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ByteRange } from "../../record/command-format.ts";
@@ -17,7 +17,10 @@ interface Entry {
   awaitedCount: number;
 }
 
-/** Calls `start` when all earlier entries of the connection with one of these keys are done; with `followsAll`, with any. */
+/**
+ * Calls `start` when all earlier entries of the connection with one of these keys are done; with `followsAll`, with
+ * any.
+ */
 export function inKeyOrder(
   connection: { keyOrder: KeyOrder | null },
   keys: readonly Uint8Array[],
@@ -33,7 +36,7 @@ export function inKeyOrder(
 export class KeyOrder {
   /** The last entry with each key, by its hash. */
   readonly #last = new Map<number, Entry>();
-  /** The open entries from the last one on that follows all. */
+  /** The open entries since the last one with `followsAll`, that one included. */
   readonly #recent = new Set<Entry>();
   readonly #ready: Entry[] = [];
   readonly #emptied: () => void;
@@ -44,12 +47,12 @@ export class KeyOrder {
     this.#emptied = emptied;
   }
 
-  /** Whether an operation on this key has to be added. The operation that is being started does not wait for itself. */
+  /** Whether an operation on this key must be queued. The operation that is being started does not wait for itself. */
   holds({ bytes, start, end }: ByteRange): boolean {
     return !this.#isStarting && this.#last.has(murmur3(bytes, start, end, 0) | 0);
   }
 
-  /** The same for a write of one command, on any key. */
+  /** Whether a plain write must be queued, whatever its key. */
   get holdsWrites(): boolean {
     return !this.#isStarting;
   }
@@ -79,7 +82,7 @@ export class KeyOrder {
     this.#startReady();
   }
 
-  /** A loop, because a long queue would overflow the stack. */
+  /** Uses a loop, because recursion over a long queue would overflow the stack. */
   #startReady(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;

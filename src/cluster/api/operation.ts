@@ -1,6 +1,6 @@
 /**
- * An operation that cannot be carried out on the spot: it waits for a leader, or travels to one. It owns its bytes.
- * Most operations never become one, because this node leads their shard. Main thread only.
+ * An operation that cannot be executed at once, because it waits for a leader or is forwarded to one. It owns its
+ * bytes. Requests on the fast path (router.ts) never become operations. Main thread only.
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -21,7 +21,7 @@ export type Work =
   | Write
   | LeaderCall
   | { readonly kind: "read"; readonly read: ReadRequest }
-  /** The index from which on a replica shows everything that was acknowledged by now. Its result is an integer. */
+  /** Asks for the read index: a replica that has applied it shows every acknowledged write. Result: integer. */
   | { readonly kind: "index" };
 
 export interface Operation {
@@ -31,17 +31,19 @@ export interface Operation {
   /** Whether the whole bucket lay in this shard when the operation arrived. */
   readonly isInOnlyShard: boolean;
   readonly work: Work;
-  /** The bucket by name, to find its id again when the one used turns out to be gone; null in the system bucket. */
+  /** The bucket, whose id is looked up again if the one used is fenced. Null in the system bucket. */
   readonly bucket: BucketRef | null;
   readonly ordering: ConnectionOrdering | null;
-  /** A read that has to see a write of the same connection that is still on its way. */
+  /** True for a read that must see a pending write of the same connection. */
   readonly afterOwnWrite: boolean;
-  /** Of a read: its consistency, and the permitted age in the mode `stale`. */
+  /** A read's consistency, and the permitted age of its value in the mode `stale`. */
   readonly readMode: ReadMode;
   readonly staleMs: number;
   readonly waiter: Waiter;
   readonly tag: number;
-  /** On the monotonic clock. It begins anew when the operation has waited for the shard and not for a leader. */
+  /**
+   * The deadline on the monotonic clock. It is restarted if the operation has waited for the shard, not for a leader.
+   */
   deadlineMs: number;
 }
 
@@ -49,8 +51,8 @@ const NO_FLOATS = new Float64Array(0);
 const NO_COUNTS = new Int32Array(0);
 
 /**
- * What one connection has written and may not have seen committed, per shard. With a thousand shards that is tens of
- * kilobytes, so nothing is there before the first use.
+ * The state that keeps one connection's operations in order, for each shard. With a thousand shards it takes tens of
+ * kilobytes, so its arrays are allocated at their first use.
  */
 export class ConnectionOrdering implements Ordering {
   declare readonly __ordering: never;
@@ -61,14 +63,14 @@ export class ConnectionOrdering implements Ordering {
   #followerReads = NO_COUNTS;
   /** The connection is closed, so its waiting operations are dropped. */
   hasEnded = false;
-  /** How its reads are answered, and how old what they show may be in the mode `stale`. */
+  /** The connection's read mode, the proof that its reads need, and their permitted age in the mode `stale`. */
   readMode: ReadMode = "linearizable";
   proof: Proof = "round";
   staleMs = 0;
 
-  /** Not null while it has transactions in two phases, or operations that wait for them. */
+  /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;
-  /** A u32 that tells it from this node's other connections; 0 stands for none. */
+  /** A u32 that is unique among this node's connections; 0 stands for none. */
   readonly id: number;
 
   constructor(shardCount: number, id: number) {
@@ -76,7 +78,7 @@ export class ConnectionOrdering implements Ordering {
     this.#shardCount = shardCount;
   }
 
-  /** A write of this connection stands, or will stand, at this index in this term's log. */
+  /** Records the index and term of the connection's latest write to a shard. */
   wrote(shard: number, index: number, term: number): void {
     if (this.#indexes.length === 0) {
       this.#indexes = new Float64Array(this.#shardCount);
@@ -86,7 +88,7 @@ export class ConnectionOrdering implements Ordering {
     this.#terms[shard] = term;
   }
 
-  /** The newest of its writes in the leader's own term; an older term's log is not what this leader appends to. */
+  /** The index of the connection's latest write in this term, or 0. An index of an older term means nothing here. */
   ownWriteIndex(shard: number, term: number): number {
     return this.#terms.length > 0 && this.#terms[shard] === term ? this.#indexes[shard]! : 0;
   }
@@ -120,7 +122,7 @@ export function isAbandoned(operation: Operation): boolean {
   return operation.ordering?.hasEnded === true;
 }
 
-/** Bytes of memory an operation holds, roughly. */
+/** Estimates the memory that an operation holds, in bytes. */
 export function workBytes(work: Work): number {
   if (work.kind === "write") return encodedBytes(work) + 256;
   if (work.kind === "index") return 128;
@@ -131,13 +133,13 @@ export function workBytes(work: Work): number {
   return (read.type === "stamped" ? read.key.length : 64) + 128;
 }
 
-/** The id of the bucket that work is on. */
+/** The id of the bucket that the work concerns. */
 export function bucketOf(work: Work): number {
   if (work.kind === "index" || work.kind === "call") return SYSTEM_BUCKET;
   return work.kind === "read" ? work.read.bucket : work.bucket;
 }
 
-/** The same work on a bucket that has another id by now. */
+/** Returns the same work with the bucket's new id. */
 export function withBucket(work: Work, bucket: number): Work {
   if (work.kind === "index" || work.kind === "call") return work;
   if (work.kind === "read") return { kind: "read", read: { ...work.read, bucket } };

@@ -4,7 +4,7 @@ import type { BucketSettings } from "../../core/bucket-settings.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import type { Done, Result } from "../../record/result.ts";
 
-/** What a bucket may hold; 0: without a limit. */
+/** The limits of a bucket; 0 means no limit. */
 export interface BucketQuota {
   /** The bytes of keys and values. */
   readonly bytes: number;
@@ -13,7 +13,7 @@ export interface BucketQuota {
   readonly isInOneShard: boolean;
 }
 
-/** A bucket by name; the id behind the name may change (FLUSHDB), so connections hold this and never the id. */
+/** A bucket by name. Its id may change (FLUSHDB), so connections keep this reference and never the id. */
 export interface BucketRef extends BucketPlace {
   readonly name: string;
   /** 0 while the name is not known to exist. */
@@ -27,7 +27,7 @@ export interface BucketRef extends BucketPlace {
   readonly selects: string | undefined;
 }
 
-/** Gets the result of the operation it tagged. Views in the result are valid only during the call. */
+/** Receives the results of operations, each with its tag. Views in a result are valid only during the call. */
 export interface Waiter {
   resolve(tag: number, result: Result): void;
 }
@@ -38,8 +38,8 @@ export function waiterOf(done: Done): Waiter {
 }
 
 /**
- * The order of one connection: operations submitted with the same one take effect in that order, per shard, and on one
- * bucket also while its id changes.
+ * The order of one connection. Operations with the same ordering take effect in the order of submission within each
+ * shard, even while the id of their bucket changes.
  */
 export interface Ordering {
   readonly __ordering: never;
@@ -58,10 +58,10 @@ export interface Ordering {
  */
 export type ReadMode = "linearizable" | "lease" | "follower" | "stale";
 
-/** One page of a walk over keys and values, see ScanRequest. */
+/** One page of a scan of keys and values; see ScanRequest. */
 export type ShardScan = Omit<ScanRequest, "type" | "bucket" | "asOf">;
 
-/** One page of a walk over keys, see ReadRequest. */
+/** One page of a scan of keys; see ReadRequest. */
 export type ShardPage = Omit<Extract<ReadRequest, { type: "page" }>, "type" | "bucket" | "bytesMax">;
 
 /** How a leader proves that a read is current: by a round of heartbeats, by its lease, or by the index of the read. */

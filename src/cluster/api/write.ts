@@ -26,11 +26,11 @@ export class Write implements Command, WriteOptions {
   modifiers = 0;
   key = NO_BYTES;
   value = NO_BYTES;
-  /** By this node's wall clock, until the router converts it to the cluster's time; 0: none. */
+  /** The expiry on this node's wall clock, until the router converts it to the cluster's time; 0 means none. */
   expiryMs = 0;
   once: Once | undefined = undefined;
   isVersioned = false;
-  /** The router sets these two: the id of the bucket, and its promise (core/durability.ts). */
+  /** The router sets these two: the bucket's id and its durability (core/durability.ts). */
   bucket: number = SYSTEM_BUCKET;
   durability = SYNC;
 
@@ -58,7 +58,7 @@ export class Write implements Command, WriteOptions {
     return this;
   }
 
-  /** A write that owns its bytes. It is synced before it is answered, whatever its bucket promises. */
+  /** Returns a copy that owns its bytes. It is synced before it is answered, whatever the bucket's durability. */
   copy(): Write {
     const { key, value } = this;
     const keyBytes = key.end - key.start;

@@ -1,7 +1,7 @@
 /**
- * Changes users, roles, token keys and revocations, and keeps this node's view of them current: a node with a replica of shard 0
- * sees every change as it is applied; another node asks once a second whether there was one. Before the first answer the node
- * does not know whether there are any users. Main thread only.
+ * Changes users, roles, token keys and revocations, and keeps this node's view of them current: a node with a replica
+ * of shard 0 sees every change as it is applied; another node asks once a second whether there was one. Before the
+ * first answer the node does not know whether there are any users. Main thread only.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";

@@ -1,6 +1,6 @@
 /**
- * Users, roles, token keys and revocations, as this node knows them: as applied by its own replica of shard 0, or, on a node
- * without one, as last read there (access-admin.ts). The newer view applies.
+ * Users, roles, token keys and revocations, as this node knows them: as applied by its own replica of shard 0, or, on a
+ * node without one, as last read there (access-admin.ts). The newer of the two views is used.
  *
  * Invariant: the version only grows, and two views of one version are equal. Main thread only.
  */
@@ -63,7 +63,7 @@ export class AccessCatalog {
     return this.#current;
   }
 
-  /** Number of changes; 0: there have never been any users, as far as known. */
+  /** The number of changes; 0 if this node has never known any users. */
   get version(): number {
     return this.#current.version;
   }
@@ -73,7 +73,7 @@ export class AccessCatalog {
     return this.version < this.#expectedVersion;
   }
 
-  /** The users have reached this version, or soon will. */
+  /** Notes that the users have reached this version, or soon will. */
   expect(version: number): void {
     if (version <= this.#expectedVersion) return;
     this.#expectedVersion = version;
@@ -85,7 +85,7 @@ export class AccessCatalog {
     this.#listeners.push(run);
   }
 
-  /** Applied entries of this node's replica of shard 0. `isWhole`: these are all keys, and no others exist. */
+  /** Takes changes that this node's replica of shard 0 has applied. `isWhole`: they list every key that exists. */
   learn(changes: readonly SystemChange[], isWhole: boolean): void {
     if (isWhole) {
       // Keep the known view until the new one is as recent.
@@ -96,7 +96,7 @@ export class AccessCatalog {
     this.#look(this.#applied);
   }
 
-  /** A complete view of one moment, read from shard 0. */
+  /** Takes a complete, consistent view that was read from shard 0. */
   adopt(content: AccessContent): void {
     this.#look(content);
   }

@@ -1,4 +1,4 @@
-/** A node's part in backups, which run in another process: it reads their pages, and keeps their reports. Main thread only. */
+/** Serves backups, which run in another process: reads their pages and stores their reports. Main thread only. */
 import type { BackupRead } from "../../bridge/backup-read-format.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
@@ -8,7 +8,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, type Result } from "../../record/result.ts";
 import type { SystemAccess } from "./bucket-admin.ts";
 
-/** The dispatcher. */
+/** The part of the dispatcher that backups use. */
 interface Shards extends SystemAccess {
   submitOwn(shard: number, work: { readonly kind: "read"; readonly read: BackupRead }, done: Done): void;
 }
@@ -21,7 +21,10 @@ export class BackupAdmin {
     this.#shards = shards;
   }
 
-  /** The leader first waits for the transactions that have locks in the bucket, so the page has all of each or nothing. */
+  /**
+   * Reads a page. The leader first waits for transactions with locks in the bucket, so the page has all or none of each
+   * transaction's writes.
+   */
   read(shard: number, read: BackupRead, done: Done): void {
     this.#shards.submitOwn(shard, { kind: "read", read }, done);
   }
@@ -43,12 +46,12 @@ export class BackupAdmin {
     );
   }
 
-  /** Result: bytes, which identify the database. */
+  /** Stores the report of a run. Result: bytes, which identify the database. */
   report(id: string, run: string, done: Done): void {
     this.#shards.command(CATALOG_SHARD, CommandType.reportBackup, utf8(id), utf8(run), done);
   }
 
-  /** The stored reports in any order, or an error. */
+  /** Reads the stored reports, in any order, or gives an error. */
   runs(done: (runs: string[] | Result) => void): void {
     this.#shards.get(CATALOG_SHARD, RUN_LIST_KEY, (list) => {
       if (list.kind !== "version") return done(list.kind === "error" ? list : []);

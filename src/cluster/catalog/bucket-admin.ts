@@ -17,14 +17,14 @@ import type { Catalog } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
 
-/** Access to shards: linearizable, wherever their leaders are. */
+/** Linearizable access to the system buckets of the shards, wherever their leaders are. */
 export interface SystemAccess {
   readonly shardCount: number;
-  /** A command on the system bucket of a shard. */
+  /** Executes a command on the system bucket of a shard. */
   command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
-  /** A key of the system bucket of a shard. */
+  /** Reads a key of the system bucket of a shard. */
   get(shard: number, key: Uint8Array, done: Done): void;
-  /** A page of the system bucket's keys. */
+  /** Reads a page of the system bucket's keys. */
   page(shard: number, after: Uint8Array | null, pattern: Uint8Array, done: Done): void;
 }
 
@@ -74,7 +74,7 @@ export class BucketAdmin {
       if (place !== null) this.#placing.delete(place);
       if (result.kind === "integer") {
         this.#catalog.learnEntry(name, encode({ id: Number(result.value), profile }));
-        // The bucket may have got the quota of an earlier one.
+        // Read the entry again, because the bucket may have inherited the quota of an earlier one.
         return this.lookUp(name, (found) => {
           if (found.kind === "error" && found.code !== "NO_BUCKET") done(UNREAD);
           else this.settings.ensure(this.#catalog.ref(name), done);
@@ -87,9 +87,7 @@ export class BucketAdmin {
     });
   }
 
-  /**
-   * The shard with the fewest single buckets. A tie goes to the last, because shard 0 has the catalog and database 0.
-   */
+  /** The shard with the fewest single buckets. A tie goes to the last, as shard 0 has the catalog and database 0. */
   #emptiestShard(): number {
     const counts = new Array<number>(this.#access.shardCount).fill(0);
     for (const { shard } of [...this.#catalog.list(), ...this.#placing]) if (shard !== null) counts[shard]! += 1;
@@ -165,7 +163,7 @@ export class BucketAdmin {
     });
   }
 
-  /** The keys of the catalog that begin with a prefix, without it. */
+  /** Lists the keys of the catalog that begin with a prefix, and strips the prefix. */
   #list(prefix: string, after: Uint8Array | null, found: string[], done: (names: string[] | Result) => void): void {
     this.#access.page(CATALOG_SHARD, after, utf8(`${prefix}*`), (result) => {
       if (result.kind !== "page") return done(result);
@@ -198,9 +196,9 @@ export class BucketAdmin {
   }
 
   /**
-   * Fences also earlier retired ids, not only the last one: the node that retired them may have died before their
-   * fences were everywhere, and a node that is far behind would still read them. A node without a current replica of
-   * the catalog asks for all ids that are not fenced everywhere.
+   * Fences an id and the earlier retired ids of its name. The node that retired those may have died before their fences
+   * were everywhere, and a node that is far behind would still read them. A node without a current replica of the
+   * catalog asks for all ids that are not fenced everywhere.
    */
   #fenceWithOlder(id: number, done: Done): void {
     this.#fence(id, ({ result, older }) => {
@@ -237,7 +235,7 @@ export class BucketAdmin {
       for (const caller of callers) caller({ result, older });
     };
     this.#fenceShards(id, (fenced) => {
-      // The catalog can forget the id now.
+      // Ask now, because the catalog forgets the id once `fenceDone` is applied.
       const older = this.#catalog.retiredBefore(id);
       if (fenced.kind === "error") return finish(fenced, older);
       this.#access.command(CATALOG_SHARD, CommandType.fenceDone, utf8(`pending/${id}`), encodeFence(id), (noted) =>

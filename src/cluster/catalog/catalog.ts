@@ -74,7 +74,7 @@ export class Catalog {
     return [...this.#pending.keys()];
   }
 
-  /** The fence is everywhere, and shard 0 has recorded it. This may be old news, from entries of a snapshot. */
+  /** The fence is everywhere, and shard 0 has recorded it. A snapshot may report this again. */
   fencedEverywhere(id: number): void {
     const name = this.#pending.get(id);
     if (name === undefined) return;
@@ -116,7 +116,7 @@ export class Catalog {
     if (isNewer) this.#set(name, entry);
   }
 
-  /** Where the keys of the bucket with this name and entry lie, now or in the past. */
+  /** Returns the seed and shard of the bucket with this name and entry, which may be a past one. */
   placeOf(name: string, { seed, profile }: BucketEntry): BucketPlace {
     const isPlacedDatabase = this.#databaseShards !== null && NUMBERED_BUCKETS.includes(name);
     return { seed, shard: isPlacedDatabase ? Number(name) % this.#databaseShards : (profile.shard ?? null) };
@@ -139,7 +139,7 @@ export class Catalog {
     return this.#live.values().some(({ id, seed }) => id === present && seed <= earlier);
   }
 
-  /** The name's bucket with this id is gone. A newer one is not affected, because such news may arrive late. */
+  /** Forgets the bucket with this name and id. The news may arrive late, so a newer bucket is not affected. */
   forget(name: string, id: number): void {
     const ref = this.#live.get(name);
     if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;

@@ -1,10 +1,11 @@
 /**
- * The dropped buckets of one shard: those whose fence is applied, and those whose fence this node has proposed as leader.
- * Operations on them are refused before they are proposed, so a write that is answered at its commit never lies behind a fence.
+ * The dropped buckets of one shard: those whose fence is applied, and those whose fence this node has proposed as
+ * leader. Operations on them are refused before they are proposed, so a write that is answered at its commit never lies
+ * behind a fence.
  *
- * A client learns that a bucket is gone only after its fence has been applied. A fence that is only proposed may be lost with its
- * leader, and the next leader accepts operations with that id again. If a client had already been sent to look for the newer id,
- * its later operations could overtake it there. So operations on such a bucket wait.
+ * A client learns that a bucket is gone only after its fence has been applied. A fence that is only proposed may be
+ * lost with its leader, and the next leader accepts operations with that id again. If a client had already been sent to
+ * look for the newer id, its later operations could overtake it there. So operations on such a bucket wait.
  *
  * Main thread only.
  */

@@ -1,6 +1,6 @@
 /**
- * The settings that were changed for the whole cluster, as this node knows them: from its replica of shard 0, from the result of
- * its own change, or by asking. The highest revision applies. Main thread only.
+ * The settings that were changed for the whole cluster, as this node knows them: from its replica of shard 0, from the
+ * result of its own change, or by asking. The highest revision applies. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
@@ -30,7 +30,7 @@ export class SettingsCatalog {
     return this.#record.values;
   }
 
-  /** Applied entries of this node's replica of shard 0. */
+  /** Takes changes that this node's replica of shard 0 has applied. */
   learn(changes: readonly SystemChange[]): void {
     for (const { key, value } of changes) {
       if (value !== null && key.length === SETTINGS_KEY.length && text(key) === SETTINGS_KEY) this.#adopt(value);

@@ -54,7 +54,7 @@ export class SettingsSpread {
     });
   }
 
-  /** A history is cut by the time of the last flushed write. So idle shards get a new write before a compaction. */
+  /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */
   advance(buckets: readonly BucketRef[], done: () => void): void {
     const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
     if (bucket === undefined) done();

@@ -1,10 +1,12 @@
 /**
- * Repairs a damaged member: it asks its shard which ranges of keys are lost, asks one member after another for them, its leader
- * first, and fetches them piece by piece, as fast as its own disk permits. Several damages are repaired one after another, each
- * from a member that is undamaged there. So members with damage in different places repair each other.
+ * Repairs a damaged member: it asks its shard which ranges of keys are lost, asks one member after another for them,
+ * its leader first, and fetches them piece by piece, as fast as its own disk permits. Several damages are repaired one
+ * after another, each from a member that is undamaged there. So members with damage in different places repair each
+ * other.
  *
- * Meanwhile the shard applies nothing after the index of the repair, which a leader cannot do. So a leader only asks who could
- * provide the ranges, and hands over to an undamaged voter. As a follower it then repairs itself. Main thread only.
+ * Meanwhile the shard applies nothing after the index of the repair, which a leader cannot do. So a leader only asks
+ * who could provide the ranges, and hands over to an undamaged voter. As a follower it then repairs itself. Main thread
+ * only.
  */
 import type { ShardRequest } from "../../bridge/shard-protocol.ts";
 import { at } from "../../core/assert.ts";
@@ -22,7 +24,7 @@ const RETRY_MS = 1_000;
 const ANSWER_MS = 2_000;
 /** Longest wait for the next piece of a member. */
 const GIVE_UP_MS = 10_000;
-/** Longest time for which received data waits for the leader's entries and for the disk. */
+/** The longest time for which received data may wait for the leader's entries and for the disk. */
 const END_MS = 60_000;
 
 export interface RangeFetchPorts {
@@ -34,14 +36,14 @@ export interface RangeFetchPorts {
   /** The other members, the leader first. */
   others(): readonly NodeId[];
   isLeading(): boolean;
-  /** For a leader: this member has all entries and no damage. */
+  /** Hands the leadership to a member that has all entries and no damage. */
   handTo(node: NodeId): void;
 }
 
 interface Fetching {
   readonly from: NodeId;
   readonly number: number;
-  /** False if it only asks who could provide the ranges. */
+  /** False if this node leads, and only asks which member could provide the ranges. */
   readonly holds: boolean;
   /** The id under which the other member has opened the ranges, until they are closed. */
   id: number | null;

@@ -1,12 +1,12 @@
 /**
- * How a member fetches ranges of keys that it has lost from another member: the bodies of `repairAsk` and `repairGiven` frames.
- * Each request has a number, which its answer repeats. If a broken connection loses an answer, the request is repeated or
- * abandoned.
+ * How a member fetches ranges of keys that it has lost from another member: the bodies of `repairAsk` and `repairGiven`
+ * frames. Each request has a number, which its answer repeats. If a broken connection loses an answer, the request is
+ * repeated or abandoned.
  *
  *   repairAsk     u64 number, u8 0, u64 least index, ranges        open these ranges, as of that entry or later
- *                 u64 number, u8 1, u32 id, u32 ordinal            read the piece with this ordinal of what was opened as `id`
+ *                 u64 number, u8 1, u32 id, u32 ordinal            read one piece of the ranges opened as `id`
  *                 u64 number, u8 2, u32 id                         close
- *   repairGiven   u64 number, u8 0, u32 id, u64 index, u8 whole    open, as of this entry; 1: this member has no damage there
+ *   repairGiven   u64 number, u8 0, u32 id, u64 index, u8 whole    open as of this entry; whole: no damage there
  *                 u64 number, u8 1, bytes to the end               the piece (record/range-piece-format.ts)
  *                 u64 number, u8 2, text                           refused, and why
  *

@@ -1,8 +1,8 @@
 /**
- * Fetches a snapshot from the leader. The follower asks for the description and lets its shard begin an installation, which
- * reports how much of each file an earlier attempt has left. It fetches the missing pieces one by one, as fast as its own disk
- * permits. When everything is there, Raft is asked whether the snapshot is still needed, and the shard installs it. A new offer
- * replaces the former one. Main thread only.
+ * Fetches a snapshot from the leader. The follower asks for the description and lets its shard begin an installation,
+ * which reports how much of each file an earlier attempt has left. It fetches the missing pieces one by one, as fast as
+ * its own disk permits. When everything is there, Raft is asked whether the snapshot is still needed, and the shard
+ * installs it. A new offer replaces the former one. Main thread only.
  *
  *   begin ──► describing ──► fetching ──► ending ──► installed
  *                 └──────────────┴───────────┴─────► abandoned: the next offer begins again
@@ -33,12 +33,12 @@ export interface FetchedSnapshot {
   readonly index: number;
 }
 
-/** The group that needs the snapshot. */
+/** The callbacks to the group that needs the snapshot. */
 export interface SnapshotFetchPorts {
   /** Asks the shard. */
   ask(question: Question, done: (answer: Answer) => void): void;
   readonly peerCalls: PeerCalls;
-  /** NO_NODE while this node hears from none. */
+  /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
   startInstall(): boolean;
@@ -50,7 +50,7 @@ interface Fetching {
   readonly offer: FetchedSnapshot;
   /** Null until the shard has begun. */
   files: readonly InstallFile[] | null;
-  /** Place in a file that was requested last, or is requested next. */
+  /** The file and offset of the piece that was requested last, or is requested next. */
   file: number;
   offset: number;
   isAsked: boolean;
@@ -70,7 +70,7 @@ export class SnapshotFetch {
     this.#shard = shard;
     this.#log = log;
     this.#ports = ports;
-    // If the disk is full, the next heartbeat offers it again.
+    // These lines are rate-limited, because with a full disk every heartbeat offers the snapshot again.
     this.#beganLine = new RepeatedLine(clock, log, "info", "fetching a snapshot");
     this.#abandonedLine = new RepeatedLine(clock, log, "warn", "a snapshot was not installed");
   }

@@ -1,13 +1,13 @@
 /**
- * How a follower fetches a snapshot from its leader: the bodies of `snapshotAsk` and `snapshotGiven` frames. It asks for the
- * description, then for one piece of a file after the other. Each question is answered once; if a broken connection loses an
- * answer, the follower asks again.
+ * How a follower fetches a snapshot from its leader: the bodies of `snapshotAsk` and `snapshotGiven` frames. It asks
+ * for the description, then for one piece of a file after the other. Each question is answered once; if a broken
+ * connection loses an answer, the follower asks again.
  *
  *   snapshotAsk     u64 snapshot, u8 0                                               the description
- *                   u64 snapshot, u8 1, u32 file, u64 offset, u32 bytes              a piece of the file at this place of the description
+ *                   u64 snapshot, u8 1, u32 file, u64 offset, u32 bytes              a piece of a described file
  *   snapshotGiven   u64 snapshot, u8 0, description                                  storage/snapshot-format.ts
  *                   u64 snapshot, u8 1, u32 file, u64 offset, bytes to the end       the piece
- *                   u64 snapshot, u8 2                                               the snapshot does not exist any more
+ *                   u64 snapshot, u8 2                                               the snapshot is gone
  *
  * The frame's checksum covers each piece, and those in the description cover each file as a whole.
  */
@@ -15,7 +15,7 @@ import { nullable, record, rest, u32, u64, type ValueOf, variants } from "../../
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { PeerCall } from "../peers/peer-calls.ts";
 
-/** `piece` null: the description. */
+/** A null `piece` asks for the description. */
 const SNAPSHOT_ASK = record({
   snapshot: u64,
   piece: nullable(record({ file: u32, offset: u64, byteCount: u32 })),

@@ -1,8 +1,8 @@
 /**
- * Provides snapshots of a shard to members that are too far behind for its log. A snapshot is made on demand, shared by all
- * members that fetch it, and dropped when none has asked for a piece for a while. Followers fetch a limited number of bytes at a
- * time, as fast as they can. So a slow one costs the leader no memory, and only the disk space of files that have been compacted
- * meanwhile. Main thread only.
+ * Provides snapshots of a shard to members that are too far behind for its log. A snapshot is made on demand, shared by
+ * all members that fetch it, and dropped when none has asked for a piece for a while. Followers fetch a limited number
+ * of bytes at a time, as fast as they can. So a slow one costs the leader no memory, and only the disk space of files
+ * that have been compacted meanwhile. Main thread only.
  */
 import type { LogIndex, NodeId, Term } from "../../core/ids.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
@@ -18,11 +18,11 @@ export interface OfferedSnapshot {
   readonly id: number;
   readonly index: LogIndex;
   readonly term: Term;
-  /** The body of the configuration in force there; empty: the initial one. */
+  /** The encoded configuration at that index; empty for the initial one. */
   readonly configuration: Uint8Array;
 }
 
-/** The group that the snapshots belong to. */
+/** The callbacks to the group whose snapshots these are. */
 export interface SnapshotSourcePorts {
   ask(question: Question, done: (answer: Answer) => void): void;
   drop(id: number): void;
@@ -52,7 +52,7 @@ export class SnapshotSource {
     this.#clock = clock;
     this.#log = log;
     this.#ports = ports;
-    // The follower asks again with its next sign of life.
+    // This line is rate-limited, because the follower asks again with each heartbeat reply.
     this.#failedLine = new RepeatedLine(clock, log, "warn", "no snapshot could be made");
   }
 

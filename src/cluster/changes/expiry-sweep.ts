@@ -1,6 +1,6 @@
 /**
- * Makes expiry visible in one shard that this node leads. The shard reports expired keys to listeners itself. For keys of buckets
- * with a feed, the sweep proposes `noteExpiry`. One bounded round is under way at a time. Main thread only.
+ * Makes expiry visible in one shard that this node leads. The shard reports expired keys to listeners itself. For keys
+ * of buckets with a feed, the sweep proposes `noteExpiry`. One bounded round is under way at a time. Main thread only.
  */
 import { gather } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -11,7 +11,7 @@ import type { ShardGroup } from "../group/shard-group.ts";
 import type { Answer } from "../link/shard-questions.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 
-/** Between two rounds while there is more to do. */
+/** The pause between two rounds while there is more to do. */
 const PAUSE_MS = 2;
 
 export class ExpirySweep {

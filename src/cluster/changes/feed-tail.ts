@@ -1,7 +1,7 @@
 /**
- * The end of one feed in one shard as this node knows it, and the reads of that feed. Reads are linearizable; a few run at a time,
- * which bounds their memory. Waiting reads at nearby positions share one page of all keys, so a thousand watches that are behind do
- * not read the feed a thousand times. Main thread only.
+ * The end of one feed in one shard as this node knows it, and the reads of that feed. Reads are linearizable; a few run
+ * at a time, which bounds their memory. Waiting reads at nearby positions share one page of all keys, so a thousand
+ * watches that are behind do not read the feed a thousand times. Main thread only.
  */
 import type { FeedRequest } from "../../bridge/shard-protocol.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -71,7 +71,7 @@ export class FeedTail {
     this.#queue.delete(read);
   }
 
-  /** The reads of one turn gather first. */
+  /** Starts the reads at the end of the turn, so that they can share pages. */
   #startSoon(): void {
     if (this.#isStarting || this.#queue.size === 0) return;
     this.#isStarting = true;
@@ -136,7 +136,7 @@ export class FeedTail {
   }
 }
 
-/** The changes of a page of all keys that each read has asked for. */
+/** Divides the changes in a page of all keys among the reads that have asked for them. */
 function sharesOf(reads: readonly FeedRead[], page: FeedPage): readonly Share[] {
   const shares = reads.map((read): Share => ({ prefix: read.query.prefix, read, changes: [] }));
   const index = new PrefixIndex<Share>();

@@ -1,8 +1,8 @@
 /**
- * How the clients of this node learn what happens on any node.
+ * Delivers changes and published messages from any node to the clients of this node.
  *
  *   shard's tap → NoticeSource (leader) → NoticeStreams (this node) ─┬─ watches, which can also read the stored feed
- *                                                                    └─ tracking and keyspace notifications (server/messages)
+ *                                                                    └─ tracking and keyspace notifications
  *   PUBLISH → every other node
  *
  * Main thread only.

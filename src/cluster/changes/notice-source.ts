@@ -1,6 +1,7 @@
 /**
- * The leader's end of the notices of one shard: asks the shard for what the listening nodes want, and sends them every batch.
- * Nothing is sent again. A listener detects a loss by the numbers of its stream (notice-streams.ts). Main thread only.
+ * The leader's end of the notices of one shard: asks the shard for what the listening nodes want, and sends them every
+ * batch. Nothing is sent again. A listener detects a loss by the numbers of its stream (notice-streams.ts). Main thread
+ * only.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -22,7 +23,7 @@ interface Listener {
 }
 
 export class NoticeSource {
-  /** Bits of `Want`, of all listeners. */
+  /** The bits of `Want` that any listener has set. */
   wants = 0;
   readonly #group: ShardGroup;
   readonly #clock: Clock;

@@ -1,7 +1,8 @@
 /**
- * The listening end of notices: one stream from the leader of each shard, shared by all listeners of this node. A stream breaks
- * when a part is missing, the leader changes, or nothing arrives for long; then a new one is opened. A listener is *covered* while
- * all streams report what it wants: it misses no write that is applied in that time. Main thread only.
+ * The listening end of notices: one stream from the leader of each shard, shared by all listeners of this node. A
+ * stream breaks when a part is missing, the leader changes, or nothing arrives for long; then a new one is opened. A
+ * listener is *covered* while all streams report what it wants: it misses no write that is applied in that time. Main
+ * thread only.
  */
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
@@ -46,7 +47,7 @@ export class NoticeStreams {
     this.#host = host;
   }
 
-  /** Sets what a listener wants; null removes it. */
+  /** Sets a listener's interest; null removes the listener. */
   listen(listener: NoticeListener, interest: Interest | null): void {
     this.#revision += 1;
     if (interest === null) {

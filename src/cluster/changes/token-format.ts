@@ -5,8 +5,8 @@
  *
  * The token of a bucket that lies in a single shard has only the sequence in that shard.
  *
- * `origin` is a checksum of the cluster's id and the bucket's name. `epochs` is one of the moments at which the feed began in each
- * shard, so it also tells apart two clusters with equal names.
+ * `origin` is a checksum of the cluster's id and the bucket's name. `epochs` is a checksum of the moments at which the
+ * feed began in each shard, so it also tells apart two clusters with equal names.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

@@ -1,9 +1,10 @@
 /**
- * One watch. In each shard it is either *current*, and gets its changes from notices, or *behind*, and reads them from the feed.
- * It falls behind when it resumes from a token, when notices were lost, and when its reader is slow. So it never queues changes.
+ * One watch. In each shard it is either *current*, and gets its changes from notices, or *behind*, and reads them from
+ * the feed. It falls behind when it resumes from a token, when notices were lost, and when its reader is slow. So it
+ * never queues changes.
  *
- * Invariant, for each shard: all matching changes up to `position` have been delivered, and none matches between `wanted` and the
- * tail's position unless it has been delivered. Main thread only.
+ * Invariant, for each shard: all matching changes up to `position` have been delivered, and none matches between
+ * `wanted` and the tail's position unless it has been delivered. Main thread only.
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { FeedPage, NumberedChange } from "../../record/feed-format.ts";
@@ -36,10 +37,10 @@ export class Watch implements RunningWatch {
   #cursors: readonly Cursor[] = [];
   #firstShard = 0;
   #tokenPrefix = "";
-  /** Of the last page without changes; empty before the first one. */
+  /** The token of the last page that had no changes; empty before the first page. */
   #lastToken = "";
   #nextCursor = 0;
-  /** Its changes in the batch of notices that is being read. */
+  /** The watch's changes in the batch of notices that is being read. */
   #offered: NumberedChange[] | null = null;
 
   constructor(query: WatchQuery, sink: WatchSink, time: Pick<ClusterTime, "aheadMs">, onStop: () => void) {
@@ -68,7 +69,7 @@ export class Watch implements RunningWatch {
   resume(): void {
     if (this.#cursors.length === 0) return;
     if (this.#lastToken === "") this.reportProgress();
-    // With few credits the first answer wins, so each shard has to be the first one in turn.
+    // If the reader has few credits, only the first answer is delivered. So the shards take turns at being first.
     const { length } = this.#cursors;
     const first = this.#nextCursor;
     for (let i = 0; i < length; i++) this.#catchUp(this.#cursors[(first + i) % length]!);
@@ -87,7 +88,7 @@ export class Watch implements RunningWatch {
     this.#sink.failed(code, message);
   }
 
-  /** True for the first change of a batch: `takeOffered` has to follow. */
+  /** Returns true for the first change of a batch. The caller must then call `takeOffered`. */
   offer(shard: number, change: NumberedChange): boolean {
     if (change.sequence <= this.#cursors[shard - this.#firstShard]!.position) return false;
     if (this.#offered === null) this.#offered = [change];
@@ -105,7 +106,7 @@ export class Watch implements RunningWatch {
     else this.missed(shard, last);
   }
 
-  /** Changes between the tail's position and this sequence may match. */
+  /** Notes that changes between the tail's position and this sequence may match, and must be read. */
   missed(shard: number, sequence: number): void {
     const cursor = this.#cursors[shard - this.#firstShard]!;
     cursor.position = positionOf(cursor);
@@ -167,7 +168,7 @@ export class Watch implements RunningWatch {
   }
 }
 
-/** A current watch moves with the tail, without being touched. */
+/** A current watch has the tail's position, so it needs no update when the tail moves. */
 function positionOf({ position, wanted, tail }: Cursor): number {
   return position < wanted ? position : Math.max(position, tail.position);
 }

@@ -1,6 +1,6 @@
 /**
- * All watches of this node on one bucket. Each notice is matched once, against an index of their prefixes. Notices only make
- * watches fast: a gap in the sequences, or a check of the feed's head, reveals lost ones. Main thread only.
+ * All watches of this node on one bucket. Each notice is matched once, against an index of their prefixes. Notices only
+ * make watches fast: a gap in the sequences, or a check of the feed's head, reveals lost ones. Main thread only.
  */
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";
@@ -19,7 +19,7 @@ export class WatchedFeed {
   readonly #matches: Watch[] = [];
   #offeredTo: Watch[] = [];
   readonly #noteMatch = (watch: Watch): void => void this.#matches.push(watch);
-  /** The last sequence since `deliver`; 0: none. */
+  /** The last sequence that was offered since `deliver`; 0 if none was. */
   #offeredThrough = 0;
   #filter: FeedFilter | null = null;
 
@@ -75,7 +75,9 @@ export class WatchedFeed {
     this.#offeredThrough = 0;
   }
 
-  /** Compares the tails with the heads. Unless notices are known to be lost, they have until the next check to arrive. */
+  /**
+   * Compares the tails with the heads. Unless notices are known to be lost, they have until the next check to arrive.
+   */
   check(areNoticesLost: boolean): void {
     for (const tail of this.tails) {
       if (tail.isChecking && !areNoticesLost) continue;

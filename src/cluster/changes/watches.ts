@@ -1,4 +1,7 @@
-/** The watches of this node: starts them at the heads of their feeds or at a token, and passes notices on. Main thread only. */
+/**
+ * The watches of this node: starts them at the heads of their feeds or at a token, and passes notices on. Main thread
+ * only.
+ */
 import { EnvelopeError } from "../../core/errors.ts";
 import { gather } from "../../core/waiting.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
@@ -15,7 +18,7 @@ import { Watch } from "./watch.ts";
 import { WatchedFeed } from "./watched-feed.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./watching.ts";
 
-/** Memory of all watches of a node, of one besides its key, and of its cursor in each shard. */
+/** The memory limit of a node's watches, the cost of a watch without its key, and the cost of each cursor. */
 const BYTES_MAX = 128 * 1024 * 1024;
 const WATCH_BYTES = 1024;
 const CURSOR_BYTES = 64;

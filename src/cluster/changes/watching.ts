@@ -19,8 +19,8 @@ export interface WatchSink {
   /** False pauses the watch until `resume`. A paused watch keeps only its position. */
   mayLeave(): boolean;
   /**
-   * `token` resumes after these changes. The first page is empty and tells that the watch has begun; later empty ones report
-   * progress. Bytes are valid during the call.
+   * `token` resumes after these changes. The first page is empty and tells that the watch has begun; later empty ones
+   * report progress. Bytes are valid during the call.
    */
   page(changes: readonly WatchedChange[], token: string): void;
   /** The watch has ended. */

@@ -1,11 +1,12 @@
 /**
- * One attempt at a two-phase commit. The node of the client coordinates it and stores nothing: every state is in a Raft log.
+ * One attempt at a two-phase commit. The node of the client coordinates it and stores nothing: every state is in a Raft
+ * log.
  *
  *   lock       each part logs its lock, and answers with the versions of its keys
  *   evaluate   the coordinator computes results and plain writes (keys/workspace.ts)
  *   stage      only for large transactions: each part logs its writes
- *   decide     the home shard logs the decision with the writes of all parts, if its lock still stands. This is the commit, and
- *              the client is answered
+ *   decide     the home shard logs the decision with the writes of all parts, if its lock still stands. This is the
+ *              commit, and the client is answered
  *   finish     the other parts log their writes and drop their locks
  *
  * Invariant: a part drops its lock without writing only after a decision has become impossible (recovery.ts). So at the
@@ -45,16 +46,16 @@ import {
   stepCommand,
 } from "./steps.ts";
 
-/** Of `requestTimeoutMs`: operations that meet the locks of a lost coordinator still succeed. */
+/** The lease is this share of `requestTimeoutMs`, so operations that meet a lost coordinator's locks still succeed. */
 const LEASE_SHARE = 0.4;
-/** Added for each part, and for each MiB. */
+/** The lease grows by this much for each part, and for each MiB. */
 const PART_LEASE_MS = 100;
 const MIB = 1024 * 1024;
 /** The smallest memtable has room for this, however short the longest value is. */
 const PART_BYTES_MIN = 16 * 1024;
-/** Of a part in a decision. */
+/** The bytes that each part takes in a decision. */
 const PART_ENTRY_BYTES = 6;
-/** What every memtable has room for beyond a key, a value and the outcome of a session (core/arena-bytes.ts). */
+/** The room that every memtable has beyond a key, a value and the outcome of a session (core/arena-bytes.ts). */
 const SPARE_BYTES = 2048;
 
 const UNDECIDED = errorResult(
@@ -63,7 +64,9 @@ const UNDECIDED = errorResult(
 );
 const OUTLIVED = errorResult("UNAVAILABLE", "the transaction could not keep its locks; nothing was done");
 
-/** `again`: nothing was done, and another attempt may succeed. `fencedIn`: a shard that has refused the id of a bucket. */
+/**
+ * `again`: nothing was done, and another attempt may succeed. `fencedIn`: a shard that has refused the id of a bucket.
+ */
 export type Ending =
   | { readonly kind: "done"; readonly result: Result }
   | { readonly kind: "again"; readonly cause: Result; readonly fencedIn?: number };
@@ -74,7 +77,10 @@ export interface AttemptTerms {
   readonly id: AttemptId;
   readonly isUnlogged: boolean;
   readonly once: Once | undefined;
-  /** It takes its locks one after the other and waits for them. Otherwise it may ask for all at once, and give up at a conflict. */
+  /**
+   * A patient attempt takes its locks one by one and waits for them. Another may ask for all at once, and gives up at a
+   * conflict.
+   */
   readonly isPatient: boolean;
   /** The last known epoch of each shard. */
   readonly epochs: number[];
@@ -90,7 +96,7 @@ export class Attempt {
   readonly isUnlogged: boolean;
   readonly valueBytesMax: number;
   readonly partBytesMax: number;
-  /** False: a request may still arrive or a lock may be left, so the stream must not be used again. */
+  /** False if a request may still arrive or a lock may be left. Then the stream must not be used again. */
   isClean = true;
   readonly #terms: AttemptTerms;
   readonly #once: Once | undefined;
@@ -100,7 +106,7 @@ export class Attempt {
   #finishes: readonly ShardWork[] | null = null;
   readonly #newest = new HybridClock();
   #home = 0;
-  /** As known before the first lock was sent. */
+  /** The home shard's epoch as it was known before the first lock was sent. */
   #epoch = 0;
   #leaseMs = 0;
   #readBytes = 0;
@@ -211,7 +217,9 @@ export class Attempt {
     return null;
   }
 
-  /** The requests that end its locks: with their writes after a commit, else without. The caller delivers them. */
+  /**
+   * Returns the requests that end the locks, with their writes if the attempt has committed. The caller delivers them.
+   */
   close(): readonly ShardWork[] {
     if (this.#finishes !== null) return this.#finishes;
     return this.#locked.splice(0).map((part) => {

@@ -1,7 +1,8 @@
 /**
- * Takes a command on very many keys through one attempt. Its operations on different keys do not depend on each other. So they are
- * sorted into portions by shard and hash, and each portion is locked, evaluated and staged by itself. The coordinator keeps only a
- * position and a result for each key, and other clients get their turns in between. Main thread only.
+ * Takes a command on very many keys through one attempt. Its operations on different keys do not depend on each other.
+ * So they are sorted into portions by shard and hash, and each portion is locked, evaluated and staged by itself. The
+ * coordinator keeps only a position and a result for each key, and other clients get their turns in between. Main
+ * thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -16,7 +17,7 @@ import { evaluateJob, NO_BUCKET, planOf } from "./job-steps.ts";
 import { newPart } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 
-/** On average. A little below the keys of a part, so that most portions are one. */
+/** The average size of a portion. It is a little below the keys of a part, so that most portions need one part. */
 const PORTION_KEYS = 900;
 const SORTED_PER_TURN = 16_384;
 
@@ -25,7 +26,7 @@ export function* runBulk(attempt: Attempt, bucket: BucketRef, bulk: Bulk): Steps
   if (id === 0) return done(NO_BUCKET);
   const portions = yield* portionsOf(attempt, bucket, bulk);
   const results = new Array<Result>(bulk.count);
-  /** By place. These keys may expire before the last portion is locked. */
+  /** The expiry times by place in the command. These keys may expire before the last portion is locked. */
   const expiries = new Map<number, number>();
   let lastShard = -1;
   for (const places of portions) {
@@ -71,7 +72,7 @@ function* portionsOf(
   bulk: Bulk,
 ): Steps<readonly (readonly number[])[]> {
   const { node, partBytesMax } = attempt;
-  // The ref may change while this waits.
+  // Copy these fields, because the ref may change during a wait.
   const bucket = { seed, shard: only };
   const perShard = Math.ceil(bulk.count / (only === null ? node.lanes.length : 1) / PORTION_KEYS);
   const portions = Array.from({ length: perShard * node.lanes.length }, (): number[] => []);

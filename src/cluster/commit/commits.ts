@@ -1,7 +1,7 @@
 /**
- * Runs this node's two-phase commits: makes attempts (attempt.ts) until one ends the transaction or its time is up. The first
- * attempt asks for all locks at once and never waits. Later ones wait for their locks in the order of the shards. So there is
- * neither deadlock nor starvation, and a client never sees a conflict of locks. Main thread only.
+ * Runs this node's two-phase commits: makes attempts (attempt.ts) until one ends the transaction or its time is up. The
+ * first attempt asks for all locks at once and never waits. Later ones wait for their locks in the order of the shards.
+ * So there is neither deadlock nor starvation, and a client never sees a conflict of locks. Main thread only.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { AttemptId } from "../../record/system/commit-format.ts";
@@ -17,14 +17,14 @@ import { runBulk } from "./bulk-steps.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
 import { deliver, runSteps, type ShardWork, type Steps } from "./steps.ts";
 
-/** From the third attempt on. */
+/** The pause before the third and later attempts. */
 const PAUSE_MS = 10;
 const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
 /** With more keys in open transactions, further large ones wait. The port limits the others. */
 const OPEN_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
 
-/** A job or a bulk. */
+/** A CommitJob or a Bulk. */
 interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
   steps(attempt: Attempt): Steps<Ending>;
 }
@@ -133,7 +133,10 @@ export class Commits {
     return ABANDONED;
   }
 
-  /** A read of each bucket whose id is in question. The dispatcher finds the id, after the connection's earlier operations. */
+  /**
+   * Returns a read of each bucket whose id is in question. The dispatcher then finds the id, after the connection's
+   * earlier operations.
+   */
   #lookUps({ buckets }: Task, ordering: ConnectionOrdering, fencedIn: number | undefined): readonly ShardWork[] {
     const reads: ShardWork[] = [];
     for (const name of buckets) {

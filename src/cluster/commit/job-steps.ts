@@ -1,4 +1,6 @@
-/** Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only. */
+/**
+ * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
+ */
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
@@ -13,7 +15,7 @@ import { type Part, partBytes, Plan } from "./plan.ts";
 import type { Steps } from "./steps.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 
-/** Keys that are worked on before other clients get a turn. */
+/** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
 /** Larger transactions are staged. */
 const DECISION_BYTES_MAX = 256 * 1024;
@@ -160,7 +162,7 @@ export function* runBucketWork(attempt: Attempt, work: BucketWork): Steps<Ending
   if (!job.buckets.isSubsetOf(work.buckets)) return done(CONFLICT);
   const plan = yield* planOf(attempt, job);
   if (plan.lacksBucket) return done(NO_BUCKET);
-  // These parts pass the writers that wait for the first lock.
+  // These parts overtake the writers that wait for the first lock.
   for (const part of plan.parts) part.waitPolicy = WaitPolicy.following;
   return yield* commitPlan(attempt, plan, job);
 }

@@ -1,4 +1,6 @@
-/** What a two-phase commit is to do: the keys that it needs, and the function that computes its writes. Main thread only. */
+/**
+ * The job of a two-phase commit: the keys that it needs, and the function that computes its writes. Main thread only.
+ */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { answersValue, writeRow } from "../../keys/command-table.ts";
 import { transactionKeys } from "../../keys/command-keys.ts";
@@ -17,28 +19,31 @@ export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
   uses(): Iterable<KeyUse>;
-  /** Their names. */
+  /** The names of the buckets. */
   readonly buckets: ReadonlySet<string>;
-  /** Roughly. */
+  /** An estimate of the number of keys. */
   readonly keyCount: number;
   readonly ranges: readonly (RangeCondition & { readonly bucket: string })[];
-  /** It only reads, and holds in the leaders' memory are enough. */
+  /** True if the job only reads, so that holds in the leaders' memory are enough. */
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
   /** Yields after each operation, so that a long one can be interrupted. After an error nothing is written. */
   evaluate(workspace: Workspace): Iterator<void, Result>;
 }
 
-/** The bytes of its keys must not change until it is answered. */
+/** Work that runs with its keys locked. The bytes of the keys must not change until it is answered. */
 export interface LockedWork {
   readonly keys: readonly { readonly bucket: string; readonly key: Uint8Array; readonly isExclusive: boolean }[];
-  /** All keys are loaded, and it may write the exclusive ones. After an error nothing is written. It may be called again. */
+  /**
+   * Runs with all keys loaded, and may write the exclusive ones. After an error nothing is written. It may be called
+   * again.
+   */
   run(workspace: Workspace): Result;
 }
 
 /** Work that reads while no other transaction can write to its buckets (job-steps.ts). */
 export interface BucketWork {
-  /** Their names. */
+  /** The names of the buckets. */
   readonly buckets: ReadonlySet<string>;
   /** `done` gets the transaction, whose items all name their bucket, or null to give up. Each attempt calls it. */
   prepare(done: (transaction: Transaction | null) => void): void;
@@ -61,7 +66,7 @@ export function isUnlogged(
   return operations.every(({ kind }) => kind === "read") && conditions.every(({ kind }) => kind !== "untouched");
 }
 
-/** The same transaction with its own bytes. */
+/** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction({ conditions, operations, ranges, isBulk }: Transaction): Transaction {
   return {
     conditions: conditions.map(owned),

@@ -1,10 +1,10 @@
 /**
- * The leader calls about locks. A *hold* is a shared lock in the leader's memory, for a transaction that only reads. It is lost
- * with the leadership, and its release tells whether it has lasted.
+ * The leader calls about locks. A *hold* is a shared lock in the leader's memory, for a transaction that only reads. It
+ * is lost with the leadership, and its release tells whether it has lasted.
  *
- *   hold        body: a lock (record/system/commit-format.ts). Result: a LockAnswer with a time at which the hold stood.
- *               Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one. Otherwise
- *               a sole part ends by itself
+ *   hold        body: a lock (record/system/commit-format.ts). Result: a LockAnswer with a time at which the hold
+ *               stood. Values beyond ANSWER_BYTES_MAX are TOO_LARGE, and the coordinator reads them one by one.
+ *               Otherwise a sole part ends by itself
  *   release     body: the lock without keys. Result: an integer if the hold has lasted, else nil or an error
  *   listLocks   Result: bytes (lock-report-format.ts)
  *
@@ -34,7 +34,7 @@ import { ReadResults, TOO_MUCH_READ } from "./read-results.ts";
 import { isFenced } from "../group/step-admission.ts";
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** Of each shard, so many locks and so many parked operations are reported, with so many keys each. */
+/** The most locks and the most parked operations that a shard reports, and the most keys of each. */
 const REPORTS_MAX = 200;
 const REPORTED_KEYS_MAX = 16;
 const REPORTED_KEY_BYTES_MAX = 1024;
@@ -89,7 +89,7 @@ function release({ group, body, answer }: ArrivedCall): void {
   else answer(NIL);
 }
 
-/** False if it had ended already. */
+/** Returns false if the hold had ended already. */
 function endHold({ locks }: GroupState, { stream, part, sequence }: Lock): boolean {
   const held = locks.current().find(commitKey(stream, part), sequence);
   if (held?.state !== "hold") return false;

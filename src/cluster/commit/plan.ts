@@ -1,6 +1,6 @@
 /**
- * Cuts the keys of a transaction into parts. A part lies in one shard, and is small enough for one command and for any memtable.
- * Most transactions have one part in each of their shards. Main thread only.
+ * Cuts the keys of a transaction into parts. A part lies in one shard, and is small enough for one command and for any
+ * memtable. Most transactions have one part in each of their shards. Main thread only.
  */
 import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
@@ -25,19 +25,19 @@ export interface PlannedKey extends Mutable<LockedKey> {
 }
 
 export interface Part {
-  /** Within its attempt. */
+  /** The part's number within its attempt. */
   number: number;
   readonly shard: number;
   readonly keys: PlannedKey[];
   /** All ranges of the transaction, in the first part of each shard. */
   readonly ranges: readonly LockedRange[];
-  /** How it waits, if it may. */
+  /** The part's WaitPolicy, if the attempt may wait. */
   waitPolicy: number;
-  /** Expected, as a transaction counts them. */
+  /** The expected bytes, as a transaction counts them. */
   byteCount: number;
   /** The answer to its lock, as `LockAnswer.found`. */
   found: Result[];
-  /** Those that are not staged. */
+  /** The writes that are not staged. */
   readonly writes: PartWrite[];
 }
 
@@ -46,7 +46,7 @@ export function newPart(shard: number, ranges: readonly LockedRange[], waitPolic
 }
 
 export class Plan {
-  /** The first is in the home shard. */
+  /** The first part is in the home shard. */
   readonly parts: Part[] = [];
   readonly #buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
   /** The id of a bucket was unknown. */
@@ -115,7 +115,7 @@ export class Plan {
   }
 }
 
-/** What a memtable needs for the record of a part, or for its versions. Every memtable has room for one key besides. */
+/** The memtable bytes for a part's record, or for its versions. Every memtable has room for one more key. */
 export function partBytes({ keys, ranges, writes }: Part): number {
   let byteCount = -(keys[0]?.key.length ?? 0);
   for (const { key } of keys) byteCount += key.length + KEY_OVERHEAD_BYTES;

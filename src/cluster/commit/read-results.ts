@@ -35,7 +35,7 @@ export class ReadResults implements Waiter {
   }
 }
 
-/** A result of operations on keys that stays valid after the call that has delivered it. */
+/** Returns a copy of a result that stays valid after the call that has delivered it. */
 export function ownedResult(result: Result): Result {
   if (result.kind === "results") return { kind: "results", results: result.results.map(ownedResult) };
   if (result.kind === "written")

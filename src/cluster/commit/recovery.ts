@@ -1,6 +1,7 @@
 /**
- * Ends the transactions of silent coordinators. A leader looks at its records at every tick, and takes up those that have outlived
- * their lease. A lease that is too short aborts a transaction needlessly; safety never depends on a clock.
+ * Ends the transactions of silent coordinators. A leader looks at its records at every tick, and takes up those that
+ * have outlived their lease. A lease that is too short aborts a transaction needlessly; safety never depends on a
+ * clock.
  *
  *   hold       is dropped
  *   lock       is aborted, after the home shard has ruled out a commit

@@ -26,7 +26,7 @@ export interface ShardWork {
   readonly work: Work;
   /** The connection whose earlier operations it follows. */
   readonly ordering?: ConnectionOrdering;
-  /** With it, the dispatcher finds the bucket's present id. */
+  /** If given, the dispatcher looks up the bucket's present id. */
   readonly bucket?: BucketRef;
 }
 
@@ -35,9 +35,9 @@ type Round = readonly ShardWork[] | Wait;
 
 export type Steps<Outcome> = Generator<Round, Outcome, readonly Result[]>;
 
-/** An unanswered finish is repeated so often. After that recovery.ts takes over. */
+/** An unanswered finish is tried this many times. Then recovery.ts takes over. */
 const FINISH_TRIES = 3;
-/** Parts that are ended at once. Each may keep its shard busy for some milliseconds. */
+/** The most parts that are ended at once. Each may keep its shard busy for some milliseconds. */
 export const ROUND_PARTS_MAX = 8;
 
 export function runSteps(dispatcher: Pick<Dispatcher, "submit">, steps: Steps<void>): void {
@@ -57,7 +57,10 @@ export function stepCommand(type: CommandType, stream: number, part: number, val
   return new Write().set(type, rangeOf(commitKey(stream, part)), rangeOf(value)).with({ once, isVersioned });
 }
 
-/** Asks the home shard for the stamp of the commit. `unrecorded`: it will never be decided, or all its parts are finished. */
+/**
+ * Asks the home shard for the stamp of the commit. `unrecorded`: it will never be decided, or all its parts are
+ * finished.
+ */
 export function* resolve(
   home: number,
   { stream, sequence }: AttemptId,
@@ -77,7 +80,7 @@ export function abortOf(shard: number, { stream, sequence }: AttemptId, part: nu
   };
 }
 
-/** For all parts but the first, which the decision has written. */
+/** Returns the finishes of all parts but the first, which the decision has written. */
 export function finishesOf(
   { stream, sequence, parts }: Decision,
   stamp: Stamp,
@@ -90,7 +93,7 @@ export function finishesOf(
   });
 }
 
-/** Of a decision and its finishes. */
+/** The modifiers of a decision and its finishes. */
 export function commitModifiers(features: Features): number {
   return features.isAgreed(Feature.commitAtLocks) ? MODIFIER_AT_LOCKS : 0;
 }

@@ -1,7 +1,7 @@
 /**
- * The one place where the leader of a shard admits an operation: from a client of this node, after a wait, or from a peer. A plain
- * put is answered before it is applied, so everything that may refuse or delay a write is decided here, before it is proposed.
- * Rights are checked earlier, by the node that holds the connection.
+ * The one place where the leader of a shard admits an operation: from a client of this node, after a wait, or from a
+ * peer. A plain put is answered before it is applied, so everything that may refuse or delay a write is decided here,
+ * before it is proposed. Rights are checked earlier, by the node that holds the connection.
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
  *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
@@ -28,7 +28,7 @@ import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
 import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
 import type { Write } from "../api/write.ts";
 
-/** Bytes that may wait in an entry that Raft does not take. */
+/** The most bytes that may wait in the open entry while Raft does not accept it. */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
 export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
@@ -64,7 +64,10 @@ export class Admission implements UsageGroup {
     return this.#core.raft.term;
   }
 
-  /** Whether a queued operation stays queued. In a congested group a read would wait together with writes that came after it. */
+  /**
+   * Whether an operation must stay queued. Reads wait in a congested group too, because they would otherwise be delayed
+   * by writes that came after them.
+   */
   mustWait(work: Work): boolean {
     if (this.#group.isPaused && work.kind === "write") return true;
     return this.#group.congested || this.#group.fences.awaits(bucketOf(work));
@@ -72,7 +75,7 @@ export class Admission implements UsageGroup {
 
   /**
    * Whether a write has to wait because applying it copies long values, which would delay everything behind it, or
-   * because its quota cannot be judged yet. Ask directly before each write, which then counts what it copies.
+   * because its quota cannot be judged yet. Call this directly before `write`, which then counts the bytes to copy.
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
@@ -82,7 +85,7 @@ export class Admission implements UsageGroup {
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
   }
 
-  /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or the refusal. */
+  /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */
   write(write: Write, waiter: Waiter, tag: number): number | Result {
     const refusal = this.#refusal(write.bucket, write);
     if (refusal !== null) return refusal;
@@ -110,7 +113,10 @@ export class Admission implements UsageGroup {
     return index;
   }
 
-  /** Reads one key in the next turn, or at `executeReads`. `terms.minIndex`: the connection's last write. Returns the refusal. */
+  /**
+   * Reads one key in the next turn, or at `executeReads`. `terms.minIndex` is the index of the connection's last write.
+   * Returns the error if the read is refused.
+   */
   get(read: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
     const refusal = this.#refusal(read.bucket, null);
     if (refusal !== null) return refusal;
@@ -168,7 +174,7 @@ export class Admission implements UsageGroup {
     return this.#commitSteps.lockedGrowth(bucket);
   }
 
-  /** Answers an integer once a majority has confirmed that this node leads at the time of this call, or else an error. */
+  /** Answers with an integer once a majority has confirmed that this node led at the call, or else with an error. */
   confirm(answer: Done): void {
     const terms = { minIndex: 0, asker: this.#group.self, proof: "round" } as const;
     this.read({ kind: "index" }, terms, waiterOf(answer), 0);
@@ -213,14 +219,18 @@ export class Admission implements UsageGroup {
     return isLock ? this.#commitSteps.awaitsCount(write) : this.#usage.mustWait(write);
   }
 
-  /** Why an operation on this bucket is not executed; `write` is null for a read. An admitted write counts towards its quota. */
+  /**
+   * Returns the error that refuses an operation, or null. `write` is null for a read. An admitted write counts towards
+   * its quota.
+   */
   #refusal(bucket: number, write: Write | null): Result | null {
     const { fences, port, hasQuorumRoom } = this.#group;
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
-    // Locked keys cannot be read, so the end of a transaction may use the reserve.
+    // The end of a transaction may use the disk's reserve, because its keys cannot be read while they are locked.
     if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type)) return DISK_FULL;
-    // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is applied.
+    // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is
+    // applied.
     if (encodedBytes(write) > port.memtables.commandBytesMax && write.type !== CommandType.transaction)
       return TOO_LARGE;
     const { proposer } = this.#core;

@@ -1,6 +1,6 @@
 /**
- * The answer to a replica that asks, by a `membershipAsk` frame without a body, whether it is still a member of the group. The
- * leader answers with a `farewell` if it is not, otherwise it does not answer (group-members.ts).
+ * The body of a `farewell` frame. A replica asks whether it is still a member of its group with a `membershipAsk`
+ * frame, which has no body. The leader answers only if it is not (group-members.ts).
  *
  *   u64 index of the committed configuration without this replica     u64 the leader's term
  */

@@ -3,7 +3,7 @@
  *
  *   snapshots   the leader provides them (snapshot-source.ts), and a member that is too far behind fetches one
  *               (snapshot-fetch.ts)
- *   repairs     a member fetches the ranges that it has lost (range-fetch.ts); the shard of any other member provides them
+ *   repairs     a member fetches the ranges that it has lost (range-fetch.ts) from the shard of another member
  */
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";

@@ -1,4 +1,4 @@
-/** The parts of a group that exist once its shard has recovered: the Raft core and what works for it. Main thread only. */
+/** The Raft core of a group and the parts around it. They exist once the shard has recovered. Main thread only. */
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
 import { logIndex } from "../../core/ids.ts";
 import { Random } from "../../core/random.ts";

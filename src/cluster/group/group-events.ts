@@ -20,10 +20,10 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly shard: number;
   /** The members of the group before its log names others. */
   readonly firstMembers: Configuration;
-  /** Log that is kept for members that are behind, once it is in tables. */
+  /** Bytes of flushed log that are retained for members that are behind. */
   readonly logRetainBytes: number;
   readonly usage: UsageLimits;
-  /** Without it, emptying a bucket ends the watches of its absent keys. */
+  /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
   readonly catalog?: Pick<Catalog, "isSameBucket">;
 };
 
@@ -40,18 +40,18 @@ export interface GroupEvents {
   readonly gathered: () => void;
   /** The shard has sent a reply. During a turn it is handled before the turn ends. */
   replied(): void;
-  /** Wall-clock milliseconds at which the first event of this turn came. */
+  /** The wall-clock time of this turn's first event, in milliseconds. */
   readonly turnWallMs: () => number;
-  /** This node has begun or stopped to lead the shard and accept operations. */
+  /** This node has started or stopped leading the shard. */
   leadershipChanged(): void;
-  /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
+  /** Keys of the shard's system bucket have changed. `isWhole`: the changes list every key that exists. */
   systemChanged(shard: number, changes: readonly SystemChange[], isWhole: boolean): void;
   /** A leader call has arrived, and this node accepts operations. */
   called(shard: number, call: LeaderCall, answer: Done): void;
   failed(shard: number, code: ErrorCode, message: string): void;
 }
 
-/** What all parts of a group share. */
+/** The context that all parts of a group share. */
 export interface GroupContext {
   readonly options: GroupOptions;
   readonly events: GroupEvents;

@@ -1,21 +1,22 @@
 /**
  * The members of one group, as seen by a node with a replica:
  *
- *   leader      moves the group one step at a time towards its placement (reconciler.ts), and tells a replica that asks and is
- *               not a member any more so (farewell-format.ts)
- *   leaderless  asks the other nodes in turn whether it is still a member; if not, it deletes its data and frees the space
+ *   leader      moves the group one step at a time towards its placement (reconciler.ts), and sends a farewell to a
+ *               removed replica that asks (farewell-format.ts)
+ *   leaderless  asks the other nodes in turn whether it is still a member; if not, it deletes its data and frees the
+ *               space
  *
- * A removed replica cannot learn of its removal from its own log, because it is sent nothing more. Three rules make the deletion
- * safe, although another node may still count on what this one has acknowledged:
+ * A removed replica cannot learn of its removal from its own log, because it is sent nothing more. Three rules make the
+ * deletion safe, although another node may still count on what this one has acknowledged:
  *
- *   1  A node that does not know the new configuration may still ask for this replica's vote, and may lack entries that the
- *      replica once acknowledged. So the replica votes, and campaigns, only after its log has reached that configuration
- *      (`votesFrom` in the hard state, durable before the deletion). Leaders of the farewell's term or a later one have the
- *      configuration, and ask only its members.
- *   2  A leader may have added the replica as a learner again, by an entry that has not arrived. What the replica acknowledged
- *      before that entry was committed without it, and a learner does not count. It becomes a voter only when it has that entry
- *      on disk, and a replica with that entry does not delete its data.
- *   3  A learner that refuses entries which it has acknowledged has deleted them: the leader begins with it anew
+ *   1  A node that does not know the new configuration may still ask for this replica's vote, and may lack entries that
+ *      the replica once acknowledged. So the replica votes, and campaigns, only after its log has reached that
+ *      configuration (`votesFrom` in the hard state, durable before the deletion). Leaders of the farewell's term or a
+ *      later one have the configuration, and ask only its members.
+ *   2  A leader may have added the replica as a learner again, by an entry that has not arrived. What the replica
+ *      acknowledged before that entry was committed without it, and a learner does not count. It becomes a voter only
+ *      when it has that entry on disk, and a replica with that entry does not delete its data.
+ *   3  A learner that refuses entries which it has acknowledged has deleted them: the leader resets its progress
  *      (Leadership.#hasGivenUp).
  *
  * Raft decides whether a step is possible (`proposeConfiguration`, `startGivingUp`). Main thread only.
@@ -34,11 +35,11 @@ import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts"
 import { type Aim, nextStep, type Standing } from "../members/reconciler.ts";
 import type { ShardQuestions } from "../link/shard-questions.ts";
 
-/** A learner that lacks no more than this has caught up: what is on its way to a follower is about as much. */
+/** A learner that lacks at most this many entries has caught up. About as many are in flight to a follower. */
 const CAUGHT_UP_ENTRIES = 256;
 /** How often a leader compares the group with its placement. */
 const RECONCILE_TICKS = 5;
-/** Least election timeouts without a leader after which a replica asks whether it is still a member. */
+/** After this many minimum election timeouts without a leader, a replica asks whether it is still a member. */
 const ASK_ELECTIONS = 8;
 
 /** The other nodes, as this one knows them. */
@@ -65,8 +66,8 @@ export class GroupMembers {
   #votesFrom: LogIndex | null = null;
 
   /**
-   * `closesEntry` proposes the entry being filled, because its writers already know its index; false if Raft refuses it.
-   * `emptied` is called when the shard has deleted its data.
+   * `closesEntry` proposes the entry being filled, because its writers already know its index; false if Raft refuses
+   * it. `emptied` is called when the shard has deleted its data.
    */
   constructor(
     raft: Raft,
@@ -84,11 +85,14 @@ export class GroupMembers {
     this.#emptied = emptied;
   }
 
-  /** Called at every tick. `leads`: this node executes the shard's operations. Returns the node to hand over to, or NO_NODE. */
+  /**
+   * Called at every tick. `leads`: this node executes the shard's operations. Returns the node to hand over to, or
+   * NO_NODE.
+   */
   tick(leads: boolean, aim: Aim, neighbours: Neighbours): NodeId {
     this.#ask(neighbours);
     this.#ledTicks = leads ? this.#ledTicks + 1 : 0;
-    // Not directly after an election, when only the voters that have just voted are known.
+    // Wait a while after an election, because at first the leader has heard only from the voters that elected it.
     const isDue = this.#ledTicks >= 2 * this.#options.electionTicks && this.#ledTicks % RECONCILE_TICKS === 0;
     return isDue ? this.#reconcile(aim, neighbours) : NO_NODE;
   }
@@ -120,7 +124,7 @@ export class GroupMembers {
       const isNear = matchIndex + CAUGHT_UP_ENTRIES >= raft.lastIndex;
       return {
         isHeard: isConnected(id) && silentTicks < electionTicks,
-        // It may have deleted what it had before it was added as a learner (Raft.startGivingUp).
+        // The node may have deleted its data before it was added as a learner (Raft.startGivingUp).
         hasCaughtUp: isNear && matchIndex >= raft.configurationIndex,
       };
     };
@@ -144,7 +148,10 @@ export class GroupMembers {
     this.#events.wake();
   }
 
-  /** A replica asks whether it is still a member. Only a leader answers, because it knows which configuration is committed. */
+  /**
+   * A replica asks whether it is still a member. Only a leader answers, because it knows which configuration is
+   * committed.
+   */
   asked(from: NodeId): void {
     const raft = this.#raft;
     const { configuration, configurationIndex: index } = raft;
@@ -166,7 +173,7 @@ export class GroupMembers {
     this.#events.wake();
   }
 
-  /** Raft's work has been sent to the shard, including the term of the farewell. */
+  /** Called after Raft's work, including the term of the farewell, has been sent to the shard. */
   driven(): void {
     const votesFrom = this.#votesFrom;
     if (votesFrom === null) return;
@@ -180,7 +187,7 @@ export class GroupMembers {
   }
 }
 
-/** Of a member that was removed from the list meanwhile only the id is known. */
+/** Only the id is known of a member that has been removed from the list meanwhile. */
 function memberOf(id: NodeId, role: ConfigurationMember["role"], members: readonly MemberRecord[]) {
   const { name, incarnation, peerAddress } = members.find((member) => member.id === id) ?? UNKNOWN;
   return { id, name, incarnation, peerAddress, role };

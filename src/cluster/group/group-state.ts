@@ -1,6 +1,6 @@
 /**
- * The state of one shard's group on this node, as routing, health and status read it. Until the shard has recovered it is that of
- * a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
+ * The state of one shard's group on this node, as routing, health and status read it. Until the shard has recovered it
+ * is that of a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
  */
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
@@ -29,7 +29,7 @@ export abstract class GroupState {
   readonly locks = new LockGate(this);
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
-  /** False: so many other voters have full disks that no majority takes more. Kept by node-health.ts. */
+  /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */
   hasQuorumRoom = true;
   /** This node is about to stop. */
   isLeaving = false;
@@ -68,7 +68,7 @@ export abstract class GroupState {
     return this.hasFailed ? NO_NODE : (this.core?.raft.leader ?? NO_NODE);
   }
 
-  /** Who belongs to the group, as far as this node knows. */
+  /** The members of the group, as far as this node knows. */
   get configuration(): Configuration {
     return this.core?.raft.configuration ?? NO_MEMBERS;
   }
@@ -78,7 +78,7 @@ export abstract class GroupState {
     return this.core?.raft.committedConfiguration ?? NO_MEMBERS;
   }
 
-  /** Whether this node belongs to it. */
+  /** Whether this node is a member of the group. */
   get isMember(): boolean {
     return isMember(this.configuration, this.self);
   }
@@ -108,12 +108,12 @@ export abstract class GroupState {
     return this.port.state.quarantinedCount;
   }
 
-  /** Whether this node carries out operations of the shard itself. What comes while it hands over is the next leader's. */
+  /** Whether this node executes the shard's operations. During a hand-over they wait for the next leader. */
   get accepting(): boolean {
     return !this.hasFailed && this.core?.raft.accepts(this.appliedIndex) === true;
   }
 
-  /** Whether it leads and has applied its own first entry: it answers reads. */
+  /** Whether this node leads and has applied its own first entry, so that it can answer reads. */
   get isLeading(): boolean {
     return !this.hasFailed && this.core?.raft.leads(this.appliedIndex) === true;
   }
@@ -131,12 +131,12 @@ export abstract class GroupState {
     return core === null ? 0 : core.proposer.pendingCount + core.reader.pendingCount;
   }
 
-  /** Reads of single keys answered from memory, and those that went through the link, which is a ring where there are workers. */
+  /** Counts the reads of single keys that were answered from memory, and those that were sent to the shard. */
   get readCounts(): { readonly memoryCount: number; readonly shardCount: number } {
     return this.core?.reader ?? NO_READS;
   }
 
-  /** Whether the bucket is gone in this shard, or is to be gone as soon as the fence under way is applied. */
+  /** Whether the bucket's fence is applied in this shard, or has been proposed. */
   isFenced(bucket: number): boolean {
     return this.fences.has(bucket);
   }
@@ -151,13 +151,13 @@ export abstract class GroupState {
     return this.port.state.writable;
   }
 
-  /** Whether the leader of this term is known to answer reads: something of the term is committed. */
+  /** Whether an entry of this term is committed, so that its leader is known to answer reads. */
   get hasCommittedInTerm(): boolean {
     const raft = this.core?.raft;
     return raft !== undefined && raft.termAt(raft.commitIndex) === raft.term;
   }
 
-  /** Of the disk: full, or so slow lately that an election could begin meanwhile. */
+  /** Whether the disk is full, or has lately been slow enough for an election to begin during a write. */
   get diskCondition(): DiskCondition {
     return this.hasRoom ? this.latency.condition : "full";
   }
@@ -181,7 +181,7 @@ export abstract class GroupState {
     return this.core?.proposer.changeCount ?? 0;
   }
 
-  /** Later commands get larger stamps than this one. */
+  /** Makes all later commands get larger stamps than this one. */
   observeStamp({ high, low }: Stamp): void {
     this.core?.proposer.clock.observe(high, low);
   }
@@ -192,17 +192,17 @@ export abstract class GroupState {
     return clock === undefined ? 0 : stampMilliseconds(clock.high, clock.low);
   }
 
-  /** Whether what has been applied here can be read here. */
+  /** Whether this replica is undamaged, so that everything it has applied can be read. */
   get isWhole(): boolean {
     return this.core !== null && !this.hasFailed && this.quarantinedCount === 0;
   }
 
-  /** Whether this is a whole replica that follows a leader. */
+  /** Whether this is an undamaged replica that follows a leader. */
   get isFollowing(): boolean {
     return this.isWhole && this.followedTerm > 0 && this.isMember;
   }
 
-  /** The term in which this member follows a leader that has spoken to it, 0 while it follows none. */
+  /** The term in which this member has heard from its leader; 0 while it follows none. */
   get followedTerm(): number {
     return this.role === "follower" && this.leader !== NO_NODE ? this.term : 0;
   }
@@ -217,7 +217,7 @@ export class ElectionCounts {
   #candidateTerm = 0;
   #ledTerm = 0;
 
-  /** Call it whenever the core has worked. */
+  /** Called whenever the Raft core has done work. */
   watch(raft: Raft, shard: number, log: Logger): void {
     const { term } = raft;
     if (term === this.#ledTerm) return;

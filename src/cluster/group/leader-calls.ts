@@ -1,7 +1,8 @@
 /**
- * Requests that the main thread of a shard's leader answers from its memory. `Dispatcher.call` sends one. It travels like a read:
- * it waits for a leader, and fails with UNAVAILABLE if its answer is lost or takes longer than `requestTimeoutMs`. The node that
- * serves it may have been deposed; `Admission.confirm` rules that out. Main thread only.
+ * Requests that the main thread of a shard's leader answers from its memory. `Dispatcher.call` sends one. It travels
+ * like a read: it waits for a leader, and fails with UNAVAILABLE if its answer is lost or takes longer than
+ * `requestTimeoutMs`. The node that serves it may have been deposed; `Admission.confirm` rules that out. Main thread
+ * only.
  */
 import { assert } from "../../core/assert.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
@@ -10,14 +11,14 @@ import type { CallType } from "../api/operation.ts";
 import type { ShardGroup } from "./shard-group.ts";
 
 export interface ArrivedCall {
-  /** It accepts operations while the handler runs. */
+  /** The group accepts operations while the handler runs. */
   readonly group: ShardGroup;
   readonly body: Uint8Array;
   /** To be called once, now or later. */
   readonly answer: Done;
 }
 
-/** It may throw an EnvelopeError before it has answered. */
+/** A handler may throw an EnvelopeError before it has answered. */
 type CallHandler = (call: ArrivedCall) => void;
 
 export class LeaderCalls {

@@ -1,10 +1,10 @@
 /**
- * One shard on one node: the driver of its Raft core. It passes ticks, messages and the shard's replies to the core, and carries
- * out what the core's `Ready` asks: disk through the link, messages through the transport. The node drives all its groups together
- * (turns.ts). Operations enter through admission.ts.
+ * One shard on one node: the driver of its Raft core. It passes ticks, messages and the shard's replies to the core,
+ * and carries out what the core's `Ready` asks: disk through the link, messages through the transport. The node drives
+ * all its groups together (turns.ts). Operations enter through admission.ts.
  *
- * Invariants: a group accepts operations only as a leader whose own first entry is applied, so its clock is above every
- * stamp of the log and it knows every fence of the log; and not while it hands over. Main thread only.
+ * Invariant: a group accepts operations only as a leader that has applied its own first entry and is not handing over.
+ * So its clock is above every stamp in the log, and it knows every fence in the log. Main thread only.
  */
 import type { ShardBoot, ShardReply, ShardStats, SystemChange } from "../../bridge/shard-protocol.ts";
 import { assert, unreachable } from "../../core/assert.ts";
@@ -62,7 +62,7 @@ export class ShardGroup extends GroupState {
     if (early !== null) this.#open(early);
   }
 
-  /** The way in for operations; null unless this node accepts them. Do not keep it. */
+  /** Admits operations; null unless this node accepts them. Do not keep the object. */
   get admission(): Admission | null {
     return this.accepting ? this.#admission : null;
   }
@@ -72,7 +72,7 @@ export class ShardGroup extends GroupState {
     if (this.core?.reader.executeGathered() === false) this.#events.wake();
   }
 
-  /** In any role: reads one key as of what is applied here, and at least of `minIndex`. `limitMs`: see ReadTerms. */
+  /** Reads one key from this replica, in any role, once `minIndex` is applied. For `limitMs` see ReadTerms. */
   getApplied(read: KeyRead, minIndex: number, waiter: Waiter, tag: number, limitMs = Number.POSITIVE_INFINITY): void {
     assert(this.core !== null, "only a whole replica is read");
     if (this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", limitMs }, waiter, tag))
@@ -84,7 +84,7 @@ export class ShardGroup extends GroupState {
     this.#questions.ask(question, done);
   }
 
-  /** Has everything flushed or compacted. */
+  /** Makes the shard flush or compact all its data. */
   maintain(what: "flush" | "compact", done: Done): void {
     this.#questions.ask({ type: what }, (answer) => {
       assert(answer.type === "done", "a shard says when it is done");
@@ -92,7 +92,7 @@ export class ShardGroup extends GroupState {
     });
   }
 
-  /** Figures of its storage; null: the shard has failed. */
+  /** Gets the shard's storage statistics, or null if it has failed. */
   stats(done: (stats: ShardStats | null) => void): void {
     this.#questions.ask({ type: "stats" }, (answer) => done(answer.type === "stats" ? answer.stats : null));
   }
@@ -122,7 +122,7 @@ export class ShardGroup extends GroupState {
     if (hasWork || hasReleased || isAwaited) this.#events.wake();
   }
 
-  /** This node's groups send their heartbeats now. */
+  /** Sends the group's heartbeats. All groups of a node do so at the same tick. */
   beat(): void {
     if (this.core?.raft.beat() === true) this.#events.wake();
   }
@@ -155,28 +155,28 @@ export class ShardGroup extends GroupState {
 
   // ---- the turn --------------------------------------------------------------------------------------------------
 
-  /** A turn begins: whatever was read from memory has been copied. */
+  /** Begins a turn. All values that were read from memory have been copied by now. */
   beginTurn(): void {
     this.#admission?.beginTurn();
     this.port.state.noteReaderTurn();
     this.#returnArenas();
   }
 
-  /** Gives the open entry to Raft, if there is one and Raft takes it. */
+  /** Proposes the open entry, if there is one and Raft accepts it. */
   propose(): void {
     if (this.core === null) return;
     if (this.isLeading) this.core.proposer.propose(this.#context.clock.monotonicMs());
     else this.core.proposer.abandon();
   }
 
-  /** Answers what is committed, proposes what has gathered, and carries out Raft's work. New work touches the group again. */
+  /** Answers committed writes, proposes gathered ones, and executes Raft's work. New work touches the group again. */
   drive(): void {
     if (this.core === null || this.hasFailed) return;
     const { raft, proposer, reader, disk } = this.core;
     if (proposer.pendingCount > 0) proposer.answerCommitted(this.#context.clock.monotonicMs());
     if (proposer.isDue) this.propose();
-    // A Ready begins the round of the reads executed by now. Later ones must not join it, not even those that are caused by the
-    // answers below: their round has to begin after them.
+    // A Ready begins the round of the reads executed by now. Later ones must not join it, not even those that are
+    // caused by the answers below: their round has to begin after them.
     reader.executeGathered();
     reader.closeGate();
     const nowMs = this.#context.clock.monotonicMs();
@@ -190,7 +190,7 @@ export class ShardGroup extends GroupState {
       disk.send(ready, wantResults, wantResults && isAlone);
       for (const message of ready.messages) this.#events.send(this.shard, message);
       this.catchUp?.carryOut(ready);
-      // Entries that stay longer are freed only by a full collection.
+      // Evict them early, because long-lived entries are freed only by a full garbage collection.
       raft.evictReleased();
       beginAnswers("round", nowMs);
       for (const state of ready.readStates) reader.confirmed(state.context);
@@ -335,7 +335,7 @@ export class ShardGroup extends GroupState {
     this.#events.wake();
   }
 
-  /** The shard holds nothing. What this node has learned of the catalog there it knows still, as one without a replica does. */
+  /** The shard has deleted its data. This node keeps its view of the catalog, like a node without a replica. */
   #onEmptied(boot: ShardBoot): void {
     const core = this.core;
     assert(core !== null, "a shard that is emptied has been opened");
@@ -348,7 +348,7 @@ export class ShardGroup extends GroupState {
     this.#events.wake();
   }
 
-  /** The shard holds a snapshot of the leader, and nothing of what it held before. */
+  /** The shard has replaced its data with a snapshot of the leader. */
   #onInstalled(boot: ShardBoot): void {
     const core = this.core;
     assert(core !== null, "a shard that installs has been opened");
@@ -369,12 +369,12 @@ export class ShardGroup extends GroupState {
     const isOld = !this.isLeading && core.raft.isAlone;
     this.appliedIndex = reply.appliedIndex;
     this.onApplied?.();
-    // Operations that were held until now go on in the next turn.
+    // Operations that were held until now continue in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();
     core.proposer.clock.observe(reply.stampHigh, reply.stampLow);
     this.#learn(reply.system, false, isOld);
     if (reply.results.length === 0) return;
-    // A single voter's shard applies by itself, so results may come before the commit has been looked at here.
+    // A single voter's shard applies entries by itself, so results may arrive before this thread has seen the commit.
     const nowMs = this.#context.clock.monotonicMs();
     core.proposer.answerCommitted(nowMs);
     for (const { index, ordinal, result } of reply.results) core.proposer.applied(index, ordinal, result, nowMs);

@@ -1,6 +1,6 @@
 /**
- * The leader's part in the steps of a two-phase commit, directly before it proposes them. Fences, quotas and watches are checked
- * when a lock is taken, because later steps must not fail. Main thread only.
+ * The leader's part in the steps of a two-phase commit, directly before it proposes them. Fences, quotas and watches
+ * are checked when a lock is taken, because later steps must not fail. Main thread only.
  */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { HybridClock } from "../../core/stamp.ts";
@@ -41,7 +41,7 @@ export class StepAdmission {
     );
   }
 
-  /** What the transactions that hold locks now may still add to a bucket. */
+  /** The growth that the transactions with locks may still cause in a bucket. */
   lockedGrowth(bucket: number): Amount {
     const growth = { byteCount: 0, keyCount: 0 };
     for (const { lock, writtenBuckets, isEnding } of this.#group.locks.current().held.owners) {
@@ -54,7 +54,7 @@ export class StepAdmission {
     return growth;
   }
 
-  /** Returns the refusal. After null the caller proposes the step. */
+  /** Returns the error that refuses the step. If it returns null, the caller proposes the step. */
   admit(step: Command): Result | null {
     const { locks } = this.#group;
     const key = bytesIn(step.key);

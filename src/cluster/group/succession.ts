@@ -1,10 +1,11 @@
 /**
- * Decides whether this member should lead its group: when it may campaign, and when it hands the leadership to another voter.
+ * Decides whether this member should lead its group: when it may campaign, and when it hands the leadership to another
+ * voter.
  *
- * A member with damaged files, or one that is about to stop, lets others lead. It still votes, because the end of its log was
- * verified at its start. A damaged member does campaign if it is the only voter, or if no other has been elected for a long time.
- * A member that has lost a part of its log never campaigns until it has the part again, and votes for no candidate that may lack
- * it. Main thread only.
+ * A member with damaged files, or one that is about to stop, lets others lead. It still votes, because the end of its
+ * log was verified at its start. A damaged member does campaign if it is the only voter, or if no other has been
+ * elected for a long time. A member that has lost a part of its log never campaigns until it has the part again, and
+ * votes for no candidate that may lack it. Main thread only.
  */
 import type { LostEnd } from "../../bridge/shard-protocol.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
@@ -13,13 +14,16 @@ import type { GroupContext } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
 import { OwnDisk } from "../link/disk-latency.ts";
 
-/** Election timeouts without a leader after which a damaged member campaigns. The others have tried more than once by then. */
+/**
+ * A damaged member campaigns after this many election timeouts without a leader. By then the others have tried more
+ * than once.
+ */
 const PATIENCE_ELECTIONS = 5;
 
 type VoterFilter = (voter: NodeId) => boolean;
 
 export class Succession {
-  /** Not null: entries that this member may have acknowledged are gone from its log. */
+  /** Set if this member's log has lost entries that the member may have acknowledged. */
   lostEnd: LostEnd | null = null;
   readonly #group: GroupState;
   readonly #core: GroupCore;
@@ -66,7 +70,7 @@ export class Succession {
     return this.handOver((voter) => voter === successor);
   }
 
-  /** This member is damaged, and that one is not. */
+  /** Hands over from this damaged member to an undamaged voter. */
   handToWhole(voter: NodeId): void {
     const { isHandingOver, shard } = this.#group;
     if (isHandingOver || !this.handOverTo(voter)) return;
@@ -83,7 +87,7 @@ export class Succession {
     }
     const isNeeded = this.#leaderlessTicks >= this.#context.options.electionTicks * PATIENCE_ELECTIONS;
     const mayCampaign = raft.isAlone || ((this.#group.quarantinedCount === 0 || isNeeded) && !this.#group.isLeaving);
-    // A candidate is looked at again: whether it may be elected depends on its configuration, too.
+    // Check a candidate again, because its configuration also decides whether it may be elected.
     const campaigns = raft.role === "candidate" || raft.role === "preCandidate";
     if (mayCampaign === this.#mayCampaign && !campaigns) return;
     this.#mayCampaign = mayCampaign;

@@ -1,8 +1,8 @@
 /**
- * Estimates how likely a peer has failed (Hayashibara et al., "The φ Accrual Failure Detector", 2004). It learns the usual
- * intervals between signs of life, and calculates how unlikely the present silence is: φ = 1 means that a living peer is silent
- * for so long in one of ten cases, φ = 8 in one of a hundred million. For display and routing, never for safety: votes decide who
- * leads. Main thread only.
+ * Estimates how likely a peer has failed (Hayashibara et al., "The φ Accrual Failure Detector", 2004). It learns the
+ * usual intervals between signs of life, and calculates how unlikely the present silence is: φ = 1 means that a living
+ * peer is silent for so long in one of ten cases, φ = 8 in one of a hundred million. For display and routing, never for
+ * safety: votes decide who leads. Main thread only.
  */
 
 /** Number of remembered intervals. */
@@ -61,8 +61,8 @@ export class FailureDetector {
 }
 
 /**
- * The probability that a normal variable exceeds its mean by so many deviations, by a logistic approximation with an error below
- * 0.00014 (Bowling et al., "A logistic approximation to the cumulative normal distribution", 2009).
+ * The probability that a normal variable exceeds its mean by so many deviations, by a logistic approximation with an
+ * error below 0.00014 (Bowling et al., "A logistic approximation to the cumulative normal distribution", 2009).
  */
 function laterThan(deviations: number): number {
   const exponential = Math.exp(-deviations * (1.5976 + 0.070_566 * deviations * deviations));

@@ -1,7 +1,8 @@
 /**
- * Distributes the health and load of nodes. In every round a node creates a new report about itself and sends all reports it has
- * to a few others, chosen at random. So news of any node reaches all within a few rounds, even around a broken link. A node
- * without news for a long time is suspected to have failed. For display and routing, never for safety. Main thread only.
+ * Distributes the health and load of nodes. In every round a node creates a new report about itself and sends all
+ * reports it has to a few others, chosen at random. So news of any node reaches all within a few rounds, even around a
+ * broken link. A node without news for a long time is suspected to have failed. For display and routing, never for
+ * safety. Main thread only.
  */
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
@@ -16,7 +17,7 @@ const FANOUT = 3;
 /** From this φ on a silent node counts as failed: one error in a hundred million. */
 export const SUSPECT_PHI = 8;
 
-/** The leader of a shard by the newest report. */
+/** The leader of a shard according to the newest report. */
 export interface Lead extends LedShard {
   readonly node: NodeId;
 }
@@ -74,7 +75,7 @@ export class Gossip {
     }
   }
 
-  /** Reports have come. Throws PROTOCOL. */
+  /** Takes the reports that a peer has sent. Throws PROTOCOL. */
   heard(from: NodeId, body: Uint8Array): void {
     const nowMs = this.#clock.monotonicMs();
     for (const report of decodeReports(body)) {
@@ -82,7 +83,7 @@ export class Gossip {
     }
   }
 
-  /** The list of members has changed. */
+  /** Forgets the nodes that are no longer members. */
   forgetStrangers(): void {
     for (const id of this.#known.keys()) if (!this.#isMember(id)) this.#known.delete(id);
     for (const [shard, { node }] of this.#leads) if (!this.#isMember(node)) this.#leads.delete(shard);
@@ -98,7 +99,7 @@ export class Gossip {
     return this.#known.get(node)?.report ?? null;
   }
 
-  /** The other node that leads a shard, or did last, by any report; null if unknown. */
+  /** The other node that was last reported to lead a shard; null if there is no report. */
   leadOf(shard: number): Lead | null {
     return this.#leads.get(shard) ?? null;
   }
@@ -125,8 +126,8 @@ export class Gossip {
       this.#learnLeads(report);
       return;
     }
-    // Only a node itself can tell which of its two processes is the later one. Reports of others about it count if the known
-    // process is silent.
+    // Only a node itself can tell which of its two processes is the later one. Reports of others about it count if the
+    // known process is silent.
     const isSameLife = report.session === known.report.session;
     const isNews = isSameLife
       ? report.version > known.report.version

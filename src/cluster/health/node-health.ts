@@ -1,6 +1,6 @@
 /**
- * What a node shows about itself and the others: statistics, members with their addresses, connections and health. It exchanges
- * this with the others in rounds (gossip.ts). Main thread only.
+ * Collects a node's view of itself and the other members: statistics, addresses, connections and health. Nodes exchange
+ * their reports in rounds (gossip.ts). Main thread only.
  */
 import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
@@ -21,7 +21,7 @@ import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ShardView } from "../members/removal.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
-/** The group of a shard, its leader, and what clients of this node can expect of it. */
+/** A shard's members and leader, and whether clients of this node can read and write it. */
 export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners">;
 
 export class NodeHealth {
@@ -33,7 +33,7 @@ export class NodeHealth {
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
   readonly #contact: PeerContact;
-  /** Whether this node had room on its disk by its last report. */
+  /** Whether this node's last report said that its disk had room. */
   #hadRoom = true;
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
@@ -45,7 +45,7 @@ export class NodeHealth {
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
-  /** `session` is that of this process. */
+  /** `session` identifies this process. */
   constructor(
     self: NodeId,
     members: Members,
@@ -84,8 +84,8 @@ export class NodeHealth {
   }
 
   /**
-   * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The others
-   * learn at once when this node's disks become full or have room again.
+   * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The
+   * others learn at once when this node's disks become full or have room again.
    */
   lookAtRoom(): void {
     for (const { group } of this.#lanes) group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
@@ -111,7 +111,7 @@ export class NodeHealth {
     return connected.length < majority || roomyCount >= majority;
   }
 
-  /** What clients of this node can expect of a shard. */
+  /** The shard's leader, and whether clients of this node can read and write the shard. */
   #serviceOf(shard: number): Pick<GroupView, "leader" | "readable" | "writable"> {
     const { group } = at(this.#lanes, shard);
     const leader = this.#presentLeader(group);
@@ -124,8 +124,9 @@ export class NodeHealth {
   }
 
   /**
-   * The present leader, not a former one: by this node's own replica, or by the reports of others if it has none or another leader
-   * has been elected since. Both may name a removed member, because a node that does not vote does not wait for elections.
+   * The present leader according to this node's own replica. The reports of others count if there is no replica or a
+   * later leader has been elected. Both may name a removed member, because a node that does not vote has no election
+   * timeout.
    */
   #presentLeader(group: ShardGroup): NodeId {
     const { leader } = group;
@@ -145,7 +146,7 @@ export class NodeHealth {
     return this.#transport.connected(node) && this.#gossip.suspicionOf(node) < SUSPECT_PHI;
   }
 
-  /** The leader of a shard by the reports of others. */
+  /** The leader of a shard according to the reports of others. */
   leadOf(shard: number): Lead | null {
     return this.#gossip.leadOf(shard);
   }
@@ -180,8 +181,8 @@ export class NodeHealth {
   }
 
   /**
-   * Leaving members that are in no shard's group any more. This requires a report from the leader of every shard that already
-   * knows who is leaving.
+   * Leaving members that are in no shard's group any more. This requires a report from the leader of every shard that
+   * already knows who is leaving.
    */
   get departed(): readonly MemberRecord[] {
     const leaving = this.#members.list().filter(({ state }) => state === "leaving");
@@ -231,7 +232,7 @@ export class NodeHealth {
     };
   }
 
-  /** Reports from another node. Throws PROTOCOL. */
+  /** Takes the reports that another node has sent. Throws PROTOCOL. */
   heard(from: NodeId, body: Uint8Array): void {
     const known = this.#gossip.reportOf(from);
     this.#gossip.heard(from, body);

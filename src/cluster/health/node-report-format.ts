@@ -21,7 +21,7 @@ const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: 
 const REPORT = mapOf(
   {
     node: whole(0, NODE_ID_MAX),
-    /** Drawn at every start of its process. */
+    /** Random for each start of the node's process. */
     session: count,
     /** The number of the report. */
     version: count,
@@ -48,7 +48,7 @@ const REPORT = mapOf(
     aheadMs: whole(Number.MIN_SAFE_INTEGER),
     /** The time in the newest stamp of the shards that it leads. */
     stampMs: count,
-    /** Nodes whose wall clock is certainly ahead of this node's: their last report arrived before the time in it. */
+    /** Nodes whose wall clock is certainly ahead: their last report arrived before the time that it contains. */
     nodesAhead: nodeIds,
   },
 );

@@ -6,13 +6,13 @@ export interface ShardStatus {
   readonly shard: number;
   readonly role: "leader" | "follower" | "candidate" | "preCandidate";
   readonly term: number;
-  /** Name of the leader, or null while there is none that this node knows to be there. */
+  /** The leader's name; null while this node knows no reachable leader. */
   readonly leader: string | null;
-  /** Whether reads that come to this node are answered. */
+  /** Whether this node can get reads answered. */
   readonly readable: boolean;
-  /** Whether writes are taken: the disks of the leader and of a majority have room. */
+  /** Whether writes are accepted: the disks of the leader and of a majority have room. */
   readonly writable: boolean;
-  /** This node's own disk: full, or slower lately than an election may wait. */
+  /** Whether this node's own disk is full, or has lately been slower than an election timeout allows. */
   readonly disk: DiskCondition;
   /** Names of the group's members, as far as this node knows. */
   readonly voters: readonly string[];
@@ -23,7 +23,7 @@ export interface ShardStatus {
   readonly quarantined: number;
 }
 
-/** A node and the addresses it told its peers. */
+/** A member and the addresses that it has reported. */
 export interface MemberStatus {
   readonly id: number;
   readonly name: string;
@@ -31,9 +31,9 @@ export interface MemberStatus {
   readonly rack: string;
   readonly state: "member" | "leaving";
   readonly connected: boolean;
-  /** When this node lost it, or looked for it first, ISO 8601; null: it is connected. */
+  /** Since when this node cannot reach the member, in ISO 8601; null if it is connected. */
   readonly unreachableSince: string | null;
-  /** φ: how unlikely it is that this node lives and no news of it has come for so long; from 8 on it counts as gone. */
+  /** The suspicion φ that the member has failed (failure-detector.ts). From 8 on it counts as failed. */
   readonly suspicion: number;
   /** Its latest report; null if none has arrived. */
   readonly report: NodeReport | null;

@@ -7,7 +7,7 @@ import type { Transaction, TransactionOperation } from "../../record/transaction
 import { type Host, KEY_COST_BYTES } from "./host.ts";
 
 const BUCKETS_MAX = 256;
-/** Counted for a result besides its value; enough for an error. */
+/** The bytes that a result costs besides its value. They are enough for an error. */
 const RESULT_BYTES = 96;
 const LONG_AGO_MS = 1;
 
@@ -29,7 +29,10 @@ export class Draft {
     return this.#loadedBytes + this.overlay.writtenBytes;
   }
 
-  /** The keys that must be loaded before these operations. A plain put does not depend on the old value. Throws TOO_LARGE. */
+  /**
+   * The keys that must be loaded before these operations. A plain put does not depend on the old value. Throws
+   * TOO_LARGE.
+   */
   missingKeys(ownBucket: string, groups: readonly Transaction[]): readonly BucketKey[] {
     const missing: BucketKey[] = [];
     const seen = new Set<string>();

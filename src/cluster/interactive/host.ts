@@ -1,4 +1,4 @@
-/** What the parts of an interactive transaction share: their node, their errors, and a way to wait for it. Main thread only. */
+/** The node, errors and way of waiting that the parts of an interactive transaction share. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, type Result } from "../../record/result.ts";

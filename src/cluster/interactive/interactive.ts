@@ -1,43 +1,49 @@
-/** Interactive transactions as the protocols see them. The caller checks the rights to each key. Types only. Main thread only. */
+/**
+ * Interactive transactions as the protocols see them. The caller checks the rights to each key. Types only. Main thread
+ * only.
+ */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Once } from "../../record/command-format.ts";
 import type { Done, Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 
-/** `limit` 0: as many as a page takes. */
+/** A `limit` of 0 asks for as many entries as fit into a page. */
 export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {
   readonly limit: number;
 };
 
 export interface TransactionTerms {
   readonly timeoutMs: number;
-  /** The user whose share of the moments it takes; empty without a login. */
+  /** The user whose share of moments the transaction uses; empty without a login. */
   readonly owner: string;
-  /** Whether the user may lock and write this key now. A repeated attempt locks no others, and a commit writes none. */
+  /**
+   * Whether the user may lock and write this key now. A repeated attempt locks only such keys, and a commit writes only
+   * such keys.
+   */
   mayLock(bucket: string, key: Uint8Array): boolean;
-  /** Called when its time is over, even if it has failed before, unless it was committed or rolled back. */
+  /** Called at the timeout unless the transaction was committed or rolled back, even if it has failed before. */
   expired?(): void;
 }
 
 /**
- * One attempt. Its calls take effect in their order, and copy the bytes that they keep. If a call ends with an error, the attempt
- * has failed: nothing was done, its locks are free, and all later calls get the same error.
+ * One attempt. Its calls take effect in their order, and copy the bytes that they keep. If a call ends with an error,
+ * the attempt has failed: nothing was done, its locks are free, and all later calls get the same error.
  */
 export interface InteractiveTransaction {
   readonly heldBytes: number;
-  /** Ok once it holds the locks that an earlier attempt has left it. */
+  /** Result: ok, once the attempt holds the locks that it has inherited from an earlier one. */
   start(done: Done): void;
   /**
-   * `results`: for each group of operations its own `results`, or CONFLICT if its conditions do not hold. Once the results have
-   * more than `resultBytesMax`, the remaining groups are not executed.
+   * `results`: for each group of operations its own `results`, or CONFLICT if its conditions do not hold. Once the
+   * results have more than `resultBytesMax`, the remaining groups are not executed.
    */
   execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number, done: Done): void;
-  /** `entries`. */
+  /** Reads one page of a range. Result: `entries`. */
   range(bucket: string, query: PageQuery, done: Done): void;
   lock(bucket: string, keys: readonly Uint8Array[], isExclusive: boolean, done: Done): void;
-  /** Only here may an error leave the outcome unknown. */
+  /** This is the only call whose error may leave the outcome unknown. */
   commit(once: Once | undefined, done: Done): void;
-  /** Ends it at once, unless its commit has been sent. `why` completes "the transaction …". */
+  /** Ends the attempt at once, unless its commit has been sent. `why` completes "the transaction …". */
   rollBack(why: string): void;
   /**
    * The user's rights have changed. Ends it as `rollBack` does if it has locked or written a key that is now denied.
@@ -56,10 +62,10 @@ export interface ListedLock {
   readonly transaction: string;
   readonly shard: number;
   readonly bucket: number;
-  /** Only its beginning if it is long. */
+  /** The key, or only its beginning if it is long. */
   readonly key: Uint8Array;
   readonly isExclusive: boolean;
-  /** Null: it holds the lock. */
+  /** The transactions that it waits for; null if it holds the lock. */
   readonly waitsFor: readonly string[] | null;
   readonly ageMs: number | null;
 }

@@ -24,7 +24,7 @@ export const LOCK_CALL = record({
   owner: OWNER,
   isHolding: flag,
   isCommitting: flag,
-  /** How long a write from outside waits for its locks. */
+  /** How long a write from outside a transaction waits for these locks. */
   delayMs: u32,
   keys: list(record({ name: words, isExclusive: flag }), 5),
 });

@@ -1,6 +1,6 @@
 /**
- * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases and frees
- * them. Main thread only.
+ * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases
+ * and frees them. Main thread only.
  */
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
@@ -35,7 +35,7 @@ export class LockSet {
   delayMs = 0;
   readonly #host: Host;
   readonly #owner: LockOwner;
-  /** Shards that may have a lock or a request of it. */
+  /** The shards that may have a lock or a request of this attempt. */
   readonly #shards = new Set<number>();
   #isHolding = false;
   #isClosed = false;
@@ -57,7 +57,10 @@ export class LockSet {
     if (known?.isExclusive !== true) this.wanted.set(name, lock);
   }
 
-  /** Throws DEADLOCK only if it held locks before. Otherwise it gives back what it has, and waits where it met the conflict. */
+  /**
+   * Takes the locks. After a conflict it throws DEADLOCK if it held locks before. Otherwise it releases what it has
+   * taken, and waits in the shard of the conflict first.
+   */
   *take(locks: readonly WantedLock[], isCommitting: boolean): Steps<void> {
     const calls = yield* this.#callsFor(locks);
     const wasHolding = this.#isHolding;

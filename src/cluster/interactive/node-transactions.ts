@@ -1,4 +1,4 @@
-/** A node's part in interactive transactions: begins those of its clients, and serves the locks of its shards. Main thread only. */
+/** Begins the interactive transactions of this node's clients, and serves the locks of its shards. Main thread only. */
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
@@ -21,7 +21,7 @@ import { ShardLocks } from "./shard-locks.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 
-/** In the empty bucket it always ends with CONFLICT. */
+/** A transaction that always ends with CONFLICT in the empty bucket. */
 const FAILING = rangeOf(encodeTransaction({ conditions: [{ kind: "present", key: EMPTY_BYTES }], operations: [] }));
 /** A read of the empty bucket waits for the locks of all buckets. */
 const AFTER_LOCKS = { kind: "read", read: { type: "sample", bucket: EMPTY_BUCKET, random: 0 } } as const;
@@ -86,8 +86,10 @@ export class NodeTransactions implements Interactive {
   }
 
   /**
-   * Any shard may be the commit's home. There a failing command gets the kept outcome, or becomes the outcome itself, which stops a
-   * commit that arrives later. One that has its locks already may still be decided, so the question is repeated when these are gone.
+   * Sends a failing command with the commit's session and sequence to every shard, because any may be the commit's
+   * home. There the command gets the stored outcome, or becomes the outcome itself and stops a commit that arrives
+   * later. A commit that already has its locks may still be decided, so the command is repeated when the locks are
+   * gone.
    */
   *#settle(once: Once, done: Done): Steps<void> {
     const failing = new Write().set(CommandType.transaction, NO_BYTES, FAILING).with({ once, isVersioned: false });

@@ -1,7 +1,8 @@
 /**
- * One attempt of an interactive transaction, at the node of its client (interactive.ts has the contract). Operations run in a
- * workspace over the versions that it has read; no shard sees its writes before the commit. The commit is one transaction of plain
- * writes with all reads as conditions, so it takes effect at an instant at which they are still true. Main thread only.
+ * One attempt of an interactive transaction, at the node of its client (interactive.ts has the contract). Operations
+ * run in a workspace over the versions that it has read; no shard sees its writes before the commit. The commit is one
+ * transaction of plain writes with all reads as conditions, so it takes effect at an instant at which they are still
+ * true. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Timer } from "../../env/clock.ts";
@@ -20,7 +21,10 @@ import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
 import { conflict, ReadSet } from "./read-set.ts";
 
-/** Other writes wait this long for a lock that the user has asked for. For automatic locks the time doubles with each conflict. */
+/**
+ * Other writes wait this long for a lock that the user has asked for. For automatic locks the time doubles with each
+ * conflict.
+ */
 const DELAY_MS_MAX = 1_000;
 const DELAY_MS_MIN = 25;
 /** The memory of one transaction: this much, and eight of the longest values. */
@@ -33,7 +37,7 @@ const NOTHING_DONE = "nothing was done";
 const NOT_AGREED = errorResult("CONFIG", "interactive transactions need all members to run a build that has them");
 const COMMITTED = errorResult("INVALID_ARGUMENT", "the transaction has been committed");
 
-/** What an attempt passes on to the next. */
+/** The state that an attempt passes on to the next. */
 export interface Lineage {
   readonly owner: LockOwner;
   readonly conflictCount: number;
@@ -51,7 +55,9 @@ interface Call {
 export class OpenTransaction implements InteractiveTransaction {
   readonly #host: Host;
   readonly #terms: TransactionTerms;
-  /** Its own, so that it never queues behind a write of its connection that waits for its locks. */
+  /**
+   * The transaction has its own ordering, so it never queues behind a write of its connection that waits for its locks.
+   */
   readonly #ordering: Ordering;
   readonly #reads: ReadSet;
   readonly #locks: LockSet;
@@ -243,7 +249,7 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#pump();
   }
 
-  /** A loop, because many calls end at once. */
+  /** Uses a loop instead of recursion, because many calls end at once. */
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
@@ -315,7 +321,7 @@ function rightLost(): EnvelopeError {
   return new EnvelopeError("FORBIDDEN", "this user has lost the right to write a key of the transaction");
 }
 
-/** Not in a slab, which a transaction would keep alive for long. */
+/** The copy is not made in a slab, because a transaction would keep the whole slab alive for long. */
 function copied<Item extends { readonly key: Uint8Array; readonly value?: Uint8Array }>(item: Item): Item {
   const key = new Uint8Array(item.key);
   return item.value === undefined ? { ...item, key } : { ...item, key, value: new Uint8Array(item.value) };

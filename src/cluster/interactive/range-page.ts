@@ -1,4 +1,7 @@
-/** One page of a scan inside a transaction: the entries of all shards at its moment, under its own writes. Main thread only. */
+/**
+ * One page of a scan inside a transaction: the entries of all shards at its moment, under its own writes. Main thread
+ * only.
+ */
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { keyBounds } from "../../core/key-bounds.ts";
 import { PageMerge } from "../../core/key-merge.ts";
@@ -31,7 +34,8 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
   while (entries.length < limit && byteCount < PAGE_BYTES_MAX) {
     if (stored === undefined && merge.isWaiting) {
       if (entries.length > 0) break;
-      // After a page that the transaction has deleted entirely, more of the kind may follow, so the next ones are full.
+      // If the transaction has deleted a whole page, more such pages may follow, so the next ones are read at full
+      // size.
       yield* askShards(view, bucket, { ...query, limit: passed.length === 0 ? limit : PAGE_ENTRIES_MAX }, merge);
       continue;
     }

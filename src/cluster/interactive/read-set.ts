@@ -1,9 +1,9 @@
 /**
  * The reads of one attempt of a transaction. They become the conditions of its commit.
  *
- * Invariant: everything that it has returned was true at one instant during the attempt. While there are few reads, it reads the
- * present and then checks all of them together, which writes nothing. With more reads or a scan it takes a moment, checks the earlier
- * reads against that once, and reads there from then on. Main thread only.
+ * Invariant: everything that it has returned was true at one instant during the attempt. While there are few reads, it
+ * reads the present and then checks all of them together, which writes nothing. With more reads or a scan it takes a
+ * moment, checks the earlier reads against that once, and reads there from then on. Main thread only.
  */
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -142,8 +142,8 @@ export class ReadSet {
   }
 
   /**
-   * Whether new and earlier reads were true at one instant. A key that is read twice with the same stamp had it all the time
-   * between. An absent key may have come and gone, so that needs a transaction.
+   * Whether new and earlier reads were true at one instant. A key that is read twice with the same stamp had it all the
+   * time between. An absent key may have come and gone, so that needs a transaction.
    */
   *#holdTogether(fresh: readonly Read[]): Steps<boolean> {
     const conditions = [...this.keys.values(), ...fresh];

@@ -1,9 +1,9 @@
 /**
- * The leader's side of the locks of interactive transactions in one shard. They are in memory only, and end with the leadership or
- * with their lease. They give progress under contention; safety comes from the conditions of the commit.
+ * The leader's side of the locks of interactive transactions in one shard. They are in memory only, and end with the
+ * leadership or with their lease. They give progress under contention; safety comes from the conditions of the commit.
  *
- * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only (cluster/locks/lock-gate.ts).
- * Main thread only.
+ * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only
+ * (cluster/locks/lock-gate.ts). Main thread only.
  */
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

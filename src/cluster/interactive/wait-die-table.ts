@@ -1,10 +1,12 @@
 /**
- * The shared and exclusive locks that interactive transactions hold in one shard. A request gets all its keys at once, or none.
+ * The shared and exclusive locks that interactive transactions hold in one shard. A request gets all its keys at once,
+ * or none.
  *
- * Deadlocks are prevented by wait-die (Rosenkrantz, Stearns and Lewis, 1978). A transaction that holds locks, in any shard, waits
- * only for younger holders; if an older transaction is in its way, it dies. One that holds no lock may wait for any, because only
- * younger transactions without locks queue behind it. So the wait-for graph of all shards has no cycle. Requests are served by age,
- * and a transaction keeps its age when it is repeated, so none starves. No I/O and no clock. Main thread only.
+ * Deadlocks are prevented by wait-die (Rosenkrantz, Stearns and Lewis, 1978). A transaction that holds locks, in any
+ * shard, waits only for younger holders; if an older transaction is in its way, it dies. One that holds no lock may
+ * wait for any, because only younger transactions without locks queue behind it. So the wait-for graph of all shards
+ * has no cycle. Requests are served by age, and a transaction keeps its age when it is repeated, so none starves. No
+ * I/O and no clock. Main thread only.
  */
 
 export interface LockOwner {
@@ -153,7 +155,7 @@ export class WaitDieTable {
     return isExclusive || lock.isExclusive ? [...lock.holders].filter((holder) => holder !== party) : [];
   }
 
-  /** An older request that comes first. One that waits for this transaction anyway does not. */
+  /** Finds an older request that comes first, unless that request waits for this transaction anyway. */
   #waiterAgainst(party: Party, name: string, blocked: ReadonlySet<Party>): Party | undefined {
     for (const other of this.#locks.get(name)!.waiters) {
       if (other === party) break;

@@ -1,7 +1,7 @@
 /**
- * The use of one bucket's keys on one node in one period, in fixed memory of about 200 KiB. The count-min sketch decides which keys
- * are candidates for the hottest. A candidate is counted exactly from then on, so reported counts are never too high.
- * Main thread only.
+ * The use of one bucket's keys on one node in one period, in fixed memory of about 200 KiB. The count-min sketch
+ * decides which keys are candidates for the hottest. A candidate is counted exactly from then on, so reported counts
+ * are never too high. Main thread only.
  */
 import type { HotKey, KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -12,7 +12,7 @@ import { DistinctKeys, Frequencies } from "./sketches.ts";
 const CANDIDATES_MAX = 64;
 const REPORTED_MAX = 20;
 const KEY_BYTES_MAX = 256;
-/** The same on all nodes, whose sketches are merged. */
+/** The seeds are the same on all nodes, because their sketches are merged. */
 const FIRST_SEED = 0x1b0c_4d37;
 const SECOND_SEED = 0x5e2a_91c5;
 
@@ -88,7 +88,7 @@ export class KeyTally {
   }
 }
 
-/** Of any nodes and periods. */
+/** Merges the summaries of any nodes and periods. */
 export function mergeTallies(summaries: readonly TallySummary[]): Omit<KeyUseReport, "bucket" | "missingNodes"> {
   const distinct = new DistinctKeys();
   const keys = new Map<string, HotKey>();

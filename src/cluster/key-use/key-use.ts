@@ -1,7 +1,8 @@
 /**
- * The hottest keys of a bucket and the number of its distinct keys in use. A node counts the operations of its own clients, and
- * only for buckets about which a report was requested lately. Otherwise an operation costs one test of `isOn`, and the sketches
- * are not even loaded. A report covers the present period and the one before it. Main thread only.
+ * The hottest keys of a bucket and the number of its distinct keys in use. A node counts the operations of its own
+ * clients, and only for buckets about which a report was requested lately. Otherwise an operation costs one test of
+ * `isOn`, and the sketches are not even loaded. A report covers the present period and the one before it. Main thread
+ * only.
  */
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -12,7 +13,7 @@ import type { KeyTally, TallySummary } from "./key-tally.ts";
 
 const TOPIC = "keyUse";
 const PERIOD_MS = 30_000;
-/** One more replaces the bucket whose last report is oldest. */
+/** The most buckets that are counted. One more replaces the bucket whose last report is oldest. */
 const BUCKETS_MAX = 16;
 
 type Questions = Pick<NodeQuestions, "serve" | "askAll">;
@@ -25,7 +26,7 @@ interface Watch {
   readonly bucketId: number;
   readonly present: KeyTally;
   readonly previous: KeyTally | null;
-  /** In the present period. */
+  /** Whether a report was requested in the present period. */
   wasAsked: boolean;
 }
 

@@ -1,13 +1,14 @@
 /**
- * The direct link to a shard on the main thread. Messages are not copied and no thread has to be woken, but main waits for the
- * disk. Used by the simulator, by databases inside a process, and by nodes with one or two cores. Main thread only.
+ * The direct link to a shard on the main thread. Messages are not copied and no thread has to be woken, but main waits
+ * for the disk. Used by the simulator, by databases inside a process, and by nodes with one or two cores. Main thread
+ * only.
  *
- * Syncs on another thread (`fdatasync` of Bun's pool) were tried and are slower: 48,000 instead of 72,000 SETs per second with
- * one request at a time, because there are more and smaller turns, and the way to another thread and back takes 50 µs of a sync's
- * 100.
+ * Syncs on another thread (`fdatasync` of Bun's pool) were tried and are slower: 48,000 instead of 72,000 SETs per
+ * second with one request at a time, because there are more and smaller turns, and the way to another thread and back
+ * takes 50 µs of a sync's 100.
  *
- * A shard without pending steps is *idle* until it gets a message, sends one, or its time has come (`stir`). Calls in between
- * cost nothing.
+ * A shard without pending steps is *idle* until it gets a message, sends one, or its time has come (`stir`). Calls in
+ * between cost nothing.
  */
 import type { ShardLink, ShardRequest } from "../../bridge/shard-protocol.ts";
 
@@ -21,12 +22,12 @@ export interface DirectShard {
 }
 
 export class DirectLink implements ShardLink {
-  /** False: a shard that works within the call is never behind. */
+  /** Always false: a shard that works during the call is never behind. */
   readonly congested = false;
   readonly #shard: DirectShard;
-  /** Whether it has no pending steps. */
+  /** Whether the shard has no pending steps. */
   #isIdle = false;
-  /** Whether it got a message or was stirred since its last turn began. An idle step must not clear this. */
+  /** Whether the shard got a message or was stirred since its last turn began. An idle step must not clear this. */
   #hasNews = true;
 
   constructor(shard: DirectShard) {
@@ -56,7 +57,7 @@ export class DirectLink implements ShardLink {
     return !this.#isIdle;
   }
 
-  /** Marks that it may have work in the next turn. */
+  /** Notes that the shard may have work in the next turn. */
   stir(): void {
     this.#hasNews = true;
   }

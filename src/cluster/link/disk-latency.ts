@@ -1,7 +1,7 @@
 /**
- * Measures how long this node's disk takes to make a shard's entries durable, as seen by the main thread. A disk that is slower
- * than an election can cost the node its leadership: the others commit without it, or, if the shard is on this thread, hear no
- * heartbeat. So the log and the status report a slow disk. Main thread only.
+ * Measures how long this node's disk takes to make a shard's entries durable, as seen by the main thread. A disk that
+ * is slower than an election can cost the node its leadership: the others commit without it, or, if the shard is on
+ * this thread, hear no heartbeat. So the log and the status report a slow disk. Main thread only.
  */
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -60,10 +60,10 @@ export class DiskLatency {
 }
 
 /**
- * Detects that a leader's own disk is a problem: it is full, or for many ticks it has not had entries that the others have
- * committed without it. No acknowledgement is wrong then, because a majority decides. But writes are refused, or results come
- * late, because they are known only after the entry has been applied, which waits for the disk. Another voter should lead
- * instead. If all disks are slow, the others do not commit first, and the leader stays.
+ * Detects that a leader's own disk is a problem: it is full, or for many ticks it has not had entries that the others
+ * have committed without it. No acknowledgement is wrong then, because a majority decides. But writes are refused, or
+ * results come late, because they are known only after the entry has been applied, which waits for the disk. Another
+ * voter should lead instead. If all disks are slow, the others do not commit first, and the leader stays.
  */
 export class OwnDisk {
   readonly #patienceTicks: number;
@@ -76,7 +76,10 @@ export class OwnDisk {
     this.#patienceTicks = patienceTicks;
   }
 
-  /** The reason why another voter should lead, or null. Call it at every tick of a leader; after a reason it begins anew. */
+  /**
+   * Returns the reason why another voter should lead, or null. A leader calls it at every tick. After it has returned a
+   * reason, the count starts again.
+   */
   obstacle(isWritable: boolean, commitIndex: number, persistedIndex: number): Exclude<DiskCondition, "well"> | null {
     this.#fullTicks = isWritable ? 0 : this.#fullTicks + 1;
     if (persistedIndex >= this.#owedIndex) {
@@ -89,7 +92,7 @@ export class OwnDisk {
     return why;
   }
 
-  /** This node does not lead. */
+  /** Resets the counts, because this node does not lead. */
   forget(): void {
     this.#fullTicks = 0;
     this.#owedIndex = 0;

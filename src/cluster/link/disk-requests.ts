@@ -1,7 +1,7 @@
 /**
- * Converts the work of the Raft core into requests to the shard: hard states, entries, how far they are committed and may be
- * applied, reads of old entries, and the part of the log that is not needed any more. It remembers what it has sent, so that a
- * commit index is sent only when it has changed. Main thread only.
+ * Converts the work of the Raft core into requests to the shard: hard states, entries, how far they are committed and
+ * may be applied, reads of old entries, and the part of the log that is not needed any more. It remembers what it has
+ * sent, so that a commit index is sent only when it has changed. Main thread only.
  */
 import type { ShardLink } from "../../bridge/shard-protocol.ts";
 import type { LogIndex } from "../../core/ids.ts";
@@ -16,8 +16,8 @@ export class DiskRequests {
   #sentRelease = -1;
 
   /**
-   * `knownCommit`: the index that the shard knew as committed after its recovery. `retainedBytes`: log that is kept for members
-   * that are behind.
+   * `knownCommit`: the index that the shard knew as committed after its recovery. `retainedBytes`: log that is kept for
+   * members that are behind.
    */
   constructor(link: ShardLink, knownCommit: LogIndex, retainedBytes: number) {
     this.#retainedBytes = retainedBytes;
@@ -26,8 +26,8 @@ export class DiskRequests {
   }
 
   /**
-   * `wantResults`: this node has clients that wait for the results of these entries. `decidesAlone`: entries on this leader's disk
-   * are committed.
+   * `wantResults`: this node has clients that wait for the results of these entries. `decidesAlone`: entries on this
+   * leader's disk are committed.
    */
   send(ready: Ready, wantResults: boolean, decidesAlone: boolean): void {
     const link = this.#link;
@@ -51,13 +51,13 @@ export class DiskRequests {
     for (const read of ready.reads) link.send({ type: "readEntries", from: read.from, bytesMax: read.bytesMax });
   }
 
-  /** The shard's data has been replaced; the committed index of the new data. */
+  /** Called when the shard's data has been replaced. `knownCommit` is the commit index of the new data. */
   restart(knownCommit: LogIndex): void {
     this.sentCommit = knownCommit;
     this.#sentRelease = -1;
   }
 
-  /** Everything below this index may be released. True if that is new to the shard. */
+  /** Lets the shard release the log below this index. Returns true if the index is new to the shard. */
   release(index: LogIndex): boolean {
     if (index <= this.#sentRelease) return false;
     this.#sentRelease = index;

@@ -1,9 +1,9 @@
 /**
- * The link to shards on a worker thread. A worker hosts one or more shards, whose requests and replies share one pair of rings.
- * Main never waits for it: messages without room stay queued, and `congested` reports this.
+ * The link to shards on a worker thread. A worker hosts one or more shards, whose requests and replies share one pair
+ * of rings. Main never waits for it: messages without room stay queued, and `congested` reports this.
  *
- * If a worker ends unexpectedly, its shards end with it, and the callback is called once. A worker that has stopped all its
- * shards on request ends without it. Main thread only.
+ * If a worker ends unexpectedly, its shards end with it, and the callback is called once. A worker that has stopped all
+ * its shards on request ends without it. Main thread only.
  */
 import { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
@@ -53,7 +53,9 @@ export class ShardWorker {
     this.#onReplies = onReplies;
   }
 
-  /** Adds a shard before the start. Its replies go to `onReply`, which may keep their bytes, except those of `values`. */
+  /**
+   * Adds a shard before the start. Its replies go to `onReply`, which may keep their bytes, except those of `values`.
+   */
   add(shard: WorkerShard<unknown>, onReply: (reply: ShardReply) => void): RingLink {
     assert(this.#worker === null, "shards are added before the worker starts");
     this.#shards.push(shard);

@@ -1,6 +1,6 @@
 /**
- * The main thread's access to one shard: the link to it and the shared memory. The composition decides whether the shard runs in
- * a worker behind rings or on this thread.
+ * The main thread's access to one shard: the link to it and the shared memory. The composition decides whether the
+ * shard runs in a worker behind rings or on this thread.
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import type { ShardLink, ShardReply } from "../../bridge/shard-protocol.ts";

@@ -1,6 +1,6 @@
 /**
- * This node's own questions to a shard that have not been answered yet. An answer has the number of its question: `done` with a
- * result, or another reply. Main thread only.
+ * The open questions of this node to one of its shards. An answer repeats the number of its question. It is `done` with
+ * a result, or a more specific reply. Main thread only.
  */
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { errorResult } from "../../record/result.ts";
@@ -43,14 +43,14 @@ export class ShardQuestions {
     listener?.(answer);
   }
 
-  /** The shard has failed. */
+  /** Fails all open questions, because the shard has failed. */
   fail(): void {
     const result = errorResult("IO", "the shard has failed");
     for (const requestId of [...this.#listeners.keys()]) this.answered({ type: "done", requestId, result });
   }
 }
 
-/** The reason of an unexpected answer, in the shard's words if it has any. */
+/** Describes an unexpected answer: the shard's error message, or else the answer's type. */
 export function whyNot(answer: Answer): string {
   return answer.type === "done" && answer.result.kind === "error" ? answer.result.message : answer.type;
 }

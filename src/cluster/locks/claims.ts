@@ -1,6 +1,7 @@
 /**
- * The keys and ranges that a lock or an operation needs, and a table that finds conflicts between such claims. Two claims on a key
- * conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless wait. Main thread only.
+ * The keys and ranges that a lock or an operation needs, and a table that finds conflicts between such claims. Two
+ * claims on a key conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless
+ * wait. Main thread only.
  */
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -15,7 +16,7 @@ type KeyClaim = Pick<LockedKey, "bucket" | "key" | "isExclusive">;
 
 export interface Claim {
   readonly keys: readonly KeyClaim[];
-  /** Of each key. */
+  /** The hash of each key. */
   readonly hashes: readonly number[];
   readonly areExclusive: readonly boolean[];
   /** Null for an operation that takes no lock. */
@@ -91,7 +92,7 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
 
   add(owner: Owner): void {
     const { areExclusive, hashes, lock } = owner.claim;
-    // Shared by all its keys. A list of one owner is never changed.
+    // All keys of the claim share this list. A list of one owner is never changed.
     const alone = [owner];
     this.owners.add(owner);
     if (lock !== null && lock.ranges.length > 0) this.#withRanges.add(owner);

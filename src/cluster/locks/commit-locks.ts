@@ -1,7 +1,7 @@
 /**
- * The locks and decisions of one shard, as main knows them. Every replica mirrors the applied records, so a new leader has them
- * before it accepts anything. The leader adds what it has proposed, and the holds of read-only transactions, which are never
- * logged. Main thread only.
+ * The locks and decisions of one shard, as main knows them. Every replica mirrors the applied records, so a new leader
+ * has them before it accepts anything. The leader adds what it has proposed, and the holds of read-only transactions,
+ * which are never logged. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
@@ -19,7 +19,7 @@ import { type Claim, ClaimTable, compactClaim, lockClaim } from "./claims.ts";
 /** A lock with more keys is kept as bytes, because one command may lock a million. */
 const DECODED_KEYS_MAX = 64;
 
-/** What recovery.ts notes about a record. */
+/** The notes of recovery.ts about a record. */
 export interface Aging {
   /** The first tick at which a leader saw it; null: none yet. */
   seenMs: number | null;
@@ -31,7 +31,7 @@ export interface HeldLock extends Aging {
   readonly lock: Lock;
   readonly writtenBuckets: readonly number[];
   state: "hold" | "proposed" | "applied";
-  /** Its last command is proposed. Later commands follow that in the log, but reads still have to wait. */
+  /** The lock's last command is proposed. Later commands follow it in the log, but reads still have to wait. */
   isEnding: boolean;
   /** Its transaction does not take effect before this time. 0 for a lock of an earlier leader. */
   sinceMs: number;
@@ -88,7 +88,7 @@ export class CommitLocks {
     if (value !== null) this.decisions.set(name, { record: slabCopy(value), seenMs, isRecovering: false });
   }
 
-  /** Keeps only what is applied. */
+  /** Forgets everything except the applied records. */
   forgetProposed(): void {
     for (const [name, held] of this.#locks) {
       held.isEnding = false;

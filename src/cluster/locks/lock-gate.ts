@@ -1,5 +1,6 @@
 /**
- * Holds back the operations of one shard that meet a lock. They are parked at the leader, and the rest of the shard continues.
+ * Holds back the operations of one shard that meet a lock. They are parked at the leader, and the rest of the shard
+ * continues.
  *
  *   operation           waits for
  *   read of a key       exclusive locks on it, until their end is applied
@@ -9,9 +10,9 @@
  *
  * An operation also waits for parked ones of its connection, unless it takes a lock.
  *
- * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait takes its locks
- * in the order of the shards. Only one transaction at a time may have several parts in a shard, and its following parts wait for
- * holders only. Main thread only.
+ * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait
+ * takes its locks in the order of the shards. Only one transaction at a time may have several parts in a shard, and its
+ * following parts wait for holders only. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
@@ -24,7 +25,7 @@ import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
 import { type HeldLock, CommitLocks } from "./commit-locks.ts";
 
 const PARKED_BYTES_MAX = 32 * 1024 * 1024;
-/** Of `requestTimeoutMs`, so that a node that has forwarded the operation still gets the answer. */
+/** The longest wait is this share of `requestTimeoutMs`, so that a forwarding node still gets the answer. */
 const WAIT_SHARE = 0.8;
 
 const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for locks; it is safe to retry");
@@ -34,20 +35,20 @@ const ANY = (): boolean => true;
 
 /** An operation that is parked. Exactly one of its last three functions is called. */
 export interface Blocked {
-  /** It owns its bytes. */
+  /** The work owns its bytes. */
   readonly work: Work;
   /** Identifies its connection; 0: none. */
   readonly source: number;
   isAbandoned(): boolean;
-  /** Admit it now. */
+  /** Admits the operation now. */
   resume(): void;
   /** This node does not accept operations any more. */
   redirect(): void;
-  /** It is not executed. An impatient lock gets nil. */
+  /** Answers the operation without executing it. A lock that may not wait gets nil. */
   answer(result: Result): void;
 }
 
-/** Null if the write may go on. Otherwise a function that tells whether it is still delayed. */
+/** Returns null if the write may proceed, or else a function that tells whether it is still delayed. */
 export type Delay = (write: Write, claim: Claim) => (() => boolean) | null;
 
 export interface Parked {
@@ -55,7 +56,7 @@ export interface Parked {
   /** A delayed write claims nothing yet, so that the commit for which it waits can pass. */
   claim: Claim;
   isDelayed: (() => boolean) | null;
-  /** Of a read without a key. */
+  /** The locks that a read without a key waits for. */
   readonly awaited: readonly HeldLock[];
   /** Rises with the order of arrival. */
   readonly number: number;
@@ -64,7 +65,7 @@ export interface Parked {
 }
 
 export class LockGate {
-  /** False: no operation needs to be checked. */
+  /** While this is false, no operation needs to be checked. */
   any = false;
   /** Asks for a turn in which `pump` is called. */
   wake: () => void = () => undefined;
@@ -115,8 +116,8 @@ export class LockGate {
   }
 
   /**
-   * Takes the records among changes of the system bucket, and returns the other changes. `isWhole`: no others exist. `isOld`: they
-   * were logged before this node started.
+   * Takes the records among changes of the system bucket, and returns the other changes. `isWhole`: no others exist.
+   * `isOld`: they were logged before this node started.
    */
   learn(changes: readonly SystemChange[], isWhole: boolean, isOld = isWhole): readonly SystemChange[] {
     const others: SystemChange[] = [];
@@ -218,7 +219,7 @@ export class LockGate {
     return this.#bySource.get(source)?.some((other) => other.isDelayed !== null && other.number <= number) === true;
   }
 
-  /** It keeps its place in the queue. */
+  /** The operation keeps its place in the queue. */
   #endDelay(parked: Parked): void {
     parked.isDelayed = null;
     parked.claim = claimOf(parked.blocked.work) ?? NO_CLAIM;
@@ -237,13 +238,13 @@ export class LockGate {
     return !awaited.some((lock) => this.#table.held.owners.has(lock)) && !this.#conflicts(blocked.work, claim, number);
   }
 
-  /** With a holder, or with an operation that was parked before this number. */
+  /** Whether the work conflicts with a holder, or with an operation that was parked before this number. */
   #conflicts(work: Work, claim: Claim, number: number): boolean {
     if (this.holderAgainst(work, claim) !== undefined) return true;
     const waitPolicy = claim.lock?.waitPolicy;
     if (work.kind === "read" || waitPolicy === WaitPolicy.following) return false;
     const isEarlier = (other: Parked): boolean => other.number < number;
-    // Its following parts will pass the queue, so it waits for all of it.
+    // The transaction's later parts will overtake the queue, so the first part waits for the whole queue.
     if (waitPolicy === WaitPolicy.first) return this.#parked.owners.values().some(isEarlier);
     // The queue waits for the lock on a bucket, whose later parts may wait for this hold's parts in other shards.
     if (work.kind === "call" && this.#table.held.hasWholeBucket) return false;

@@ -35,7 +35,7 @@ export class PendingExtensions {
   readonly #state: Pick<SharedState, "readable">;
   /** In the order of the log. */
   readonly #extensions: Extension[] = [];
-  /** Of the first `#listedCount` extensions. */
+  /** The first `#listedCount` extensions, by the hashes of their keys. */
   readonly #byHash = new Map<number, Extension[]>();
   #listedCount = 0;
 
@@ -43,7 +43,7 @@ export class PendingExtensions {
     this.#state = state;
   }
 
-  /** The entry with the last one; 0 if there is none. */
+  /** The index of the entry with the last extension; 0 if there is none. */
   get lastIndex(): number {
     return this.#extensions.at(-1)?.index ?? 0;
   }

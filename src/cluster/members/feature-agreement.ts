@@ -1,13 +1,13 @@
 /**
  * The features that the members of this cluster have announced, and those that are agreed: announced by all.
  *
- * Invariants: an agreed feature stays agreed, because logs may contain its commands, and a member without it is refused. Both
- * lists are on disk (`node.meta`) before a feature counts as agreed, so that a leader that restarts while its peers are down
- * still knows it. Nodes exchange the agreed features.
+ * Invariants: an agreed feature stays agreed, because logs may contain its commands, and a member without it is
+ * refused. Both lists are on disk (`node.meta`) before a feature counts as agreed, so that a leader that restarts while
+ * its peers are down still knows it. Nodes exchange the agreed features.
  *
- * Members also announce their longest value. It influences results of commands, and had to be equal on all nodes before logs
- * contained it (log-limits.ts). The value of that time is kept, because older parts of a log are replayed with it. Main thread
- * only.
+ * Members also announce their longest value. It influences results of commands, and had to be equal on all nodes before
+ * logs contained it (log-limits.ts). The value of that time is kept, because older parts of a log are replayed with it.
+ * Main thread only.
  */
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -45,7 +45,7 @@ export class FeatureAgreement implements Features {
   /** Whether changes are not on disk yet. */
   #isUnsaved = false;
 
-  /** `valueBytesMax` is that of the settings. A node that is alone agrees at once. */
+  /** `valueBytesMax` is this node's setting. A node that is alone agrees on all features at once. */
   constructor(identity: Identity, members: Members, valueBytesMax: number, log: Logger) {
     this.#identity = identity;
     this.#members = members;
@@ -71,19 +71,19 @@ export class FeatureAgreement implements Features {
     return this.#identity.features.valueBytesMax ?? this.#valueBytesMax;
   }
 
-  /** The values by the settings of all members; null for one that has not sent it. */
+  /** The `valueBytesMax` of each member; null for a member that has not announced it. */
   get valueBytesMaxOfMembers(): readonly (number | null)[] {
     return this.#members.list().map(({ id }) => this.#announced.get(id)?.valueBytesMax ?? null);
   }
 
-  /** The smallest of those that are known. */
+  /** The smallest known `valueBytesMax` of all members. */
   get commonValueBytesMax(): number {
     let least = this.#valueBytesMax;
     for (const valueBytesMax of this.valueBytesMaxOfMembers) least = Math.min(least, valueBytesMax ?? least);
     return least;
   }
 
-  /** For an introduction. */
+  /** The agreed features, for this node's hello. */
   get agreed(): readonly number[] {
     return [...this.#agreed];
   }
@@ -101,7 +101,7 @@ export class FeatureAgreement implements Features {
     return this.status.filter(({ agreed }, at) => !agreed || OWN_FEATURES[at]! <= FEATURES.backups);
   }
 
-  /** Names of members whose build may lack it. */
+  /** The names of the members whose build may lack the feature. */
   missingOn(feature: Feature): readonly string[] {
     return this.#members.list().flatMap(({ id, name }) => (this.#has(id, feature) ? [] : [name]));
   }
@@ -113,7 +113,7 @@ export class FeatureAgreement implements Features {
     return `${name} runs an older build without ${featureNames(lacking)}, which this cluster uses; start it with a newer one`;
   }
 
-  /** Takes the announcement in a member's introduction. Returns the reason why the two cannot work together, or null. */
+  /** Takes the announcement in a member's hello. Returns the reason why the member is incompatible, or null. */
   meet({ nodeId: id, nodeName, features, agreed, wantedValueBytesMax }: Introduction): string | null {
     const unknown = unknownFeatures(agreed);
     if (unknown.length > 0) {
@@ -147,7 +147,8 @@ export class FeatureAgreement implements Features {
     if (news.length === 0 && !this.#isUnsaved) return;
     const agreed = [...this.#agreed, ...news].sort((a, b) => a - b);
     const announced = members.flatMap(({ id }) => this.#announced.get(id) ?? []);
-    // From the agreement on the settings may change. A node that has joined got the value before that.
+    // Once `limitsInLog` is agreed the setting may change, so the present value is saved. A node that has joined got
+    // the value with its membership.
     const isFixed = agreed.includes(FEATURES.limitsInLog) || this.#identity.features.valueBytesMax !== undefined;
     const fixed = isFixed ? { valueBytesMax: this.unloggedValueBytesMax } : {};
     this.#isUnsaved = true;

@@ -1,13 +1,14 @@
 /**
- * Decides whether this node may take part in its cluster: vote, lead and acknowledge. An initial member with a new data directory
- * may do so only after every other initial member has welcomed it, that is, has durably bound this node's name to this directory.
+ * Decides whether this node may take part in its cluster: vote, lead and acknowledge. An initial member with a new data
+ * directory may do so only after every other initial member has welcomed it, that is, has durably bound this node's
+ * name to this directory.
  *
  *   all directories are new       all nodes welcome each other, and the cluster starts empty
  *   one is new, others have data  they know the lost directory and refuse the new one, so it never takes part
  *   a node crashes meanwhile      it asks again, and gets the same answers
  *
- * So as long as one initial member still has its directory, the others cannot start an empty cluster of that name. A directory
- * stays founded. Main thread only.
+ * So as long as one initial member still has its directory, the others cannot start an empty cluster of that name. A
+ * directory stays founded. Main thread only.
  */
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
@@ -57,7 +58,7 @@ export class Founding {
   /** Also called regularly, because the disk may have refused the write. */
   look(): void {
     if (this.isOver || this.#refusals.size > 0 || this.#awaited.length > 0) return;
-    // A removed node is welcomed too, to learn of its removal.
+    // A removed node is welcomed too, but only so that it learns of its removal.
     if (this.#members.get(this.#identity.nodeId) === null) return;
     const failure = caught(() => this.#identity.becomeFounded());
     if (failure instanceof EnvelopeError)
@@ -66,7 +67,7 @@ export class Founding {
     this.#founded();
   }
 
-  /** What keeps this node from taking part, and what to do about it; null if nothing. */
+  /** Explains why this node cannot take part and what to do about it; null if it can. */
   get obstacle(): string | null {
     if (this.isOver) return null;
     const [refusal] = this.#refusals;

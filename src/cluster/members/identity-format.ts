@@ -42,7 +42,7 @@ const MAGIC = 0x4e505645;
 const VERSION = 3;
 /** The version that builds without features read and write. */
 const PLAIN_VERSION = 2;
-/** The number in all clusters that were created before it was stored. */
+/** The points per shard of all clusters that were created before the number was stored. */
 export const FIRST_POINTS_PER_SHARD = 64;
 const HEADER_BYTES = 16;
 
@@ -75,7 +75,7 @@ const IDENTITY = mapOf({
   nodeName: anyText,
   /** Its id among the members; 0 until it has joined. */
   nodeId: anyNumber,
-  /** Hex, drawn when the directory was created. */
+  /** Hex; chosen at random when the directory was created. */
   incarnation: anyText,
   /** 0 until it has joined. */
   shardCount: anyNumber,

@@ -34,11 +34,11 @@ export interface ClaimOptions {
   readonly memberNames: readonly string[];
   readonly shardCount: number;
   /**
-   * Whether the number was set. Then a directory with another number is refused, and a new one spreads its numbered
-   * databases over the shards. Otherwise the directory's number applies.
+   * Whether `shardCount` was set explicitly. If so, a directory with another number is refused, and a new one spreads
+   * its numbered databases over the shards. Otherwise the directory's number applies.
    */
   readonly areShardsSaid: boolean;
-  /** The node takes the identity of the directory if that one is alone. The names are for a new directory. */
+  /** The node adopts the directory's identity if its cluster has one member. The names apply to a new directory. */
   readonly adopts: boolean;
   /** The node is not an initial member: it joins an existing cluster, or has joined it. */
   readonly joins: boolean;
@@ -110,8 +110,9 @@ export class Identity {
   }
 
   /**
-   * Identifies the data, and is equal on all members. Clusters that were created again under an old name have another
-   * first data directory. It changes when that member is removed. Empty if this node has not heard that member yet.
+   * Identifies the data, and is equal on all members. It is derived from the first member's data directory, so it
+   * differs for a cluster that was recreated under an old name, and changes when that member is removed. Empty if this
+   * node has not heard from that member yet.
    */
   get databaseId(): string {
     const first = this.members.members[0];
@@ -172,12 +173,12 @@ export class Identity {
     return this.#current.isFounded;
   }
 
-  /** All initial members know this data directory. */
+  /** Records that all initial members know this data directory. */
   becomeFounded(): void {
     this.#save({ ...this.#current, isFounded: true });
   }
 
-  /** The cluster has admitted this node, with an id that never changes. */
+  /** Records that the cluster has admitted this node, with an id that never changes. */
   becomeMember(membership: Membership): void {
     const { clusterId: sharedId, nodeId: id, members, valueBytesMax } = membership;
     const { shardCount, pointsPerShard, hasSingleDatabases } = membership;
@@ -189,10 +190,7 @@ export class Identity {
     this.#save({ ...this.#current, clusterId, branch, nodeId: id, members, ...shape });
   }
 
-  /**
-   * From now on this directory belongs to a separate cluster. Directories that belonged together and get the same label
-   * still do.
-   */
+  /** Moves this directory to a separate cluster. Directories of one cluster that get the same label stay together. */
   branchOff(label: string): void {
     this.#save({ ...this.#current, branch: hashHex(`${this.sharedId}\n${label}`) });
   }
@@ -278,8 +276,7 @@ function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: st
   } else {
     if (found.nodeName !== options.nodeName) refuse(`belongs to node ${found.nodeName}, not to ${options.nodeName}`);
     if (found.nodeId === 0 && !options.joins) refuse("has not joined its cluster yet: start the node with --join");
-    // A node that has joined got cluster and number of shards from a member; only initial members have them from their
-    // settings.
+    // Only initial members take the cluster and the number of shards from their settings.
     if (isBorn && found.clusterId !== clusterId) {
       refuse(`belongs to another cluster (its members: ${members.map((member) => member.name).join(", ")})`);
     }

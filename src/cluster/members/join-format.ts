@@ -13,7 +13,7 @@ import { FIRST_POINTS_PER_SHARD } from "./identity-format.ts";
 
 const SHARDS_MAX = 0xffff;
 const U32_MAX = 0xffff_ffff;
-/** Names of unknown senders get into the log, so their length is limited. */
+/** Names of unknown senders are logged, so their length is limited. */
 const TEXT_LENGTH_MAX = 300;
 const WHAT = "a message about joining";
 
@@ -23,11 +23,11 @@ const JOIN = mapOf({
   incarnation: textOf(1, TEXT_LENGTH_MAX),
   peerAddress: textOf(0, TEXT_LENGTH_MAX),
   rack: textOf(0, TEXT_LENGTH_MAX),
-  /** By the sender's settings. */
+  /** The sender's setting. */
   valueBytesMax: anyNumber,
-  /** Leases are valid only if no voter uses a shorter one. */
+  /** The sender's election timeout. Leases are valid only if no voter uses a shorter one. */
   electionMs: anyNumber,
-  /** By the sender's settings; applies while the catalog has none. */
+  /** The sender's setting, which applies while the catalog has none. */
   replicationFactor: anyNumber,
   /** Numbers of the features that the sender's build knows. */
   features: orElse(when(isFeatureList), []),

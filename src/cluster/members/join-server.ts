@@ -1,6 +1,6 @@
 /**
- * Admits nodes that ask this member to join. The catalog decides. The answer is sent when this node knows the list with the new
- * member, because the answer contains it. Main thread only.
+ * Admits nodes that ask this member to join. The catalog decides. The answer is sent when this node knows the list with
+ * the new member, because the answer contains it. Main thread only.
  */
 import type { ErrorCode } from "../../core/errors.ts";
 import { nodeId } from "../../core/ids.ts";
@@ -8,7 +8,7 @@ import { Feature } from "../api/features.ts";
 import { decodeJoin, encodeJoinAnswer, type JoinAnswer, type ReceivedJoin } from "./join-format.ts";
 import type { MemberAdmin, MemberParts } from "./member-admin.ts";
 
-/** Nodes that may be about to join at once. */
+/** The most nodes that may be joining at once. */
 const JOINS_MAX = 64;
 
 /** These settings must be equal on all nodes, unless `#mayDiffer` says otherwise. */
@@ -33,7 +33,10 @@ export class JoinServer {
     node.members.onChange(() => this.look());
   }
 
-  /** Handles a request. `say` is called once, with the answer; `isNamed` tells whose certificate was shown. Throws PROTOCOL. */
+  /**
+   * Handles a request to join, and calls `say` once with the answer. `isNamed` checks the name in the sender's
+   * certificate. Throws PROTOCOL.
+   */
   asked(body: Uint8Array, say: (body: Uint8Array) => void, isNamed: (node: string) => boolean): void {
     const { clock, log } = this.#node.environment;
     const request = decodeJoin(body);

@@ -1,10 +1,10 @@
 /**
- * Asks a member to admit this node. It repeats the request while no member answers, or while the answer permits a repetition, and
- * gives up after a while. Any other refusal is final.
+ * Asks a member to admit this node. It repeats the request while no member answers, or while the error is one that may
+ * be retried, and gives up after a while. Any other refusal is final.
  *
- * The node's incarnation is on its disk before the first request, and members are admitted by name and incarnation. So after a
- * crash anywhere it asks again and gets the same answer. If another directory was admitted under its name first, it never gets
- * an id, and therefore never votes. Main thread only.
+ * The node's incarnation is on its disk before the first request, and members are admitted by name and incarnation. So
+ * after a crash anywhere it asks again and gets the same answer. If another directory was admitted under its name
+ * first, it never gets an id, and therefore never votes. Main thread only.
  */
 import { text } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";

@@ -1,5 +1,6 @@
 /**
- * Distributes leaders over the nodes, because a leader does more work than a follower and fails with its node. Any thread.
+ * Distributes leaders over the nodes, because a leader does more work than a follower and fails with its node. Any
+ * thread.
  */
 import type { NodeId } from "../../core/ids.ts";
 
@@ -19,8 +20,8 @@ export interface Led {
 }
 
 /**
- * Selects the shard that a node should hand over, and the new leader: the voter of any of its shards that leads least, if that
- * makes the two more equal; otherwise null. A difference of one stays, so leaders come to rest.
+ * Selects the shard that a node should hand over, and the new leader: the voter of any of its shards that leads least,
+ * if that makes the two more equal; otherwise null. A difference of one stays, so leaders come to rest.
  */
 export function nextHandOver(
   led: readonly Led[],

@@ -1,8 +1,8 @@
 /**
- * The limits in the logs of the shards (record/system/limits-format.ts), and how they follow the settings. The longest value of the
- * cluster is the smallest `valueBytesMax` of its members, because every replica must be able to hold it. So a larger value
- * applies when the last member has it, and a smaller one as soon as the first has it. The leader of a shard proposes the change.
- * Main thread only.
+ * The limits in the logs of the shards (record/system/limits-format.ts), and how they follow the settings. The longest
+ * value of the cluster is the smallest `valueBytesMax` of its members, because every replica must be able to hold it.
+ * So a larger value applies when the last member has it, and a smaller one as soon as the first has it. The leader of a
+ * shard proposes the change. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
@@ -38,12 +38,12 @@ export class LogLimits {
     this.#shards = Array.from({ length: shardCount }, () => ({ valueBytesMax: unlogged, isChanging: false }));
   }
 
-  /** One permanent object whose fields change. */
+  /** Returns the shard's limits. The object stays the same, and its fields are updated. */
   of(shard: number): ShardLimits {
     return this.#at(shard);
   }
 
-  /** Keys of the shard's system bucket have changed; `isWhole`: these are all keys, and no others exist. */
+  /** Keys of the shard's system bucket have changed. `isWhole`: the changes list every key that exists. */
   learn(shard: number, changes: readonly SystemChange[], isWhole: boolean): void {
     const limits = this.#at(shard);
     if (isWhole) limits.valueBytesMax = this.#unlogged;

@@ -1,14 +1,14 @@
 /**
- * The members of the cluster, as this node knows them: the newest list that its own replica of shard 0 has applied or that
- * another node has sent, and the address of each member. Stored in `node.meta`.
+ * The members of the cluster, as this node knows them: the newest list that its own replica of shard 0 has applied or
+ * that another node has sent, and the address of each member. Stored in `node.meta`.
  *
- * Invariants: the version only grows, and lists of one version are equal on all nodes. A member that the catalog has not bound to
- * a data directory yet is bound here to the first directory that connects under its name, and this is on disk before it takes
- * effect.
+ * Invariants: the version only grows, and lists of one version are equal on all nodes. A member that the catalog has
+ * not bound to a data directory yet is bound here to the first directory that connects under its name, and this is on
+ * disk before it takes effect.
  *
- * A member's address is that of this node's settings, unless the member has moved away from it. Otherwise it is the one that the
- * member reports, or that of the catalog. So settings that lead through a proxy are respected, and outdated ones do no harm. Main
- * thread only.
+ * A member's address is that of this node's settings, unless the member has moved away from it. Otherwise it is the one
+ * that the member reports, or that of the catalog. So settings that lead through a proxy are respected, and outdated
+ * ones do no harm. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
@@ -46,7 +46,7 @@ export class Members {
   readonly #announced = new Map<number, string>();
   #former: readonly FormerAddress[];
 
-  /** `peers`: addresses of some members by this node's settings. */
+  /** `peers`: the addresses of members in this node's settings. */
   constructor(identity: Identity, peers: readonly PeerAddress[], log: Logger) {
     this.#identity = identity;
     this.#addresses = new Map(peers.map(({ name, address }) => [name, address]));
@@ -56,12 +56,12 @@ export class Members {
     this.#look();
   }
 
-  /** Number of changes of the catalog; 0: the list of the initial members. */
+  /** The number of changes in the catalog; 0 for the list of the initial members. */
   get version(): number {
     return this.#list.version;
   }
 
-  /** By ascending id. */
+  /** The members, by ascending id. */
   list(): readonly MemberRecord[] {
     return this.#records;
   }
@@ -74,7 +74,7 @@ export class Members {
     return this.#byId.get(id)?.name ?? null;
   }
 
-  /** The catalog's list, for others. */
+  /** The list as the catalog has it, without this node's own addresses and bindings. */
   get catalogList(): MemberList {
     return this.#list;
   }
@@ -104,7 +104,7 @@ export class Members {
     return true;
   }
 
-  /** The address that a member reports when it connects; empty if it reports none. */
+  /** Takes the address that a member reports when it connects; it is empty if the member reports none. */
   announced(id: NodeId, address: string): void {
     const known = this.#announced.get(id) ?? this.#catalogAddress(id);
     if (address === "" || address === known) return;
@@ -125,7 +125,7 @@ export class Members {
     }));
   }
 
-  /** This node's address for others: by its settings, or where it listens. */
+  /** The address that this node reports to others: the one in `peers`, or else the one where it listens. */
   ownAddress(listening: string): string {
     return this.#addresses.get(this.#identity.nodeName) ?? listening;
   }
@@ -134,7 +134,7 @@ export class Members {
     return this.#list.members.find((member) => member.id === id)?.peerAddress ?? "";
   }
 
-  /** The member has left the address `from`, so settings with it are outdated; empty if it had none. */
+  /** Remembers that a member has left the address `from` (empty if it had none), so settings with it are outdated. */
   #moved(id: number, from: string, to: string): void {
     const others = this.#former.filter((one) => one.id !== id);
     const left = [...this.#former.filter((one) => one.id === id).map(({ address }) => address), from];
@@ -149,7 +149,7 @@ export class Members {
       this.#log.warn("the list of members could not be saved", { why: failure.message });
   }
 
-  /** Applied entries of this node's replica of shard 0. `isWhole`: these are all keys, and no others exist. */
+  /** Takes changes that this node's replica of shard 0 has applied. `isWhole`: they list every key that exists. */
   learn(changes: readonly SystemChange[], isWhole: boolean): void {
     if (isWhole) {
       this.#applied.clear();
@@ -168,8 +168,8 @@ export class Members {
   }
 
   /**
-   * Whether a member connects from the data directory to which it is bound. The first directory is bound durably, so a wiped disk
-   * cannot return under its old name.
+   * Whether a member connects from the data directory to which it is bound. The first directory is bound durably, so a
+   * wiped disk cannot return under its old name.
    */
   bind(id: number, incarnation: string): boolean {
     const member = this.#byId.get(id);
@@ -188,8 +188,8 @@ export class Members {
   }
 
   /**
-   * Whether a list contradicts the known one: an id is given once, to one name, bound to one data directory, and never again. This
-   * distinguishes clusters with the same name and initial members, whose cluster ids are equal.
+   * Whether a list contradicts the known one: an id is given once, to one name, bound to one data directory, and never
+   * again. This distinguishes clusters with the same name and initial members, whose cluster ids are equal.
    */
   #contradicts({ nextId, members }: MemberList): boolean {
     const { nodeId, nodeName, incarnation } = this.#identity;

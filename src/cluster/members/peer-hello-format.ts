@@ -12,7 +12,7 @@ import { isMemberName, memberListMap, memberListOf, NODE_ID_MAX } from "../../re
 import { isFeatureList } from "../api/features.ts";
 import { FIRST_POINTS_PER_SHARD } from "./identity-format.ts";
 
-/** Names of unknown senders get into the log, so their length is limited. */
+/** Names of unknown senders are logged, so their length is limited. */
 const shortText = textOf(0, 128);
 const features = orElse(when(isFeatureList), []);
 const address = when((value): value is string => typeof value === "string" && (value === "" || isAddress(value)));
@@ -25,15 +25,15 @@ const HELLO = mapOf({
   shardCount: anyNumber,
   /** Points of each shard on the ring of tokens. */
   pointsPerShard: orElse(anyNumber, FIRST_POINTS_PER_SHARD),
-  /** The longest computed value for logs without limits. It influences results, so it must be equal on all nodes. */
+  /** The longest computed value for logs without limits. It influences results, so all nodes must agree on it. */
   valueBytesMax: anyNumber,
-  /** The same by the sender's settings, from which the limits in logs are derived. */
+  /** The sender's `valueBytesMax` setting, from which the limits in logs are derived. */
   wantedValueBytesMax: (value) => (value === undefined || value === null ? null : whole(1)(value)),
-  /** By the sender's settings; applies while the catalog has none. */
+  /** The sender's setting, which applies while the catalog has none. */
   replicationFactor: anyNumber,
   /** The sender's address, as it reports it. */
   peerAddress: orElse(address, ""),
-  /** Drawn at every start of the process, so that answers to an earlier process are recognized and dropped. */
+  /** Random for each start of the process, so that answers to an earlier process are recognized and dropped. */
   session: anyNumber,
   /** The newest list that the sender knows. */
   members: memberListOf,

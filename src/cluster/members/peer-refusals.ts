@@ -38,8 +38,8 @@ export function otherShape({ nodeName, features, ...their }: PeerHello, own: Sha
   return `${nodeName} has ${their.shardCount} shards, this cluster has ${own.shardCount}`;
 }
 
-// Logs who was refused at a port and why: the first few of a minute with a line each, the others together in one line, so that
-// endless attempts do not fill the disk. Other listeners get every refusal.
+// Logs the connections that a port refuses. The first few of each minute get a line each and the rest share one, so
+// that endless attempts do not fill the disk. `onRefused` gets every refusal.
 
 const LINES_MAX = 5;
 const PERIOD_MS = 60_000;
@@ -53,7 +53,7 @@ export class RefusalLog {
   readonly #port: string;
   #count = 0;
 
-  /** `port` as operators call it. */
+  /** `port` is the name that operators use for the port. */
   constructor(clock: Clock, log: Logger, port: string) {
     this.#clock = clock;
     this.#log = log;

@@ -1,17 +1,17 @@
 /**
- * Calculates which nodes have a replica of each shard. The result depends only on the members, so all nodes with the same list
- * get the same result. In order of importance:
+ * Calculates which nodes have a replica of each shard. The result depends only on the members, so all nodes with the
+ * same list get the same result. In order of importance:
  *
  *   - a shard has `factor` replicas, or one on every member if there are fewer; a leaving member has none
  *   - they are on as many racks as possible, evenly distributed
  *   - no member has two replicas more than another, unless the racks forbid every single move that would even them
  *   - a member that joins or leaves moves few replicas
  *
- * Members have virtual nodes on a ring of tokens, and shards have one token each. The nearest members behind it are preferred
- * (Karger et al., "Consistent Hashing and Random Trees", 1997), which moves little. Then the members with the most replicas give
- * one at a time to members with fewer, again the nearest, until all are even. (Mirrokni et al., "Consistent Hashing with Bounded
- * Loads", 2018, use a looser bound; here there are few shards, and one replica more is much.) Main thread only; not on a hot
- * path.
+ * Members have virtual nodes on a ring of tokens, and shards have one token each. The nearest members behind it are
+ * preferred (Karger et al., "Consistent Hashing and Random Trees", 1997), which moves little. Then the members with the
+ * most replicas give one at a time to members with fewer, again the nearest, until all are even. (Mirrokni et al.,
+ * "Consistent Hashing with Bounded Loads", 2018, use a looser bound; with few shards, one more replica is a large
+ * difference.) Main thread only; not on a hot path.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -79,7 +79,7 @@ class ReplicaLayout {
     }
   }
 
-  /** The first hosts of an order, each from one of the racks with the fewest chosen hosts. */
+  /** Chooses the first hosts of an order, each from a rack with the fewest chosen hosts. */
   #nearest(order: readonly number[], factor: number): number[] {
     const chosen: number[] = [];
     const counts = this.#countsOf(chosen);
@@ -93,7 +93,7 @@ class ReplicaLayout {
     return chosen;
   }
 
-  /** A move that makes two hosts more equal, from one with the most replicas; null if there is none. */
+  /** Finds a move from a most loaded host that makes two hosts more equal; null if there is none. */
   #evening(): Move | null {
     const byLoad = this.#loads.map((_, host) => host).sort((a, b) => this.#loads[b]! - this.#loads[a]! || a - b);
     for (const from of byLoad) {

@@ -1,6 +1,6 @@
 /**
- * Moves the members of a shard's group towards its placement, one step at a time. The leader decides each step from the present
- * state alone, so the next leader can continue without any stored plan. In this order:
+ * Moves the members of a shard's group towards its placement, one step at a time. The leader decides each step from the
+ * present state alone, so the next leader can continue without any stored plan. In this order:
  *
  *   1  a learner that should not be here is removed; finally also a voter that is removed by force
  *   2  a node that should be here and is connected is added as a learner, which does not count
@@ -8,11 +8,11 @@
  *   4  a learner that has caught up becomes a voter
  *   5  a leader that is the only one that should not be here hands over, and the next leader removes it
  *
- * So a move never reduces the number of voters, not even if it replaces a dead one: a node that seems alive may have died a
- * moment ago, and a dead one may come back. There is at most one additional voter, unless wanted members are dead. No step is
- * taken if the reachable voters would not be a majority afterwards, unless it removes a member by force. The situation may change
- * before the step is committed. Raft permits one change at a time and alone guarantees safety (raft/configuration.ts). Any
- * thread.
+ * So a move never reduces the number of voters, not even if it replaces a dead one: a node that seems alive may have
+ * died a moment ago, and a dead one may come back. There is at most one additional voter, unless wanted members are
+ * dead. No step is taken if the reachable voters would not be a majority afterwards, unless it removes a member by
+ * force. The situation may change before the step is committed. Raft permits one change at a time and alone guarantees
+ * safety (raft/configuration.ts). Any thread.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Configuration } from "../../raft/configuration.ts";

@@ -9,8 +9,9 @@ export interface ShardView {
 }
 
 /**
- * The reason why removing a member would cost a shard its quorum; null if it would not. Only the remaining members count, because
- * a new one may need a long time to get the shard's data. If no other member votes, the shard moves first.
+ * The reason why removing a member would cost a shard its quorum; null if it would not. Only the remaining members
+ * count, because a new one may need a long time to get the shard's data. If no other member votes, the shard moves
+ * first.
  */
 export function removalObjection(
   leaving: NodeId,

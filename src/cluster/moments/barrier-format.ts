@@ -1,4 +1,7 @@
-/** The bodies of the frames `momentAsk` and `momentGiven` (barrier.ts). `round` pairs an answer with its question. Any thread. */
+/**
+ * The bodies of the frames `momentAsk` and `momentGiven` (barrier.ts). `round` pairs an answer with its question. Any
+ * thread.
+ */
 import { type Field, list, record, u32, type ValueOf, variants } from "../../core/bytes/message-fields.ts";
 import { PIN_MOMENT } from "../../record/system/pin-format.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";

@@ -1,9 +1,9 @@
 /**
- * A leader's part in taking a moment (taker.ts): it pauses its shards and reports their newest stamp, then pins the moment and
- * goes on above it.
+ * A leader's part in taking a moment (taker.ts): it pauses its shards and reports their newest stamp, then pins the
+ * moment and continues with larger stamps.
  *
- * Safety does not depend on the pause or its timer. A moment is pinned only if no shard has stamped anything since the report and
- * each is still in the same term. The pause makes that likely. Main thread only.
+ * Safety does not depend on the pause or its timer. A moment is pinned only if no shard has stamped anything since the
+ * report and each is still in the same term. The pause makes that likely. Main thread only.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
@@ -74,7 +74,7 @@ export class Barrier {
       for (const group of groups) group.isPaused = true;
       this.#timer = time.after(Math.min(pauseMs, settings.electionMs), () => this.#resume());
     }
-    // With the present time, so that keys that have expired here have expired at the moment too.
+    // Include the present time, so that keys that have expired here have expired at the moment too.
     const { high, low } = reported.map(({ stamp }) => stamp).reduce(laterStamp, firstStampAt(time.wallMs()));
     return { kind: "written", stampHigh: high, stampLow: low, result: OK };
   }

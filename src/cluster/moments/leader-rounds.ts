@@ -1,6 +1,6 @@
 /**
- * Asks the barriers of all nodes that lead shards (barrier.ts). The questions have frames of their own, because forwarded
- * operations queue up behind a pause. Main thread only.
+ * Asks the barriers of all nodes that lead shards (barrier.ts). The questions have frames of their own, because
+ * forwarded operations queue up behind a pause. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { gather } from "../../core/waiting.ts";

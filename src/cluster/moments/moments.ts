@@ -1,6 +1,7 @@
 /**
- * Reads of the past over all shards: at a moment that is taken and held, or in the history of a bucket. Types only; node-moments.ts
- * implements them. Callbacks may run during the call. Keys and bounds must not change until the answer. Main thread only.
+ * Reads of the past over all shards: at a moment that is taken and held, or in the history of a bucket. Types only;
+ * node-moments.ts implements them. Callbacks may run during the call. Keys and bounds must not change until the answer.
+ * Main thread only.
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Stamp } from "../../core/stamp.ts";
@@ -19,11 +20,14 @@ export interface Moment {
 export interface TakeOptions {
   /** The moment is released after this time unless it is renewed. */
   readonly leaseMs: number;
-  /** It survives restarts and moves of replicas too, and `snapshotsMax` and `snapshotAgeMs` do not apply. */
+  /** The moment survives restarts and moves of replicas. `snapshotsMax` and `snapshotAgeMs` do not apply to it. */
   readonly isDurable?: boolean;
   /** All later versions are kept too. */
   readonly keepsLater?: boolean;
-  /** A logged-in user, who can hold a limited number. The id means nothing with another owner. Not with `isDurable`. */
+  /**
+   * The logged-in user, who may hold a limited number of moments. The id is valid only with this owner. It cannot be
+   * combined with `isDurable`.
+   */
   readonly owner?: string;
   /** The caller can do without the moment, so it does not get one beyond `snapshotsMax`. */
   readonly isOptional?: boolean;
@@ -67,7 +71,7 @@ export interface PinnedRead {
 }
 
 export interface PastGuard {
-  /** Ok, or the refusal. */
+  /** Result: ok, or the error that refuses the read. */
   check(read: PinnedRead, done: Done): void;
 }
 
@@ -78,15 +82,15 @@ export interface Moments {
   readonly readsTogether: boolean;
   /** On the only node, no key is written while this stays the same. */
   readonly changeCount: number;
-  /** The state of all shards at one instant between the call and the answer. */
+  /** Takes a moment: the state of all shards at one instant between the call and the answer. */
   take(options: TakeOptions, done: (moment: Moment | Failure) => void): void;
-  /** Begins the lease anew; ok or HISTORY_GONE. */
+  /** Restarts the lease; ok or HISTORY_GONE. */
   renew(moment: Moment, leaseMs: number, done: Done): void;
-  /** Without `done` it waits a little for other releases, with which it shares a command. */
+  /** Releases a moment. Without `done`, the release waits briefly to share a command with others. */
   release(moment: Moment, done?: Done): void;
-  /** Reads a moment that is held. A name means the bucket that had it then. The reads of an `owner` pass the guard. */
+  /** Reads a held moment. A name means the bucket that had it then. The guard checks the reads of an `owner`. */
   at(stamp: Stamp, owner?: string): PastView;
-  /** A key of the system bucket of shard 0, at a moment that is held or (null) now. Result: stamped or nil. */
+  /** Reads a key of shard 0's system bucket at a held moment, or now if `stamp` is null. Result: stamped or nil. */
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void;
   /** As `scan` of that view, for a bucket given by its id. */
   scanId(stamp: Stamp, bucket: number, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;

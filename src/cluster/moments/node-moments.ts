@@ -1,4 +1,7 @@
-/** Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread only. */
+/**
+ * Implements Moments. The shards know the holders of each moment, so a holder can continue on any node. Main thread
+ * only.
+ */
 import { ownedSession } from "../../core/sessions.ts";
 import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
@@ -67,7 +70,7 @@ class OwnerShares {
   }
 }
 
-/** A release that is not awaited waits so long for others, and one command carries at most so many. */
+/** A release without a callback waits this long for others. One command carries at most RELEASES_MAX. */
 const RELEASE_MS = 10;
 const RELEASES_MAX = 128;
 /** The last millisecond that a stamp can express. */

@@ -2,9 +2,9 @@
  * Sends a read of the past to the leader of its shard, after the preparation that makes its answer final.
  *
  *   at a pinned moment   The bucket's name is resolved in the catalog as of that moment.
- *   in a history         The shard's log must have passed the moment, or a later write could still get an earlier stamp. If it has
- *                        not, an empty command is logged. Only then is the read sent, so it meets the locks of all transactions
- *                        that may commit at or below the moment.
+ *   in a history         The shard's log must have passed the moment, or a later write could still get an earlier
+ *                        stamp. If it has not, an empty command is logged. Only then is the read sent, so it meets the
+ *                        locks of all transactions that may commit at or below the moment.
  *
  * Main thread only.
  */
@@ -54,7 +54,7 @@ export class PastRoutes {
     this.#dispatcher = dispatcher;
   }
 
-  /** Reads a bucket by its name. `owner`: the user who reads; empty if the present rights are all that counts. */
+  /** Reads a bucket by its name. `owner` is the user who reads, or empty if only the present rights count. */
   read(name: string, target: Target, query: PastQuery, done: Done, owner = ""): void {
     if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done);
     const { stamp } = query;
@@ -138,7 +138,10 @@ export class PastRoutes {
     return !isAbove(stamp, this.#reached.get(shard) ?? ZERO_STAMP);
   }
 
-  /** Makes the shard's log pass the stamp. `reached`: how far it is, or an error. `advanced`: that is the leader's present time. */
+  /**
+   * Makes the shard's log pass the stamp. `reached` is its newest stamp, or an error. With `advanced`, that stamp is
+   * the leader's present time.
+   */
   #pass(shard: number, stamp: Stamp, reached: Result, done: Done, advanced = false): void {
     if (reached.kind !== "written") return done(reached);
     const { time } = this.#node;

@@ -1,4 +1,4 @@
-/** The commands about pins, and one result for those of several shards. Main thread only. */
+/** Builds the commands about pins, and combines the results of several shards. Main thread only. */
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";

@@ -1,4 +1,7 @@
-/** Implements PastView: builds the queries for the shards, and joins their bounded steps to pages and counts. Main thread only. */
+/**
+ * Implements PastView: builds the queries for the shards, and joins their bounded steps to pages and counts. Main
+ * thread only.
+ */
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
@@ -16,9 +19,9 @@ export interface ViewTerms {
   readonly shardCount: number;
   readonly stamp: Stamp;
   readonly isPinned: boolean;
-  /** Not null: scans give the differences since then. */
+  /** If set, scans return the differences since this stamp. */
   readonly since: Stamp | null;
-  /** Lead of the cluster's time over this node's clock. */
+  /** How far the cluster's time is ahead of this node's clock. */
   readonly aheadMs: number;
   readonly read: (name: string, target: Target, query: PastQuery, done: Done) => void;
 }

@@ -1,14 +1,16 @@
 /**
- * Takes moments for the whole cluster, on the leader of shard 0. Holders that ask while one is being taken share the next one, so
- * pauses never overlap, and a commit lies between two of them.
+ * Takes moments for the whole cluster, on the leader of shard 0. Holders that ask while one is being taken share the
+ * next one, so pauses never overlap, and a commit lies between two of them.
  *
- *   probe   only at first and after a failure: the other leaders answer without a pause, so a silent node does not stall the rest
+ *   probe   only at first and after a failure: the other leaders answer without a pause, so a silent node does not
+ *           stall the rest
  *   pause   the other leaders stop stamping and report their newest stamps
  *   pin     S is the largest of these and of this node's own; every leader logs the pin and goes on above S
  *
- * At the instant when S is chosen, every command so far has a stamp of at most S, and every later one gets a larger stamp. Without
- * the pause, a shard whose clock is behind could give a write a stamp below S after another had acknowledged one above S. This
- * node's own shards report and pin at that instant, so they never pause. Main thread only.
+ * At the instant when S is chosen, every command so far has a stamp of at most S, and every later one gets a larger
+ * stamp. Without the pause, a shard whose clock is behind could give a write a stamp below S after another had
+ * acknowledged one above S. This node's own shards report and pin at that instant, so they never pause. Main thread
+ * only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
@@ -25,7 +27,10 @@ import { logEverywhere, renewCommand } from "./pin-commands.ts";
 const PAUSE_MS = 50;
 const PAUSE_TRIPS = 4;
 const RETRY_MS = 20;
-/** Holders of one moment. The smallest memtable must have room for so many durable pins (shard/apply/apply-pins.ts). */
+/**
+ * The most holders of one moment. The smallest memtable must have room for so many durable pins
+ * (shard/apply/apply-pins.ts).
+ */
 const HOLDERS_MAX = 256;
 const WAITING_MAX = 65_536;
 
@@ -138,7 +143,7 @@ export class Taker {
     });
   }
 
-  /** Some shards may have the pins. Where this fails too, the leases end them. */
+  /** Removes pins that some shards may have. If this fails too, the pins end with their leases. */
   #unpin(stamp: Stamp, holders: readonly Holder[]): void {
     if (this.#node.turns.isStopped) return;
     const renewals = holders.map(({ holder }) => ({ stamp, holder, leaseMs: 0 }));

@@ -1,33 +1,35 @@
 /**
- * The time by which keys expire, the same on all nodes. The leader of shard 0 provides it. The others get it in that node's
- * reports and continue it by their own clocks, so that the next leader continues it too. Clients exchange times of their node's
- * wall clock (own-times.ts).
+ * The time by which keys expire, the same on all nodes. The leader of shard 0 provides it. The others get it in that
+ * node's reports and continue it by their own clocks, so that the next leader continues it too. Clients exchange times
+ * of their node's wall clock (own-times.ts).
  *
  *   cluster time = this node's wall clock + aheadMs          aheadMs is 0 as long as all clocks are right
  *
- * It follows the wall clocks but never goes back. If a clock is set back, the cluster time continues evenly, and the leader
- * slowly brings it back to its wall clock. It is never before a stamp of the log: after a start with a clock that was set back,
- * it continues from the last stamp. It follows a clock that is set forward at once, because otherwise it would jump at the next
- * start, and keys written meanwhile would expire. Main thread only.
+ * It follows the wall clocks but never goes back. If a clock is set back, the cluster time continues evenly, and the
+ * leader slowly brings it back to its wall clock. It is never before a stamp of the log: after a start with a clock
+ * that was set back, it continues from the last stamp. It follows a clock that is set forward at once, because
+ * otherwise it would jump at the next start, and keys written meanwhile would expire. Main thread only.
  */
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 
 /** A larger difference between wall and monotonic clock means that one of them was set. */
 const STEP_MS = 100;
-/** Clocks with a smaller difference count as equal, because a report may take so long. */
+/** Clocks with a smaller difference count as equal, because a report may take this long to arrive. */
 const EQUAL_MS = 20;
 /** A report can be late but not early. So time is set back only after this many consistent reports. */
 const LOWER_REPORTS = 3;
 /** A first report that seems later than this shows a wrong clock, which is corrected at once. */
 const FIRST_DELAY_MS_MAX = 5_000;
 /**
- * The wall clock is read between two readings of the monotonic clock. If these are further apart, the process was stopped meanwhile,
- * and the reading is not used.
+ * The wall clock is read between two readings of the monotonic clock. If these are further apart, the process was
+ * stopped meanwhile, and the reading is not used.
  */
 const READING_MS = 1;
 const READINGS_MAX = 5;
-/** The interval at which the leader moves time by one millisecond towards its wall clock, at most 1 % faster or slower. */
+/**
+ * The interval at which the leader moves time by one millisecond towards its wall clock, at most 1 % faster or slower.
+ */
 const NEARER_PAUSE_MS = 100;
 const LOG_PAUSE_MS = 60_000;
 
@@ -40,13 +42,13 @@ export class ClusterTime implements Clock {
   #baseMs: number;
   /** The wall clock at the last comparison; one per millisecond is enough. */
   #comparedMs = 0;
-  /** Lead of the cluster's time over this node's wall clock; 0 unless a clock is or was wrong. */
+  /** How far the cluster's time is ahead of this node's wall clock; 0 unless a clock is or was wrong. */
   aheadMs = 0;
   /** Whether the others take their time from this node. */
   #isLeading = false;
   #nearedMs = 0;
   #hasHeard = false;
-  /** Since the last report that did not: how many reports say that time is behind, and the latest time that they contain. */
+  /** The number of consecutive reports with an earlier time than this node's, and the latest of their times. */
   #lowerCount = 0;
   #lowerMs = Number.NEGATIVE_INFINITY;
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -95,8 +97,9 @@ export class ClusterTime implements Clock {
   }
 
   /**
-   * The time in a report of the leader of shard 0. A late report looks like a clock that is behind. `mayBeLate`: the leader has seen
-   * no such difference in the reports of this node, so the delay must not shift the times of a node whose clock is right.
+   * Takes the time in a report of the leader of shard 0. A late report looks like a clock that is behind. With
+   * `mayBeLate`, the leader has seen no such difference in this node's reports, so the delay must not shift the time of
+   * a node whose clock is right.
    */
   heard(timeMs: number, mayBeLate = false): void {
     this.#isLeading = false;
@@ -119,14 +122,17 @@ export class ClusterTime implements Clock {
     this.#lowerMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** For the leader of shard 0: a stamp with this time exists, so the time is not earlier. */
+  /** Called on the leader of shard 0 with the time of an existing stamp. The cluster's time must not be earlier. */
   stamped(timeMs: number): void {
     this.#isLeading = true;
     const nowMs = this.wallMs();
     if (timeMs > nowMs + EQUAL_MS) this.#differsBy(timeMs - nowMs + this.aheadMs);
   }
 
-  /** Called at every tick, because the wall clock may have been set, and the two clocks may have slightly different rates. */
+  /**
+   * Called at every tick, because the wall clock may have been set, and the two clocks may have slightly different
+   * rates.
+   */
   follow(): void {
     this.wallMs();
     const partedMs = this.own.wallMs() - this.own.monotonicMs() - this.#baseMs;

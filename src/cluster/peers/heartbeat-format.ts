@@ -1,6 +1,6 @@
 /**
- * The heartbeats of many groups in one frame, and their answers in another, because a node exchanges the same few numbers with the
- * same peers at the same time for many shards. The frame names no shard. Its body consists of records:
+ * The heartbeats of many groups in one frame, and their answers in another, because a node exchanges the same few
+ * numbers with the same peers at the same time for many shards. The frame names no shard. Its body consists of records:
  *
  *   heartbeats          u16 shard, u64 term, u64 commit index, u64 read round, u64 release index
  *   heartbeatReplies    u16 shard, u64 term, u64 read round, u64 last index

@@ -1,7 +1,7 @@
 /**
- * Collects the heartbeats of this node's groups and the answers to heartbeats during a turn, and sends each peer one frame of
- * either kind (heartbeat-format.ts). A frame that cannot be sent now is lost, like any other. Received heartbeats are passed to
- * the groups. Main thread only.
+ * Collects the heartbeats of this node's groups and the answers to heartbeats during a turn, and sends each peer one
+ * frame of either kind (heartbeat-format.ts). A frame that cannot be sent now is lost, like any other. Received
+ * heartbeats are passed to the groups. Main thread only.
  */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";

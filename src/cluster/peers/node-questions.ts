@@ -1,7 +1,7 @@
 /**
- * Asks members about a topic. Questions and answers are plain values, so a new topic needs no new frame or feature. They
- * need no leader and no majority, and must not change anything durable. A silent member is reported as such.
- * Main thread only.
+ * Asks members about a topic. Questions and answers are plain values, so a new topic needs no new frame or feature.
+ * They need no leader and no majority, and must not change anything durable. A silent member is reported as such. Main
+ * thread only.
  *
  *   question   MessagePack [id, topic, argument]
  *   answer     MessagePack [id, wall clock in ms, value]; the value is nil if the topic is unknown
@@ -57,7 +57,7 @@ export class NodeQuestions {
   readonly #topics = new Map<string, (argument: unknown) => unknown>();
   #lastId: number;
 
-  /** `session` is that of this process, so that an answer to an earlier process matches no question. */
+  /** `session` identifies this process, so that an answer to an earlier process matches no question. */
   constructor(node: QuestionHost, session: number) {
     this.#node = node;
     this.#lastId = session;
@@ -71,7 +71,7 @@ export class NodeQuestions {
     this.#topics.set(topic, answer);
   }
 
-  /** Calls `done` once, within a second. The answers of members are trusted to have the topic's type. */
+  /** Calls `done` once, within a second. Answers are trusted to have the topic's type. */
   askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void {
     const { members, identity, settings, environment } = this.#node;
     const asked = members.list();

@@ -35,7 +35,7 @@ export interface Asking<Question> extends Peer {
   isOver(waitedMs: number): boolean;
 }
 
-/** Byte strings of the question are valid during the call. It may answer later, or never. */
+/** The question's byte strings are valid during the call. The handler may answer later, or never. */
 type Handler<Question, Answer> = (question: Question, from: Peer, answer: (answer: Answer) => void) => void;
 type AnyCall = PeerCall<unknown, unknown>;
 

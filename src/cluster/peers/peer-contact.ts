@@ -1,6 +1,6 @@
 /**
- * Reports to operators since when other members cannot be reached. An isolated node would otherwise show nothing, because its
- * ports are open. Checked once a second. Main thread only.
+ * Reports to operators since when other members cannot be reached. An isolated node would otherwise show nothing,
+ * because its ports are open. Checked once a second. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -42,7 +42,7 @@ export class PeerContact {
     }
   }
 
-  /** ISO 8601; null: the member is connected, as of the last look. */
+  /** Since when the member is unreachable, in ISO 8601; null if it was connected at the last check. */
   since(member: NodeId): string | null {
     const silence = this.#silences.get(member);
     return silence === undefined ? null : new Date(silence.sinceWallMs).toISOString();

@@ -1,8 +1,8 @@
 /**
- * This node's outgoing connection to one peer: dials it, introduces this node, and sends all frames of a turn with one write.
- * Frames for an unreachable peer are dropped at once, because Raft repeats its messages, and an operation that was never sent can
- * be given to another node. A connection on which the peer has been silent for long is closed and dialed again, because the
- * system would keep a dead one for many minutes. Main thread only.
+ * This node's outgoing connection to one peer: dials it, introduces this node, and sends all frames of a turn with one
+ * write. Frames for an unreachable peer are dropped at once, because Raft repeats its messages, and an operation that
+ * was never sent can be given to another node. A connection on which the peer has been silent for long is closed and
+ * dialed again, because the system would keep a dead one for many minutes. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -35,7 +35,7 @@ const WELCOME_MS_MAX = 1000;
 
 export interface OutboxOptions {
   readonly address: string;
-  /** The present introduction. */
+  /** Returns this node's current hello. */
   readonly hello: () => PeerHello;
   /** Null if the peer is the expected one, otherwise the reason. */
   readonly check: (hello: PeerHello, connection: Connection) => string | null;
@@ -53,7 +53,7 @@ export class PeerOutbox {
   #connection: Connection | null = null;
   #welcomed = false;
   #stopped = false;
-  /** Set while it waits before dialing again. */
+  /** Set during the pause before the next dial. */
   #redial: Timer | null = null;
   #redialMs = REDIAL_MS_MIN;
   #lastComplaint = "";
@@ -113,8 +113,8 @@ export class PeerOutbox {
   }
 
   /**
-   * Called at regular intervals: sends a sign of life, and closes a connection that has been silent for long. It counts beats
-   * instead of time, so a process that was stopped itself does not blame its peers.
+   * Called at regular intervals: sends a sign of life, and closes a connection that has been silent for long. It counts
+   * beats instead of time, so a process that was stopped itself does not blame its peers.
    */
   beat(): void {
     const connection = this.#connection;

@@ -1,9 +1,9 @@
 /**
- * All connections between this node and its peers: an outbox for each, and a listener for incoming ones. New members are dialed,
- * and removed ones are disconnected. An incoming connection is accepted for a peer only after its hello has been checked:
- * cluster, member, incarnation, protocol version, number of shards. There is one such connection for each peer. A newer one
- * replaces the older one, which is closed, so nothing sent over it can arrive late. At every *beat* both ends send a sign of
- * life, and close the connection if nothing has arrived for several beats. Main thread only.
+ * All connections between this node and its peers: an outbox for each, and a listener for incoming ones. New members
+ * are dialed, and removed ones are disconnected. An incoming connection is accepted for a peer only after its hello has
+ * been checked: cluster, member, incarnation, protocol version, number of shards. There is one such connection for each
+ * peer. A newer one replaces the older one, which is closed, so nothing sent over it can arrive late. At every *beat*
+ * both ends send a sign of life, and close the connection if nothing has arrived for several beats. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
@@ -31,7 +31,7 @@ import { otherCluster, otherDirectory, otherShape } from "../members/peer-refusa
 
 /** The longest time until a new connection has introduced itself. */
 const HELLO_MS_MAX = 3000;
-/** Silence, in least election timeouts, after which a connection is closed. */
+/** A connection is closed after this many minimum election timeouts of silence. */
 const SILENT_ELECTIONS_MAX = 10;
 const ALIVE_FRAME = nodeFrame(FrameType.alive);
 
@@ -39,7 +39,7 @@ const ALIVE_FRAME = nodeFrame(FrameType.alive);
 export interface TransportOptions {
   readonly clusterName: string;
   readonly session: number;
-  /** By the settings. */
+  /** The node's setting. */
   readonly valueBytesMax: number;
   readonly replicationFactor: number;
   /** The least election timeout. */
@@ -47,7 +47,7 @@ export interface TransportOptions {
 }
 
 export interface PeerEvents {
-  /** `session` is the sender's process: it changes when the peer restarts. */
+  /** `session` identifies the sender's process, and changes when the peer restarts. */
   onFrame(from: NodeId, session: number, frame: Frame): void;
   /** One of the two directions to this peer has been established. */
   onConnected(peer: NodeId): void;
@@ -56,8 +56,8 @@ export interface PeerEvents {
   /** The peer refuses this node. */
   onRefusedBy(peerName: string, why: string): void;
   /**
-   * A node that is not a member asks to join. `say` gets the body of the answer; `isNamed` tells whether its certificate, if it
-   * has shown one, is that of a node. Throws PROTOCOL.
+   * A node that is not a member asks to join. `say` gets the body of the answer; `isNamed` checks a name against its
+   * certificate, if it has shown one. Throws PROTOCOL.
    */
   onJoin(body: Uint8Array, say: (body: Uint8Array) => void, isNamed: (node: string) => boolean): void;
   /** Frames to or from this peer may have been lost. */
@@ -222,7 +222,7 @@ export class PeerTransport {
       voice.silentBeats += 1;
       const isSilent = voice.silentBeats > SILENT_BEATS_MAX;
       if (isSilent) this.#environment.log.warn(PEER_SILENT, { from: connection.remoteAddress });
-      // A peer that does not even accept these few bytes has not read for very long.
+      // A peer whose connection has no room for these few bytes has not read for a long time.
       if (isSilent || connection.write(ALIVE_FRAME, 0, ALIVE_FRAME.length) < ALIVE_FRAME.length) connection.terminate();
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Raft messages on the peer link: the body of a `raft` frame. The frame names the shard, and the connection identifies the sender.
- * Heartbeats have frames of their own (heartbeat-format.ts); their numbers here, 7 and 8, stay reserved.
+ * Raft messages on the peer link: the body of a `raft` frame. The frame names the shard, and the connection identifies
+ * the sender. Heartbeats have frames of their own (heartbeat-format.ts); their numbers here, 7 and 8, stay reserved.
  *
  *   every message     u8 type, u64 term
  *   preVote           u64 last index, u64 last term
@@ -10,11 +10,11 @@
  *                     then entries, byte for byte as they are on disk
  *   appendReply       u8 rejected, u64 match index, u64 hint index, u64 hint term, u64 read round
  *   timeoutNow        nothing more
- *   installSnapshot   u64 id, u64 index, u64 term of the snapshot's last entry, then its voters and its learners, each list
- *                     u16 count and u16 node ids
+ *   installSnapshot   u64 id, u64 index, u64 term of the snapshot's last entry, then its voters and its learners, each
+ *                     list u16 count and u16 node ids
  *
- * Every command and configuration in an entry is verified here, before Raft sees the entry. Numbers are on the wire: never reuse
- * one.
+ * Every command and configuration in an entry is verified here, before Raft sees the entry. Numbers are on the wire:
+ * never reuse one.
  */
 import type { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";

@@ -1,11 +1,13 @@
 /**
- * The reading half of a group. Reads are executed from memory if it has the answer, otherwise by the shard. Answers leave when
- * the leader is confirmed (pending-reads.ts), or at once if a follower has learned the index from which on it may answer. Reads
- * of single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread only.
+ * The reading half of a group. Reads are executed from memory if it has the answer, otherwise by the shard. Answers
+ * leave when the leader is confirmed (pending-reads.ts), or at once if a follower has learned the read index. Reads of
+ * single keys are gathered and looked up together by `executeGathered`, before later writes can be applied. Main thread
+ * only.
  *
- * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at the
- * clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like any other. There
- * are no leases if the clock stands still while the machine is suspended, because another leader may have been elected meanwhile.
+ * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at
+ * the clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like
+ * any other. There are no leases if the clock stands still while the machine is suspended, because another leader may
+ * have been elected meanwhile.
  */
 
 import { GETS_MAX, WantedKey } from "../../bridge/gets-format.ts";
@@ -67,7 +69,7 @@ export class LocalReader {
   readonly #emptyBatches: ReadBatch[] = [];
   #misses: Misses | null = null;
   readonly #missedKeys = new ByteWriter();
-  /** What a read that began on a lease still waits for: nothing, if the lease holds until the end. */
+  /** The gate of a read that began under a lease; null if the lease still holds. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
 
   constructor(
@@ -95,7 +97,7 @@ export class LocalReader {
     if (this.#raft.role === "leader") this.#committedIndex = this.#raft.commitIndex;
   }
 
-  /** Reads one key, at the next `executeGathered` or before. True if the answer needs nothing else. */
+  /** Reads one key, at the latest in the next `executeGathered`. Returns true if the read needs no round. */
   get(key: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): boolean {
     const read = this.#gathered.add(key, terms, waiter, tag);
     if (read.proof !== "index") {
@@ -125,7 +127,7 @@ export class LocalReader {
     return resolved;
   }
 
-  /** Any other read; the request owns its bytes. */
+  /** Executes any other kind of read. The request owns its bytes. */
   read(request: ReadRequest, { minIndex, asker, proof, source = 0 }: ReadTerms, waiter: Waiter, tag: number): void {
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
@@ -136,8 +138,8 @@ export class LocalReader {
   }
 
   /**
-   * For a leader: the index from which on a replica shows everything acknowledged until now, and the extensions that are
-   * under way. It is at least `minIndex`.
+   * Answers with the leader's read index, which is at least `minIndex`. A replica that has applied it shows every
+   * acknowledged write and the pending extensions.
    */
   readIndex({ minIndex, asker }: ReadTerms, waiter: Waiter, tag: number): void {
     const proposer = this.#proposer;
@@ -168,8 +170,8 @@ export class LocalReader {
   }
 
   /**
-   * Fails reads that arrived at or before `askedMs`, and those that wait for a write with an unknown outcome. Gathered reads are
-   * executed first, with the present state.
+   * Fails reads that arrived at or before `askedMs`, and those that wait for a write with an unknown outcome. Gathered
+   * reads are executed first, with the present state.
    */
   expire(askedMs: number): void {
     this.executeGathered();
@@ -191,7 +193,7 @@ export class LocalReader {
       const row = found !== null || read.isStamped ? null : this.#rows.find(read, hash);
       const expiryMs = found?.expiryMs ?? row?.expiryMs ?? 0;
       const hasExpired = expiryMs !== 0 && expiryMs <= this.#proposer.readingMs(this.#clock.wallMs());
-      // A key that has expired only after its limit is left to the shard, which knows the last applied stamp.
+      // A key that expired after the read's limit is left to the shard, which knows the last applied stamp.
       const isClear = !hasExpired || expiryMs <= this.#limitMs(read, hash);
       if (isClear && (found !== null || row !== null || state.missIsFinal)) {
         this.memoryCount += 1;

@@ -1,9 +1,9 @@
 /**
- * Reads that have been executed or sent to the shard, and the proof that they wait for. A linearizable read needs two things, in
- * any order: its value as of an index that covers everything committed when it arrived, and a round of messages, begun after it
- * arrived, in which a quorum confirms the leader (ReadIndex, Ongaro's thesis §6.4). The reads of a turn share a round, called a
- * gate here. No round is needed with a single voter, or if the leader's lease holds from before the read until after it. Main
- * thread only.
+ * Reads that have been executed or sent to the shard, and the proof that they wait for. A linearizable read needs two
+ * things, in any order: its value as of an index that covers everything committed when it arrived, and a round of
+ * messages, begun after it arrived, in which a quorum confirms the leader (ReadIndex, Ongaro's thesis §6.4). The reads
+ * of a turn share a round, called a gate here. No round is needed with a single voter, or if the leader's lease holds
+ * from before the read until after it. Main thread only.
  */
 import type { Result } from "../../record/result.ts";
 import { errorResult, NIL } from "../../record/result.ts";
@@ -39,12 +39,12 @@ export interface ReadGate {
 interface PendingRead {
   readonly waiter: Waiter;
   readonly tag: number;
-  /** Null: it needs no confirmation. */
+  /** Null if the read needs no confirmation. */
   readonly gate: ReadGate | null;
-  /** It has no gate, because the leader's lease held at its start. */
+  /** The read has no gate, because the leader's lease held at its start. */
   readonly isOnLease: boolean;
   readonly askedMs: number;
-  /** The shard answers it after applying this entry. */
+  /** The shard answers the read after it has applied this entry. */
   readonly minIndex: number;
   result: Result | null;
 }
@@ -75,13 +75,13 @@ export class PendingReads {
     return isShared ? this.#long.copyOf(bytes.subarray(start, end)) : bytes.slice(start, end);
   }
 
-  /** A read whose value is known and only waits for its gate. `result` must own its bytes. */
+  /** Queues a read whose value is known until its gate is confirmed. `result` must own its bytes. */
   evaluated(waiter: Waiter, tag: number, gate: ReadGate, result: Result): void {
     if (gate.state === "failed") waiter.resolve(tag, LEADER_LOST);
     else gate.evaluated.push({ waiter, tag, gate, isOnLease: false, askedMs: gate.openedMs, minIndex: 0, result });
   }
 
-  /** A read by the shard, as of `minIndex`; returns the request id of the answer. */
+  /** Registers a read that the shard executes as of `minIndex`. Returns the id of the request. */
   ask(
     waiter: Waiter,
     tag: number,
@@ -127,17 +127,18 @@ export class PendingReads {
   }
 
   /**
-   * This node does not lead any more. A read that waits for its connection's own write would be answered as of that write's index,
-   * but the log of another leader may contain later writes of the connection there. Any read can be sent again, so these fail. Up
-   * to `committedIndex`, which was committed while this node led, all logs are equal, and those reads are answered.
+   * This node does not lead any more. A read that waits for its connection's own write would be answered as of that
+   * write's index, but the log of another leader may contain later writes of the connection there. Any read can be sent
+   * again, so these fail. Up to `committedIndex`, which was committed while this node led, all logs are equal, and
+   * those reads are answered.
    */
   leaderLost(committedIndex: number): void {
     this.#failAsked((index) => index > committedIndex, LEADER_LOST);
   }
 
   /**
-   * Fails the reads that wait for a write with an unknown outcome. Later reads of the same connection do not wait for it. If it is
-   * committed after all, the earlier read would show it, and the later one an older value.
+   * Fails the reads that wait for a write with an unknown outcome. Later reads of the same connection do not wait for
+   * it. If it is committed after all, the earlier read would show it, and the later one an older value.
    */
   writesGivenUp(isGivenUp: (index: number) => boolean): void {
     this.#failAsked(isGivenUp, WRITE_UNKNOWN);

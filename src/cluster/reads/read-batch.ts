@@ -1,6 +1,7 @@
 /**
- * Reads of single keys that will be looked up together, so that their independent waits for memory overlap (`MemtableSet.warm`).
- * The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread only.
+ * Reads of single keys that will be looked up together, so that their independent waits for memory overlap
+ * (`MemtableSet.warm`). The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread
+ * only.
  */
 import { GETS_MAX } from "../../bridge/gets-format.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -23,7 +24,7 @@ export interface KeyRead {
   query?: Uint8Array | undefined;
 }
 
-/** Which state a read must see, and the proof that it does. */
+/** The state that a read must see, and how that is proven. */
 export interface ReadTerms {
   /** The read sees this entry. At a leader it also sees all committed ones. */
   minIndex: number;

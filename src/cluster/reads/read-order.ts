@@ -1,12 +1,13 @@
 /**
- * Keeps the reads of a connection from going back in time. The shard of a single voter applies entries before main has seen them
- * committed. So a read that is sent there may see more than the memtables show now, and the connection's next read must not be
- * answered from these. It follows the first to the shard, unless that is answered or those entries are applied. With several
- * voters the shard applies only committed entries, which every later read waits for anyway. Main thread only.
+ * Keeps the reads of a connection from going back in time. The shard of a single voter applies entries before main has
+ * seen them committed. So a read that is sent there may see more than the memtables show now, and the connection's next
+ * read must not be answered from these. It goes to the shard too, unless the first read is answered or those entries
+ * are applied. With several voters the shard applies only committed entries, which every later read waits for anyway.
+ * Main thread only.
  */
 import type { PendingReads } from "./pending-reads.ts";
 
-/** Answered reads are forgotten in bulk, from this many on. */
+/** Answered reads are removed in bulk once there are this many. */
 const SWEEP_COUNT_MIN = 1024;
 
 interface SentRead {

@@ -1,9 +1,10 @@
 /**
- * Values that the shard has read from its tables, kept where main can answer the next read without it. Main thread only.
+ * Values that the shard has read from its tables, kept where main can answer the next read without it. Main thread
+ * only.
  *
- * The cache is searched after the memtables, so a write need not remove a row: its version hides the row for as long as main
- * reads that arena. Everything is dropped when that may stop being true (`MemtableSet.epoch`), and when the memory is full. A key
- * gets a row at its second miss, so reads that never repeat copy nothing.
+ * The cache is searched after the memtables, so a write need not remove a row: its version hides the row for as long as
+ * main reads that arena. Everything is dropped when that may stop being true (`MemtableSet.epoch`), and when the memory
+ * is full. A key gets a row at its second miss, so reads that never repeat copy nothing.
  *
  *   set, one cache line    next way to replace · unused · 7 hashes · 7 rows (word offsets; 0: only seen)
  *   row                    bucket · key bytes · value bytes · expiry low, high · key, value, padded to a word
@@ -62,7 +63,10 @@ export class RowCache {
     this.#warmth[0] = sum;
   }
 
-  /** The value of a key that no memtable had a moment ago, or null. It may have expired. Valid until the next call of any kind. */
+  /**
+   * Finds the value of a key that the memtables have just missed. The value may have expired, and is valid until the
+   * next call of any method.
+   */
   find({ bucket, key }: KeyRead, hash: number): ValueInPlace | null {
     const words = this.#words;
     const row = words.length === 0 ? 0 : this.#rowOf(hash);
@@ -75,7 +79,7 @@ export class RowCache {
     return new ValueInPlace(this.#bytes, at, at + words[row + ROW_VALUE_BYTES]!, expiryMs);
   }
 
-  /** A read goes to the shard. Returns the waiter for it, which may keep the value on its way. */
+  /** Notes a miss. Returns the waiter for the shard's answer, which may add the value to the cache. */
   missed(read: KeyRead, hash: number, waiter: Waiter): Waiter {
     const { state, memtables } = this.#port;
     const { epoch } = memtables;

@@ -1,6 +1,6 @@
 /**
- * Reads of single keys that go to the shard in one request `gets`. They need the same index and proof, so they wait as one read
- * (pending-reads.ts), whose waiter is this object. It answers each of them exactly once. Main thread only.
+ * Reads of single keys that go to the shard in one request `gets`. They need the same index and proof, so they wait as
+ * one read (pending-reads.ts), whose waiter is this object. It answers each of them exactly once. Main thread only.
  */
 import { decodeAnswer } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -31,7 +31,9 @@ export class ShardGets implements Waiter {
     } else for (let i = 0; i < this.#waiters.length; i++) this.#answer(i, result);
   }
 
-  /** Copies the answers in the bytes of a reply `values`. The returned waiter passes them on, unless it gets an error. */
+  /**
+   * Copies the answers in the bytes of a reply `values`. The returned waiter passes them on, unless it gets an error.
+   */
   keep(bytes: Uint8Array, long: LongResults): Waiter {
     const from = new ByteReader("PROTOCOL", "a shard").over(bytes);
     const first = from.u32();

@@ -1,13 +1,14 @@
 /**
- * Operations that must wait because the id of their bucket is in question: this node does not know the name, a shard has refused
- * the id as fenced, or a newer id has just become known. If no newer id is known, shard 0 is asked. Then the operations are
- * submitted again in the order of their arrival.
+ * Operations that must wait because the id of their bucket is in question: this node does not know the name, a shard
+ * has refused the id as fenced, or a newer id has just become known. If no newer id is known, shard 0 is asked. Then
+ * the operations are submitted again in the order of their arrival.
  *
- * When the id of a name changes, the operations of one connection must not overtake each other: one with the old id may be
- * refused and sent again, after a later one has been executed with the new id. So operations that may be submitted again are
- * counted while they are *under way*. As soon as an id is refused or a newer one is known, all further operations on the bucket
- * wait until the count is zero, together with the refused ones. Meanwhile none gets under way, so this ends. Writes that this
- * node proposes itself need no count: they are in the shard's log and never submitted again.
+ * When the id of a name changes, the operations of one connection must not overtake each other: one with the old id may
+ * be refused and sent again, after a later one has been executed with the new id. So operations that may be submitted
+ * again are counted while they are *under way*. As soon as an id is refused or a newer one is known, all further
+ * operations on the bucket wait until the count is zero, together with the refused ones. Meanwhile none gets under way,
+ * so this ends. Writes that this node proposes itself need no count: they are in the shard's log and never submitted
+ * again.
  *
  * Main thread only.
  */
@@ -58,8 +59,8 @@ export class BucketLookUps {
   }
 
   /**
-   * Lets an operation wait; `bucket` is its own. `refusedId` is the fenced id with which it has come back (`ended` will still be
-   * called), or 0.
+   * Queues an operation on `bucket`. `refusedId` is the fenced id with which it has come back, or 0. In the first case
+   * `ended` will still be called.
    */
   add(operation: Operation, bucket: BucketRef, refusedId: number): void {
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
@@ -73,7 +74,7 @@ export class BucketLookUps {
     this.#proceed(lookUp);
   }
 
-  /** The operation gets under way, with the present id of its bucket. */
+  /** Counts an operation that is sent with the present id of its bucket. */
   begun({ bucket, ordering }: Operation): void {
     if (bucket === null || ordering === null) return;
     this.#underway.set(bucket, (this.#underway.get(bucket) ?? 0) + 1);

@@ -1,7 +1,7 @@
 /**
- * The long way of an operation: it owns its bytes, gets a deadline and goes to the lane of its shard. If the name of its bucket is
- * unknown, or the id turns out to be fenced, the name is looked up in shard 0 and the operation is sent again. The node's own
- * operations on system buckets take this way too. Main thread only.
+ * The slow path. An operation owns its bytes, gets a deadline and goes to the lane of its shard. If the name of its
+ * bucket is unknown, or the id turns out to be fenced, the name is looked up in shard 0 and the operation is sent
+ * again. The node's own operations on system buckets take this path too. Main thread only.
  */
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
@@ -45,7 +45,7 @@ export interface RoutingParts {
   readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "valueBytesMax">;
   readonly features: Features;
   readonly random: Random;
-  /** The longest value that every member takes. */
+  /** The longest value that every member accepts. */
   readonly commonValueBytesMax: number;
   /** Calls `run` in a later turn, when no shard is congested. */
   later(run: () => void): void;
@@ -127,7 +127,7 @@ export class Dispatcher implements SystemAccess {
     this.submitOwn(shard, { kind: "read", read }, (result) => done(result === NIL ? NO_KEYS : result));
   }
 
-  /** Gets the result of every operation that took the long way. */
+  /** Gets the result of every operation that took the slow path. */
   answered(operation: Operation, result: Result): void {
     const fenced = result.kind === "error" && result.code === "FENCED";
     const mayGoOn = fenced && !isAbandoned(operation) && this.#node.time.monotonicMs() < operation.deadlineMs;
@@ -155,11 +155,11 @@ export class Dispatcher implements SystemAccess {
     const refusal = work.kind === "write" ? splitRefusal(this.#node.tokens, bucket, work) : null;
     if (refusal !== null) return waiter.resolve(tag, refusal);
     const key = keyOf(work);
-    // The caller of a walk has skipped the other shards, which may have keys now.
+    // The caller of a scan has skipped the other shards, which may have keys now.
     if (key === null && operation.isInOnlyShard && bucket.shard !== operation.shard)
       return waiter.resolve(tag, REPLACED);
     const shard = key === null ? operation.shard : this.#node.tokens.shardOf(bucket, key.bytes, key.start, key.end);
-    // The connection's writes that waited for the same name are under way since a moment ago.
+    // Writes of the connection that waited for the same name have just been resubmitted.
     const afterOwnWrite = ordering === null || ordering.hasUnderway(shard);
     this.#dispatch({ ...operation, work, shard, afterOwnWrite });
   }

@@ -1,21 +1,21 @@
 /**
- * Reads that a follower answers itself. For all reads of a turn it asks the leader one question, forwarded like an operation:
- * from which index on does a replica show everything acknowledged until now (Ongaro's thesis §6.4)? When that index is applied
- * here, the reads are executed here. This is linearizable and does not depend on clocks.
+ * Reads that a follower answers itself. For all reads of a turn it asks the leader one question, forwarded like an
+ * operation: from which index on does a replica show everything acknowledged until now (Ongaro's thesis §6.4)? When
+ * that index is applied here, the reads are executed here. This is linearizable and does not depend on clocks.
  *
  *   gathering ──pump──► asked ──the leader's answer──► index known ──applied──► read here
  *
- * The answer is remembered: everything acknowledged when the question was *made* is applied here. So a read that may show older
- * state is answered at once while that moment is recent enough. The arrival time of a leader's message says nothing about the age
- * of its content, because the message may have been delayed and its sender deposed. Only an answer that a majority has confirmed
- * is certainly newer than the question.
+ * The answer is remembered: everything acknowledged when the question was *made* is applied here. So a read that may
+ * show older state is answered at once while that moment is recent enough. The arrival time of a leader's message says
+ * nothing about the age of its content, because the message may have been delayed and its sender deposed. Only an
+ * answer that a majority has confirmed is certainly newer than the question.
  *
- * The commands of a connection keep their order. A read after a write of the same connection that is still on its way takes the
- * same way. All later operations of a connection wait for its reads that wait here, because they might otherwise be applied
- * before these are executed. Batches are read in the order of their questions.
+ * The commands of a connection keep their order. A read after a write of the same connection that is still on its way
+ * takes the same way. All later operations of a connection wait for its reads that wait here, because they might
+ * otherwise be applied before these are executed. Batches are read in the order of their questions.
  *
- * If a replica does not apply a known index within an election timeout, its reads go to the leader until it has caught up. Main
- * thread only.
+ * If a replica does not apply a known index within an election timeout, its reads go to the leader until it has caught
+ * up. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -27,7 +27,7 @@ import { ABANDONED, bucketOf, type ConnectionOrdering, isAbandoned, keyOf, type 
 import type { KeyRead } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
-/** The used part of the group. */
+/** The part of a group that follower reads use. */
 export type FollowingGroup = Pick<
   ShardGroup,
   "shard" | "isWhole" | "isFollowing" | "commitIndex" | "appliedIndex" | "isFenced" | "isLocked" | "getApplied"
@@ -72,12 +72,12 @@ export class FollowerReads {
   #count = 0;
   /** Number of the operation that arrived last. */
   #lastSequence = 0;
-  /** At this index, everything acknowledged at that time is applied here. */
+  /** Every write that was acknowledged at `#freshMs` is applied here at `#freshIndex`. */
   #freshMs = Number.NEGATIVE_INFINITY;
   #freshIndex = 0;
   /** No new question is sent before this index is applied. */
   #missedIndex = 0;
-  /** Statistics: reads answered here, after a question of their own and without one. */
+  /** Statistics: the reads answered here after a question, and the stale reads answered without one. */
   followerCount = 0;
   staleCount = 0;
 
@@ -89,7 +89,7 @@ export class FollowerReads {
     this.#events = events;
   }
 
-  /** Whether operations wait here; then later ones must not take a shorter way. */
+  /** Whether operations wait here. If so, later ones must not take the fast path. */
   get busy(): boolean {
     return this.#gathering !== null || this.#asked.length > 0 || this.#behind.size > 0;
   }
@@ -167,7 +167,7 @@ export class FollowerReads {
     return this.#group.isFollowing && this.#group.appliedIndex >= this.#missedIndex;
   }
 
-  /** Whether the known state is no older than that. It is renewed early while such reads continue. */
+  /** Whether the known state is at most `staleMs` old. It is renewed early while such reads continue. */
   #isFresh(staleMs: number): boolean {
     const ageMs = this.#clock.monotonicMs() - this.#freshMs;
     if (ageMs * 2 > staleMs && this.#asked.length === 0 && this.#mayAsk) this.#gather();
@@ -227,7 +227,7 @@ export class FollowerReads {
     if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
     if (this.#group.isFenced(bucket)) return this.#answer(operation, FENCED);
     const waiter = { resolve: (_: number, result: Result) => this.#answer(operation, result) };
-    // Not before everything sent to the shard: the next read of the connection, from memory, might otherwise see less.
+    // Wait for all entries sent to the shard. Otherwise the connection's next read, from memory, might see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
     this.#group.getApplied({ bucket, key: rangeOf(key), metadataOnly, query }, minIndex, waiter, 0, limitMs);
   }

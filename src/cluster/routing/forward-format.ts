@@ -1,14 +1,18 @@
 /**
- * Operations on their way to the leader of a shard, and their results: the bodies of `forward` and `forwardReply` frames.
+ * Operations on their way to the leader of a shard, and their results: the bodies of `forward` and `forwardReply`
+ * frames.
  *
- *   forward       u32 session of the asking process, u32 round, u64 term in which the asking node's own Raft follows the
- *                 receiver (0: it does not; then the request proves nothing about the receiver's leadership), then operations:
- *                 u32 request id, u8 kind (1 write, 2 read, 3 read on a lease, 4 read index, 5 write with the result `written`,
- *                 see Feature.versionsOfWrites), u8 after own write,
- *                 write: u32 length and the command, unstamped · read: the read request (read-request-format.ts) ·
- *                 read index: nothing; its result is an integer
- *                 With Feature.twoPhaseCommit: kind 6, a leader call: u8 type, blob body. And 128 added to any kind: the u32 id
- *                 of the client's connection follows the flag
+ *   forward       u32 session of the asking process, u32 round, u64 term, then operations. The term is the one in which
+ *                 the asking node follows the receiver. If it is 0, the request does not confirm the leader.
+ *   operation     u32 request id, u8 kind, u8 after own write, then by kind:
+ *                   1  write: u32 length and the command, unstamped
+ *                   2  read: the read request (bridge/read-request-format.ts)
+ *                   3  read on a lease: as 2
+ *                   4  read index: nothing; the result is an integer
+ *                   5  write with the result `written` (Feature.versionsOfWrites): as 1
+ *                   6  leader call (Feature.twoPhaseCommit): u8 type, blob body
+ *                 With Feature.twoPhaseCommit, 128 may be added to any kind. Then the u32 id of the client's connection
+ *                 follows the flag.
  *   forwardReply  u32 session it answers, then for each operation:
  *                 u32 request id, u8 outcome (1 result, 2 not the leader: not executed), 1: the result
  *
@@ -68,7 +72,7 @@ export interface Forwarded {
   readonly work: Work;
   readonly afterOwnWrite: boolean;
   readonly proof: Proof;
-  /** 0: not told. */
+  /** The id of the client's connection; 0 if the peer has not sent one. */
   readonly connection: number;
 }
 
@@ -103,7 +107,7 @@ function decodeCall(reader: ByteReader): Work {
   return call;
 }
 
-/** `result` null: this node does not lead the shard and has done nothing. */
+/** A null `result` means that this node does not lead the shard and has done nothing. */
 export function encodeForwardOutcome(requestId: number, result: Result | null, into: ByteWriter): void {
   into.u32(requestId);
   into.u8(result === null ? OUTCOME_NOT_LEADER : OUTCOME_RESULT);

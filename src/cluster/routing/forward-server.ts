@@ -1,8 +1,8 @@
 /**
- * The leader's side of forwarding: passes the operations of one peer to the admission, and gathers the results of a turn into
- * frames of bounded size. Operations wait here while the admission delays them, or while this node is elected but not ready, and
- * never longer than the peer waits. If this node does not lead, it refuses an operation and the rest of its round (forwarder.ts).
- * Main thread only.
+ * The leader's side of forwarding: passes the operations of one peer to the admission, and gathers the results of a
+ * turn into frames of bounded size. Operations wait here while the admission delays them, or while this node is elected
+ * but not ready, and never longer than the peer waits. If this node does not lead, it refuses an operation and the rest
+ * of its round (forwarder.ts). Main thread only.
  */
 
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -21,23 +21,26 @@ import type { ReadTerms } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
 const KEEP_BYTES_MAX = 1024 * 1024;
-/** Bytes of results in one frame; a single one may be larger and then travels alone or at the end. */
+/** The most bytes of results in one frame. The last result of a frame may exceed this. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
-/** Bytes of results that may wait for the way to the asking node; those beyond are lost to it, their outcome unknown. */
+/**
+ * The most bytes of results that may wait for the connection. Beyond this they are dropped, and the peer reports an
+ * unknown outcome.
+ */
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
-/** While more bytes wait for the way to the asking node, long values are held back and other results pass them. */
+/** While more bytes wait to be sent to the peer, long values are held back and other results overtake them. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** Bytes of different long values that may be held back; reads of further ones are refused. */
 const HELD_BYTES_MAX = 96 * 1024 * 1024;
 /** Bytes of operations that may wait for the shard; more are refused. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
-/** What a server needs of the group it serves. */
+/** The part of a group that a server uses. */
 type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped">;
 
 interface WaitingOperation {
   readonly round: number;
-  /** In which the asking node followed this one. */
+  /** The term in which the asking node followed this one. */
   readonly followedTerm: number;
   readonly operation: Forwarded;
   /** The first tick at which it was waiting; null if there was none. */
@@ -61,7 +64,7 @@ export class ForwardServer {
   readonly #command = new CommandReader();
   readonly #outcomes = new ByteWriter(4096);
   readonly #waiter: Waiter;
-  /** Where the asking node's newest write stands: its reads that follow a write of their own wait for it. */
+  /** The index of the peer's newest write. Its reads with `afterOwnWrite` wait for this index. */
   #lastWriteIndex = 0;
   /** The term of that write. In a later term it is committed or lost before any read. */
   #lastWriteTerm = 0;
@@ -70,7 +73,7 @@ export class ForwardServer {
    * come from the same connection, which would then see an older state after a newer one.
    */
   #readFloorIndex = 0;
-  /** The newest round of which something was refused. */
+  /** The newest round in which an operation was refused. */
   #refusedRound = -1;
   /** In order of arrival. */
   #waiting: WaitingOperation[] = [];
@@ -79,7 +82,7 @@ export class ForwardServer {
   #held: HeldAnswer[] = [];
   readonly #long = new LongResults();
 
-  /** `session` is the asking process; answers to it are of no use to another one. */
+  /** `session` identifies the asking process. Its answers are useless to any other process. */
   constructor(group: ServedGroup, peer: NodeId, session: number, transport: ForwardTransport, wake: () => void) {
     this.#group = group;
     this.peer = peer;
@@ -89,7 +92,7 @@ export class ForwardServer {
     this.#waiter = { resolve: (requestId, result) => this.#answer(requestId, result) };
   }
 
-  /** Carries out a frame of operations. Throws PROTOCOL when it does not parse. */
+  /** Executes a frame of operations. Throws PROTOCOL if it does not parse. */
   onForward(body: Uint8Array): void {
     const reader = this.#reader.over(body);
     if (reader.u32() !== this.session) return;
@@ -100,7 +103,7 @@ export class ForwardServer {
     }
   }
 
-  /** Carries out what has waited, as far as the shard keeps up with it. */
+  /** Executes waiting operations, as far as the shard keeps up. */
   pump(): void {
     if (this.#waiting.length === 0) return;
     let count = 0;
@@ -110,19 +113,19 @@ export class ForwardServer {
     this.#waiting.splice(0, count);
   }
 
-  /** Whether something waits for the shard, or its result for the way back. */
+  /** Whether an operation waits for the shard, or a result waits to be sent. */
   get awaitsTurn(): boolean {
     return this.isWaiting || this.#outcomes.length > 0;
   }
 
-  /** Whether operations wait for the shard, or long values for the way back. */
+  /** Whether operations wait for the shard, or long values wait to be sent. */
   get isWaiting(): boolean {
     return this.#waiting.length > 0 || this.#held.length > 0;
   }
 
   /**
-   * Gives up what has waited since `longAgoMs`, as long as its asker waits at most: that one has told its client that the
-   * outcome is unknown, and it must not take effect behind what the client has sent since, perhaps by another node.
+   * Drops operations that have waited since `longAgoMs`. The peer has reported an unknown outcome by then, so they must
+   * not take effect after writes that the client has sent since, perhaps through another node.
    */
   expire(nowMs: number, longAgoMs: number): void {
     for (const answer of this.#held) answer.sinceMs ??= nowMs;
@@ -136,7 +139,7 @@ export class ForwardServer {
     }
   }
 
-  /** Hands the results gathered so far to the transport; if they cannot leave now, with a later call. */
+  /** Passes the gathered results to the transport. Those that cannot be sent now stay for a later call. */
   flush(): void {
     while (this.#held.length > 0 && this.#hasRoom) {
       const { requestId, result } = this.#held.shift()!;
@@ -261,7 +264,7 @@ export class ForwardServer {
   }
 }
 
-/** Tells a connection of a peer from all others, and from those of this node. */
+/** A number for a peer's connection that differs from those of all other connections, including this node's. */
 function sourceAt(peer: NodeId, connection: number): number {
   return peer * 2 ** 32 + connection;
 }

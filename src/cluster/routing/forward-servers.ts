@@ -1,5 +1,6 @@
 /**
- * The leader's side of forwarding for all peers and shards: one server for each pair that has sent something. Main thread only.
+ * The leader's side of forwarding for all peers and shards: one server for each pair that has sent something. Main
+ * thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { ForwardServer } from "./forward-server.ts";
@@ -18,7 +19,7 @@ export class ForwardServers {
     this.#wake = wake;
   }
 
-  /** Operations from a process of a peer. Throws PROTOCOL. */
+  /** Takes a frame of operations from a peer's process. Throws PROTOCOL. */
   received(from: NodeId, session: number, lane: Lane, body: Uint8Array): void {
     this.frameCount += 1;
     const key = `${from}/${lane.group.shard}`;
@@ -31,7 +32,7 @@ export class ForwardServers {
     server.onForward(body);
   }
 
-  /** The peer does not wait any more for answers or for operations that have not begun. */
+  /** The peer is lost, so it no longer waits for answers or for operations that have not begun. */
   lost(peer: NodeId): void {
     for (const [key, server] of this.#servers) {
       if (server.peer !== peer) continue;

@@ -1,12 +1,14 @@
 /**
- * Operations of this node's clients on a shard that another node leads. They wait here while there is no leader, and are then sent
- * to it, those of a turn in one frame.
+ * Operations of this node's clients on a shard that another node leads. They wait here while there is no leader, and
+ * are then sent to it, those of a turn in one frame.
  *
  *   - A write that may have reached a leader is never sent again: if its answer is lost, its outcome is unknown.
  *   - An operation that was refused ("not the leader") was not executed and goes back to the head of the queue.
- *   - Operations leave in the order of arrival. Nothing is sent to a new leader until everything sent to the old one is answered.
- *   - A node that becomes leader between two frames must not reorder them either. So every frame belongs to a *round*. A node that
- *     refuses an operation refuses the rest of its round, and the next round begins when all of this one is answered.
+ *   - Operations leave in the order of arrival. Nothing is sent to a new leader until everything sent to the old one is
+ *     answered.
+ *   - A node that becomes leader between two frames must not reorder them either. So every frame belongs to a *round*.
+ *     A node that refuses an operation refuses the rest of its round, and the next round begins when all of this one is
+ *     answered.
  *   - Waiting operations of a connection that has ended are dropped.
  *
  * Main thread only.
@@ -20,7 +22,7 @@ import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operat
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import { Write } from "../api/write.ts";
 
-/** What a forwarder needs of the transport. */
+/** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
   PeerTransport,
   "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections"
@@ -41,11 +43,11 @@ const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answ
 export interface ForwarderEvents {
   /** The result of a forwarded operation. */
   answered(operation: Operation, result: Result): void;
-  /** The node leads the shard itself now: carry this out. */
+  /** Executes an operation here, because this node leads the shard now. */
   local(operation: Operation): void;
   /** The term in which this node's own Raft follows a leader, 0 while it follows none. */
   followedTerm(): number;
-  /** Whether that, and all that is held behind it, has to wait a little more. */
+  /** Whether this operation, and therefore all behind it, must wait longer. */
   mustWait(operation: Operation): boolean;
 }
 
@@ -63,9 +65,9 @@ export class Forwarder {
   #target: NodeId = NO_NODE;
   #lastRequest = 0;
   #round = 0;
-  /** Something of the last round was refused: the next one waits until that is settled. */
+  /** An operation of the last round was refused. The next round waits until all of that one is answered. */
   #roundEnded = false;
-  /** `#target` has refused; until the next tick there is no use in asking it again. */
+  /** `#target` has refused an operation, and is not asked again until the next tick. */
   #resting = false;
 
   constructor(shard: number, session: number, transport: ForwardTransport, events: ForwarderEvents) {
@@ -90,7 +92,7 @@ export class Forwarder {
     this.#heldBytes += workBytes(operation.work);
   }
 
-  /** Sends or carries out what is held, as far as the leader is known. `self`: this node accepts operations itself. */
+  /** Forwards or executes the held operations, if the leader is known. `self`: this node accepts operations. */
   pump(leader: NodeId, self: boolean): void {
     if (this.#held.length === 0) return;
     if (this.#sent.size > 0 && (self || this.#roundEnded || leader !== this.#target)) return;
@@ -104,7 +106,7 @@ export class Forwarder {
     for (let next = 0; next < operations.length; ) next = this.#sendFrame(leader, operations, next);
   }
 
-  /** An answer frame from a peer. Throws PROTOCOL when it does not parse. */
+  /** Takes a frame of answers from a peer. Throws PROTOCOL if it does not parse. */
   onReply(from: NodeId, body: Uint8Array): void {
     const reader = this.#reader.over(body);
     if (reader.u32() !== this.#session || from !== this.#target) return;
@@ -123,13 +125,15 @@ export class Forwarder {
     }
   }
 
-  /** What was sent to this peer, or its answer, may be lost. */
+  /** Fails the operations that were sent to this peer, because they or their answers may be lost. */
   onLost(peer: NodeId): void {
     if (peer !== this.#target) return;
     this.#giveUpSent(() => true);
   }
 
-  /** Another leader is known: what the old one has not answered within its grace is settled. */
+  /**
+   * Fails operations whose deadline has passed. If another leader is known, the old one gets only `graceMs` to answer.
+   */
   expire(nowMs: number, leader: NodeId, graceMs: number, timeoutMs: number): void {
     this.#resting = false;
     const movedOn = leader !== NO_NODE && leader !== this.#target;
@@ -152,7 +156,7 @@ export class Forwarder {
     }
   }
 
-  /** Up to the first that has to wait; the others stay, and whatever comes meanwhile queues behind them. */
+  /** Executes held operations up to the first that must wait. The rest stay, and new ones queue behind them. */
   #carryOutHeld(): void {
     const held = this.#held;
     let count = 0;
@@ -166,7 +170,7 @@ export class Forwarder {
     held.splice(0, count);
   }
 
-  /** Everything that is held and whose client is still there. */
+  /** Removes all held operations, and returns those whose client is still connected. */
   #takeLive(): Operation[] {
     const operations = this.#held;
     this.#held = [];
@@ -220,7 +224,7 @@ export class Forwarder {
   }
 }
 
-/** As older builds know it: the leader carries the write out, and its result tells no version. */
+/** The form that older builds know: the leader executes the write, and its result has no version. */
 function withoutVersion(operation: Operation): Operation {
   const { work } = operation;
   return work.kind === "write" && work.isVersioned ? { ...operation, work: Write.of(work) } : operation;

@@ -1,6 +1,6 @@
 /**
- * The queues before one shard, for operations that cannot be executed at once: those that wait for a leader or travel to one,
- * reads that this follower answers, heavy writes, and operations that wait for locks. Main thread only.
+ * The queues before one shard, for operations that cannot be executed at once: those that wait for a leader or travel
+ * to one, reads that this follower answers, heavy writes, and operations that wait for locks. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
@@ -17,13 +17,13 @@ import type { ShardGroup } from "../group/shard-group.ts";
 /** Operations that may wait in a lane before clients are paused. */
 const WAITING_MAX = 100_000;
 
-/** Who leads the shard by what other nodes say. */
+/** The leader of the shard according to the reports of other nodes. */
 export interface LeaderHint {
   readonly node: NodeId;
   readonly term: number;
 }
 
-/** What a lane needs of its node. */
+/** The parts of a node that a lane uses. */
 export interface LaneHost {
   /** Identifies this process to leaders. */
   readonly session: number;
@@ -76,8 +76,8 @@ export class Lane {
   }
 
   /**
-   * Who leads the shard: by this node's own replica, or, where it has none or others know of a later term, by what they
-   * say. This may be wrong: a node that does not lead refuses operations.
+   * The shard's leader according to this node's own replica. The reports of others count if there is no replica or they
+   * name a later term. The result may be wrong, which is safe: a node that does not lead refuses operations.
    */
   get leader(): NodeId {
     const { group } = this;
@@ -119,7 +119,7 @@ export class Lane {
     this.#host.wake();
   }
 
-  /** Gives up what has waited too long. */
+  /** Fails the operations that have waited too long. */
   expire(nowMs: number, electionMs: number): void {
     const leader = this.group.accepting ? this.group.self : this.leader;
     this.forwarder.expire(nowMs, leader, electionMs, this.#host.requestTimeoutMs);
@@ -127,7 +127,7 @@ export class Lane {
     this.group.locks.expire(nowMs, this.#host.requestTimeoutMs);
   }
 
-  /** Moves what is held towards the leader, and answers what may be answered here. */
+  /** Moves held operations towards the leader, and answers those that can be answered here. */
   pump(): void {
     if (this.heavyWrites.count > 0) this.#pumpHeavyWrites();
     if (this.group.locks.waitingCount > 0) this.#pumpParked();

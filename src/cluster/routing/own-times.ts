@@ -1,6 +1,6 @@
 /**
- * Converts times of expiry between a client, whose node has its own wall clock, and the cluster's time (cluster-time.ts). Used
- * only while the two differ. Main thread only.
+ * Converts times of expiry between a client, whose node has its own wall clock, and the cluster's time
+ * (cluster-time.ts). Used only while the two differ. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { CommandReader, CommandType } from "../../record/command-format.ts";
@@ -14,7 +14,7 @@ import {
 } from "../../record/transaction-format.ts";
 import type { Waiter } from "../api/request.ts";
 
-/** Converts milliseconds since 1970 to a clock that is this much ahead. 0 stays 0: never. */
+/** Converts milliseconds since 1970 to a clock that is `aheadMs` ahead. The value 0 means never, and stays 0. */
 export function expiryBy(expiryMs: number, aheadMs: number): number {
   return expiryMs === 0 || aheadMs === 0 ? expiryMs : Math.max(1, expiryMs + aheadMs);
 }

@@ -1,5 +1,6 @@
 /**
- * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread only.
+ * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread
+ * only.
  */
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodedKeys, transactionKeys } from "../../keys/command-keys.ts";

@@ -1,6 +1,6 @@
 /**
- * Transfers of leadership that an operator has requested at any node. The leader is told, and the operator gets an answer when
- * the other node leads, or when the time is up. Main thread only.
+ * Transfers of leadership that an operator has requested at any node. The leader is told, and the operator gets an
+ * answer when the other node leads, or when the time is up. Main thread only.
  */
 import { nodeId, type NodeId } from "../../core/ids.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -10,7 +10,7 @@ import { FrameType } from "../../wire/peer-frame-format.ts";
 import type { Lane } from "./lane.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 
-/** The longest wait, in least election timeouts: a transfer ends after one, and the successor has to win an election. */
+/** The longest wait, in minimum election timeouts. A transfer takes up to one, then the successor must be elected. */
 const ELECTIONS_MAX = 3;
 
 interface Awaited {

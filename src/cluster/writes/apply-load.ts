@@ -1,7 +1,8 @@
 /**
- * How many bytes of long values the shard has still to copy for entries that the leader has proposed. Reads wait until all earlier
- * entries are applied, so commands that copy long values wait before they are proposed while there is much to copy. Other commands
- * go ahead. An entry writes a long value once, however often its commands change it (shard/store/open-versions.ts). Main thread only.
+ * Counts the bytes of long values that the shard must still copy for the entries that the leader has proposed. Reads
+ * wait until all earlier entries are applied, so commands that copy long values wait before they are proposed while
+ * there is much to copy. Other commands go ahead. An entry writes a long value once, however often its commands change
+ * it (shard/store/open-versions.ts). Main thread only.
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
@@ -9,7 +10,7 @@ import { CopyWeight } from "./copy-weight.ts";
 
 /** Copying so much takes some tens of milliseconds. */
 const LOAD_BYTES_MAX = 16 * 1024 * 1024;
-/** The bytes of shorter values are held back by the log and the link to the shard. */
+/** Shorter puts are not weighed, because the log and the link to the shard already limit their bytes. */
 const LONG_PUT_BYTES_MIN = 1024 * 1024;
 
 interface EntryLoad {
@@ -26,10 +27,10 @@ export function mayBeHeavy({ type, value }: Command): boolean {
 
 export class ApplyLoad {
   #byteCount = 0;
-  /** Those with long values, in log order. */
+  /** The entries with long values, in log order. */
   #entries: EntryLoad[] = [];
   readonly #weight: CopyWeight;
-  /** What the command that was weighed last adds. */
+  /** The bytes that the last weighed command adds. */
   #addedBytes = 0;
 
   constructor(memtables: Pick<MemtableSet, "find">) {
@@ -65,8 +66,8 @@ export class ApplyLoad {
   }
 
   /**
-   * A turn begins, and all entries up to this index are applied. They still count until the next turn: a shard without a thread
-   * of its own works within the turn, and the sockets of other clients are read only after it.
+   * A turn begins, and all entries up to this index are applied. They still count until the next turn: a shard without
+   * a thread of its own works within the turn, and the sockets of other clients are read only after it.
    */
   beginTurn(appliedIndex: number): void {
     while (this.#entries.length > 0 && this.#entries[0]!.index <= appliedIndex)

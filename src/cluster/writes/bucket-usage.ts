@@ -43,15 +43,15 @@ const FULL: Result = errorResult("QUOTA_EXCEEDED", "the bucket has used up its q
 const TOO_LARGE: Result = errorResult("TOO_LARGE", "the value is longer than the cluster takes: see valueBytesMax");
 const WHOLE_VALUES: ReadonlySet<WriteRow["growth"] | undefined> = new Set(["sets", "maySet", "appends"] as const);
 
-/** The used part of the catalog. */
+/** The part of the catalog that quotas use. */
 export interface QuotaSource {
   /** Whether any bucket has a quota of bytes or keys. */
   readonly hasQuotas: boolean;
-  /** Of the bucket that has this id. */
+  /** The quota of the bucket with this id, or null. */
   quotaOf(bucket: number): BucketQuota | null;
 }
 
-/** Of keys and values. */
+/** `byteCount` counts the bytes of keys and values. */
 export interface Amount {
   byteCount: number;
   keyCount: number;
@@ -60,12 +60,12 @@ export interface Amount {
 interface Usage {
   /** The term of the count: a node that leads again counts again. */
   readonly term: number;
-  /** Until the first count is complete: what it has found so far. */
+  /** The result of the last count. Until the first count is complete, its partial result. */
   counted: Amount;
   isCounted: boolean;
-  /** Written since the last complete count began. */
+  /** The growth since the last complete count began. */
   since: Amount;
-  /** Written since the current count began. */
+  /** The growth since the current count began. */
   underway: Amount;
   isCounting: boolean;
   /** The earliest time of the next count. */
@@ -81,12 +81,12 @@ export interface UsageLimits {
   readonly limits: ShardLimits;
 }
 
-/** The used part of the group. */
+/** The part of a group that quotas use. */
 export interface UsageGroup {
   readonly term: number;
   /** Reads after all writes so far. False if this node does not accept operations. */
   readLatest(request: ReadRequest, waiter: Waiter): boolean;
-  /** What the transactions that hold locks now may still add to a bucket. */
+  /** The growth that the transactions with locks may still cause in a bucket. */
   lockedGrowth(bucket: number): Amount;
 }
 
@@ -98,7 +98,7 @@ export class BucketUsage {
   readonly #limits: ShardLimits;
   readonly #growth = new WriteGrowth();
   readonly #usages = new Map<number, Usage>();
-  /** From this number of entries on, those of buckets that are gone or have a new id are removed. */
+  /** At this number of entries, those of buckets that are gone or have a new id are removed. */
   #sweepCount = SWEEP_COUNT_MIN;
 
   constructor(group: UsageGroup, clock: Clock, { quotas, shardCount, limits }: UsageLimits) {
@@ -113,7 +113,7 @@ export class BucketUsage {
     return this.#quotas.hasQuotas;
   }
 
-  /** Whether a write has to wait, because the size of its bucket or of its keys is being found out. */
+  /** Whether a write has to wait, because the size of its bucket or of its keys is still being read. */
   mustWait(command: Command): boolean {
     const quota = this.#quotas.quotaOf(command.bucket);
     if (quota === null || !this.#growth.of(command).isAny) return false;
@@ -134,7 +134,7 @@ export class BucketUsage {
     return this.#clock.monotonicMs() < usage.patienceEndMs;
   }
 
-  /** The error with which a write to the bucket is refused; null if it is accepted, and then counted. */
+  /** Returns the error that refuses a write. If it returns null, the write is accepted and has been counted. */
   refusal(command: Command): Result | null {
     const { type, bucket, value } = command;
     if (value.end - value.start > this.#limits.valueBytesMax && WHOLE_VALUES.has(writeRow(type)?.growth))
@@ -149,7 +149,7 @@ export class BucketUsage {
     return refusal;
   }
 
-  /** The same for a key that a transaction over several shards locks, and to which it adds at most so many bytes. */
+  /** As `refusal`, for a key that a two-phase commit locks and lengthens by at most `byteCount`. */
   lockRefusal(bucket: number, key: Uint8Array, byteCount: number): Result | null {
     const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
     if (quota === null) return null;
@@ -211,9 +211,7 @@ export class BucketUsage {
     return usage;
   }
 
-  /**
-   * The next sweep is due at twice the remaining number, so the cost of a new bucket does not depend on their number.
-   */
+  /** The next sweep is due at twice the remaining number, so each new bucket costs constant time. */
   #sweep(): void {
     for (const id of this.#usages.keys()) if (this.#quotas.quotaOf(id) === null) this.#usages.delete(id);
     this.#sweepCount = Math.max(SWEEP_COUNT_MIN, 2 * this.#usages.size);
@@ -247,7 +245,7 @@ export class BucketUsage {
       usage.since = { ...usage.underway };
       end();
     };
-    // Not within the call that writes. The first page waits for all earlier writes.
+    // The count starts after the call that writes. Its first page waits for all earlier writes.
     this.#clock.soon(() => {
       usage.underway = this.#group.lockedGrowth(bucket);
       this.#readPage(bucket, usage.term, null, take, end);

@@ -1,6 +1,6 @@
 /**
- * How many bytes of long values are copied when a command is applied. A command of a few bytes may change, copy or
- * answer values of many MiB.
+ * Estimates the bytes of long values that are copied when a command is applied. A command of a few bytes may change,
+ * copy or answer values of many MiB.
  *
  * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value
  * counts as short if it has left the memtables and was not written since this node began to lead. Main thread only.
@@ -13,7 +13,7 @@ import { type ByteRange, type Command, CommandType, rangeOf } from "../../record
 
 /** Copying shorter values takes no longer than the rest of a command. */
 const LONG_BYTES_MIN = 64 * 1024;
-/** Long values whose length is remembered. */
+/** The most long values whose length is remembered. */
 const KNOWN_MAX = 4096;
 
 export class CopyWeight {
@@ -39,7 +39,7 @@ export class CopyWeight {
     return this;
   }
 
-  /** The command is executed: remembers the lengths of what it writes. */
+  /** Remembers the lengths of the values that the last weighed command writes. */
   learn(): void {
     for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
   }

@@ -1,11 +1,13 @@
 /**
- * Decides how long the open entry of a group with several voters gathers commands. An entry costs a frame and a sync on every
- * voter, whatever it contains, so fewer and larger entries are faster and cheaper, if the wait is not in vain:
+ * Decides how long the open entry of a group with several voters gathers commands. An entry costs a frame and a sync on
+ * every voter, whatever it contains, so fewer and larger entries are faster and cheaper, as long as waiting brings more
+ * commands:
  *
  *   an entry is being replicated   the next one gathers, because a majority's answer takes longer than filling an entry
- *   it has committed               its writers will probably write again at once, so the open entry waits until it has about as
- *                                  many commands as before, at most as long as that commit took; longer for many writers
- *   the wait was in vain           the next entries do not wait, twice as many each time
+ *   it has committed               its writers will probably write again at once, so the open entry waits until it has
+ *                                  about as many commands as before, at most as long as that commit took; longer for
+ *                                  many writers
+ *   the wait was in vain           the next entries skip the wait; their number doubles each time
  *
  * Without the second rule the writers divide into two halves, each of which always waits for the other's entry.
  */
@@ -14,7 +16,10 @@ import type { Clock } from "../../env/clock.ts";
 /** With this many entries being replicated, a new one gathers. */
 const ENTRIES_UNDERWAY = 1;
 const HOLD_MS_MAX = 2;
-/** From this many writers on, the wait may be longer: the clients of followers need two more hops, and the nodes are busy. */
+/**
+ * From this many writers on, the wait may be longer: the clients of followers need two more hops, and the nodes are
+ * busy.
+ */
 const CROWD_MIN = 24;
 const CROWD_HOLD_FACTOR = 3;
 const LOOK_MS = 1;

@@ -1,14 +1,15 @@
 /**
- * Writes that wait because applying them copies long values while the shard has much to copy already. Operations of other connections
- * go ahead; those of the same connection wait behind, so that each connection keeps its order. Main thread only.
+ * Writes that wait because applying them copies long values while the shard has much to copy already. Operations of
+ * other connections go ahead; those of the same connection wait behind, so that each connection keeps its order. Main
+ * thread only.
  */
 import type { Clock } from "../../env/clock.ts";
 import { ABANDONED, type ConnectionOrdering, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 import type { Result } from "../../record/result.ts";
 
-/** With more bytes of operations all clients are paused. */
+/** With more bytes of waiting operations, all clients are paused. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024;
-/** The shard does not say when it has caught up. */
+/** The queue is polled, because the shard does not report when it has caught up. */
 const POLL_MS = 2;
 
 export interface HeavyWriteEvents {
@@ -69,7 +70,7 @@ export class HeavyWrites {
     if (waiting.length > 0) this.#poll();
   }
 
-  /** Another node leads: the operations are no longer waiting here. Returns them in order. */
+  /** Removes all operations and returns them in order, because another node leads now. */
   takeAll(): readonly Operation[] {
     const operations = this.#waiting;
     this.#waiting = [];

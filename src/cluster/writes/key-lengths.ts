@@ -17,18 +17,18 @@ const KEPT_MS = 1_000;
 export type LengthReader = (key: Uint8Array, done: Done) => boolean;
 
 interface Length {
-  /** Of the value, at most. */
+  /** An upper bound of the value's length. */
   bytesMax: number;
-  /** As it was read; null if the key was absent or could not be read. */
+  /** The length that was read; null if the key was absent or could not be read. */
   foundBytes: number | null;
   /** Infinite while it is being read. */
   untilMs: number;
 }
 
 export interface SizedGrowth {
-  /** With every key counted as new. */
+  /** The growth with every key counted as new. */
   readonly gross: Growth;
-  /** Without what the write replaces, as far as that is known. */
+  /** The growth without the values that the write replaces, as far as they are known. */
   readonly net: Growth;
 }
 
@@ -56,9 +56,7 @@ export class KeyLengths {
     return false;
   }
 
-  /**
-   * Whether the lengths of the command's sources, and if wanted of its targets, are known. Asks for those that are not.
-   */
+  /** Whether the lengths of the command's sources, and optionally its targets, are known. Reads the missing ones. */
   hasAll(command: Command, withTargets: boolean): boolean {
     this.sweep();
     let hasAll = true;

@@ -1,11 +1,11 @@
 /**
- * The writes that this node has proposed and not answered yet, in the order of the log. A write whose result is known in advance
- * is answered when its entry commits, the others when it is applied.
+ * The writes that this node has proposed and not answered yet, in the order of the log. A write whose result is known
+ * in advance is answered when its entry commits, the others when it is applied.
  *
- * An entry of another term at the same index proves that ours was never committed, so a retry is safe. So does an earlier
- * committed entry of a later term, because terms never fall along a log. If a snapshot has replaced that part of the log, the
- * entry may have been committed or not. Such writes, and those that exceed their deadline, are answered "unknown". Main thread
- * only.
+ * An entry of another term at the same index proves that ours was never committed, so a retry is safe. So does an
+ * earlier committed entry of a later term, because terms never fall along a log. If a snapshot has replaced that part
+ * of the log, the entry may have been committed or not. Such writes, and those that exceed their deadline, are answered
+ * "unknown". Main thread only.
  */
 import type { LogIndex, Term } from "../../core/ids.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
@@ -175,8 +175,8 @@ export function answerAll(entry: PendingEntry, result: Result): void {
   }
 }
 
-// Adds to the result of a write the version that it has created. A version is the stamp of the command, which the leader sets
-// when it accepts the command.
+// Adds to the result of a write the version that it has created. A version is the stamp of the command, which the
+// leader sets when it accepts the command.
 
 /** Passes every result except errors on as `written`. */
 export class VersionWaiter implements Waiter {

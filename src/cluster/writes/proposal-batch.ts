@@ -1,7 +1,7 @@
 /**
- * The open entry: every command for a shard during one turn is encoded, stamped and checksummed once, in the memory where it
- * stays until the log and the peers have it. Entries are cut from slabs, so a turn allocates a view and not a buffer. Main thread
- * only.
+ * The open entry: every command for a shard during one turn is encoded, stamped and checksummed once, in the memory
+ * where it stays until the log and the peers have it. Entries are cut from slabs, so a turn allocates a view and not a
+ * buffer. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { viewOf } from "../../core/bytes/bytes.ts";
@@ -12,7 +12,7 @@ import { type Command, encodeCommand, encodedBytes, sealCommand } from "../../re
 import { OS_DECIDES } from "../../core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-format.ts";
 
-/** Small enough for the allocator to hand out the memory of a former slab, which the kernel need not clear again. */
+/** Slabs are small enough for the allocator to reuse their memory, so the kernel need not clear it again. */
 const SLAB_BYTES = 256 * 1024;
 
 export class ProposalBatch {
@@ -25,7 +25,7 @@ export class ProposalBatch {
   commandCount = 0;
   /** Bytes of the entry so far, including the header. */
   byteCount = ENTRY_HEADER_BYTES;
-  /** The promise to the writers: the strongest of all (core/durability.ts). */
+  /** The strongest durability that any of the entry's writers needs (core/durability.ts). */
   durability = OS_DECIDES;
 
   constructor(clock: HybridClock, origin: number) {

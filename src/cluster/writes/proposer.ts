@@ -1,6 +1,6 @@
 /**
- * The writing half of a group: the entry being filled, its way into Raft, and the answers to the writers. Used only
- * while the group accepts; the group says when that ends. Main thread only.
+ * The writing half of a group: it fills the open entry, proposes it to Raft, and answers the writers. It is used only
+ * while the group accepts operations. Main thread only.
  */
 import type { LogIndex, NodeId } from "../../core/ids.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
@@ -24,7 +24,7 @@ import { ProposalBatch } from "./proposal-batch.ts";
 import type { Write } from "../api/write.ts";
 import type { WritePace } from "./write-pace.ts";
 
-/** An entry is cut here, so that one frame of the peer link never holds a heartbeat back for long. */
+/** An entry ends at this size, so that its frame never delays a heartbeat for long. */
 const ENTRY_BYTES_MAX = 256 * 1024;
 const NOT_PROPOSED = errorResult(
   "UNAVAILABLE",
@@ -32,9 +32,9 @@ const NOT_PROPOSED = errorResult(
 );
 
 export class Proposer {
-  /** Proposed commands, without those about pins. */
+  /** The number of proposed commands, without those about pins. */
   changeCount = 0;
-  /** Above every stamp of the log before the first write is taken. */
+  /** The clock is above every stamp in the log before the first write is accepted. */
   readonly clock = new HybridClock();
   readonly extensions: PendingExtensions;
   readonly #raft: Raft;
@@ -53,7 +53,7 @@ export class Proposer {
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
 
-  /** `turnWallMs`: when this turn's first event came; everything the turn brings is stamped with it. */
+  /** `turnWallMs` gives the time of this turn's first event. All writes of the turn are stamped with it. */
   constructor(
     raft: Raft,
     origin: NodeId,
@@ -70,7 +70,10 @@ export class Proposer {
     this.#batch = new ProposalBatch(this.clock, origin);
   }
 
-  /** The open entry takes no more: Raft wants something committed or handed over first, or compactions are behind. */
+  /**
+   * Whether the open entry is full and cannot be proposed. Raft waits for a commit or a hand-over, or compactions are
+   * behind.
+   */
   get full(): boolean {
     return this.#full || (this.entryIsFull && this.#pace.isHolding);
   }
@@ -80,20 +83,20 @@ export class Proposer {
   }
 
   /**
-   * The write of its own that a read waits for: none whose writer has been told that the outcome is unknown. It may take effect
-   * later, or never; where disks are full, not before there is room.
+   * The index of the connection's own write that a read waits for. It is 0 if that write was answered with an unknown
+   * outcome, because it may take effect much later (with full disks, not before there is room) or never.
    */
   awaitedIndex(ownWriteIndex: number): number {
     const { givenUpIndex, givenUpTerm } = this.#writes;
     return ownWriteIndex <= givenUpIndex && givenUpTerm === this.#raft.term ? 0 : ownWriteIndex;
   }
 
-  /** The index of the open entry, or of the log's last one when nothing is open: everything proposed so far. */
+  /** The index that covers all writes so far: that of the open entry, or else the log's last one. */
   get openIndex(): number {
     return this.#batch.commandCount > 0 ? this.#raft.lastIndex + 1 : this.#raft.lastIndex;
   }
 
-  /** Bytes waiting in the open entry: more than an entry's worth only while Raft refuses to take it. */
+  /** The bytes in the open entry. They exceed ENTRY_BYTES_MAX only while Raft refuses the entry. */
   get openBytes(): number {
     return this.#batch.byteCount;
   }
@@ -134,7 +137,10 @@ export class Proposer {
     return this.#raft.lastIndex + 1;
   }
 
-  /** Whether the open entry is proposed in this turn. It gathers more while other voters are busy, or the shard is behind. */
+  /**
+   * Whether the open entry is proposed in this turn. It gathers more while other voters are busy, or the shard is
+   * behind.
+   */
   get isDue(): boolean {
     const { commandCount } = this.#batch;
     if (commandCount === 0) return false;
@@ -142,7 +148,7 @@ export class Proposer {
     return !(mayGather && this.#gathering.waits(commandCount, this.#writes.uncommittedCount)) && !this.#pace.isHolding;
   }
 
-  /** Gives the open entry to Raft, if there is one and Raft takes it. */
+  /** Proposes the open entry, if there is one and Raft accepts it. */
   propose(proposedMs: number): void {
     if (this.#batch.commandCount === 0) return;
     this.#entry.answer = okAt(this.#batch.durability);
@@ -161,7 +167,7 @@ export class Proposer {
     this.#beginEntry();
   }
 
-  /** Leadership is lost: what was not proposed was not executed. */
+  /** Fails the writes of the open entry as not executed, because leadership is lost. */
   abandon(): void {
     this.#full = false;
     this.extensions.clear();
@@ -180,7 +186,7 @@ export class Proposer {
     this.#writes.synced(index, nowMs);
   }
 
-  /** Answers what has been decided by now. */
+  /** Answers the writes whose entries have been decided. */
   answerCommitted(nowMs: number): void {
     const writes = this.#writes;
     if (writes.uncommittedCount === 0) return;
@@ -197,8 +203,8 @@ export class Proposer {
   }
 
   /**
-   * Answers "unknown" to what was proposed at or before `longAgoMs`, and to writes that have waited as long in an open entry
-   * that Raft does not take. That entry stays open, because reads already wait for its index.
+   * Answers "unknown" to writes that were proposed at or before `longAgoMs`, and to those that have waited as long in
+   * an open entry that Raft refuses. That entry stays open, because reads already wait for its index.
    */
   expire(nowMs: number, longAgoMs: number): void {
     this.#writes.expire(longAgoMs);
@@ -207,13 +213,13 @@ export class Proposer {
     if (this.#openSinceMs <= longAgoMs) answerAll(this.#beginEntry(), UNKNOWN);
   }
 
-  /** Nothing will be heard of the log any more: what was not proposed was not executed, the rest is unknown. */
+  /** Fails all writes, because the log is gone. Those of the open entry were not executed; the rest are unknown. */
   giveUp(): void {
     this.abandon();
     this.#writes.expire(Number.POSITIVE_INFINITY);
   }
 
-  /** From here on writers wait for another entry; returns those of the one before. */
+  /** Begins a new list of waiters, and returns the previous one. */
   #beginEntry(): PendingEntry {
     const entry = this.#entry;
     this.#entry = newPendingEntry();

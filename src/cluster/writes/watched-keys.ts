@@ -23,7 +23,7 @@ const WATCH_MS_MAX = 600_000;
 const MARKS_PER_TERM = 2n ** 32n;
 
 export const WATCHED_CHANGED = errorResult("CONFLICT", "a watched key has changed; nothing was done");
-/** Each costs every write a look-up. */
+/** The most emptied buckets that are remembered. Each costs every write a look-up. */
 const EMPTIED_MAX = 4;
 
 interface WatchedKey {
@@ -49,7 +49,7 @@ export class WatchedKeys {
     this.#catalog = catalog;
   }
 
-  /** Whether there are any; otherwise writes need no check. */
+  /** Whether any key is watched. Otherwise writes need no check. */
   get any(): boolean {
     return this.#keys.size > 0;
   }
@@ -108,7 +108,7 @@ export class WatchedKeys {
     return true;
   }
 
-  /** Forgets what has been watched for too long. */
+  /** Forgets the keys that have been watched for too long. */
   tick(nowMs: number): void {
     for (const [hash, { sinceMs }] of this.#keys) {
       if (sinceMs > nowMs - WATCH_MS_MAX) return;
@@ -134,7 +134,7 @@ export class WatchedKeys {
     return isUntouched;
   }
 
-  /** A write may create the key. */
+  /** Forgets a key, because a write may create it. */
   forget(bucket: number, bytes: Uint8Array, start: number, end: number): void {
     this.#keys.delete(murmur3(bytes, start, end, bucket));
     for (const id of this.#emptied) this.#keys.delete(murmur3(bytes, start, end, id));

@@ -7,7 +7,7 @@ import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 
 export interface Growth {
-  /** Of keys and values. */
+  /** `byteCount` counts the bytes of keys and values. */
   readonly byteCount: number;
   readonly keyCount: number;
   /** The most bytes that one key adds. */
@@ -18,10 +18,10 @@ export class WriteGrowth implements Growth {
   byteCount = 0;
   keyCount = 0;
   largestBytes = 0;
-  /** Values of unknown size beside them. */
+  /** The number of copied values, whose sizes are not included above. */
   copyCount = 0;
 
-  /** Whether it makes anything larger. */
+  /** Whether the write adds any keys or bytes. */
   get isAny(): boolean {
     return this.keyCount > 0 || this.byteCount > 0;
   }

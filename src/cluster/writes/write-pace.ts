@@ -1,13 +1,13 @@
 /**
- * Slows the writes of a shard whose compactions are behind: after each entry the next one waits for as long as the shard
- * says that so many bytes are to wait. The open entry gathers more meanwhile, and only once it is full its clients are
- * paused. So writers are slowed by what the shard cannot take, long before it could take nothing. Main thread only.
+ * Slows the writes of a shard whose compactions are behind. The shard publishes a delay per MiB, and after each entry
+ * the next one waits in proportion to its size. The open entry gathers more meanwhile, and clients are paused only once
+ * it is full. So writers slow down gradually, long before the shard would stall. Main thread only.
  */
 import type { SharedState } from "../../bridge/shared-state.ts";
 import type { Clock } from "../../env/clock.ts";
 
 const MIB = 1024 * 1024;
-/** Shorter waits than a timer can tell are saved up. */
+/** Waits that are too short for a timer are accumulated. */
 const WAIT_MS_MIN = 1;
 
 export class WritePace {
@@ -17,7 +17,7 @@ export class WritePace {
   #openAtMs = 0;
   #isWaking = false;
 
-  /** `wake` is called when the next entry may go after it was held back. */
+  /** `wake` is called when a delayed entry may be proposed. */
   constructor(state: SharedState, clock: Clock, wake: () => void) {
     this.#state = state;
     this.#clock = clock;

@@ -1,6 +1,6 @@
 /**
- * Integers as Redis parses them (`string2ll`): canonical decimal only. No plus sign, no leading zeros, no blanks, no "-0",
- * nothing outside 64 bits.
+ * Integers as Redis parses them (`string2ll`): canonical decimal only. No plus sign, no leading zeros, no blanks, no
+ * "-0", nothing outside 64 bits.
  */
 const MINUS = 0x2d;
 const ZERO = 0x30;

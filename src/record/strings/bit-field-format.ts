@@ -45,7 +45,7 @@ export function encodeBitFields(operations: readonly BitFieldOperation[]): Uint8
   return value;
 }
 
-/** Null if the bytes are no valid operations. */
+/** Returns null if the bytes are not valid operations. */
 export function decodeBitFields(value: Uint8Array): readonly BitFieldOperation[] | null {
   if (value.length === 0 || value.length % OPERATION_BYTES !== 0) return null;
   const view = viewOf(value);

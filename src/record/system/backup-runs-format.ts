@@ -4,8 +4,8 @@
  *   backup/<id>   the run as JSON (core/reports/backup-run.ts)
  *   backups       words with blanks between them: the database, then the ids of the runs, the last reported one first
  *
- * The database is the stamp of the first report, as 16 hexadecimal digits. It identifies the data in the locations of backups, and
- * unlike the id in INFO it stays when the first member leaves.
+ * The database id is the stamp of the first report, as 16 hexadecimal digits. It identifies the data in the locations
+ * of backups. Unlike the id in INFO, it stays the same when the first member leaves.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { type Stamp, stampNumber } from "../../core/stamp.ts";

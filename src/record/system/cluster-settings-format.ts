@@ -1,6 +1,7 @@
 /**
- * The settings that were changed for the whole cluster: one entry of the catalog, under `cluster-settings` in the system bucket of shard 0.
- * The command `changeSettings` has the same form, with revision 0, and with nil for a setting that is reset.
+ * The settings that were changed for the whole cluster: one entry of the catalog, under `cluster-settings` in the
+ * system bucket of shard 0. The command `changeSettings` has the same form, with revision 0, and with nil for a setting
+ * that is reset.
  *
  *   MessagePack [revision, [[name, text], …]]
  *
@@ -13,7 +14,7 @@ import { decodePack } from "../decode-pack.ts";
 export const SETTINGS_KEY = "cluster-settings";
 export const SETTINGS_BYTES_MAX = 4096;
 
-/** Texts by name; null: back to the value of the start. */
+/** The values as text, by name. Null resets a setting to the value that the node was started with. */
 export type SettingChanges = ReadonlyMap<string, string | null>;
 
 export interface SettingsRecord {

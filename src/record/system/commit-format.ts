@@ -1,19 +1,21 @@
 /**
- * The commands and records of a two-phase commit (cluster/commit/attempt.ts explains the protocol). A transaction is cut into
- * numbered parts, each in one shard. Part 0 lies in the home shard. Each part has one record in its shard's system bucket, under
- * the key of its commands:
+ * The commands and records of a two-phase commit (cluster/commit/attempt.ts explains the protocol). A transaction is
+ * cut into numbered parts, each in one shard. Part 0 lies in the home shard. Each part has one record in its shard's
+ * system bucket, under the key of its commands:
  *
  *   key        "commit/", u64 stream, u32 part
  *
- * A coordinator numbers its attempts within a stream, and begins the next one when all parts of the last are finished. So the
- * same few keys are written again and again. The values:
+ * A coordinator numbers its attempts within a stream, and begins the next one when all parts of the last are finished.
+ * So the same few keys are written again and again. The values:
  *
  *   lock       u8 1, u32 sequence, u64 stream, u32 part, u16 home, u32 lease ms, u8 wait policy (WaitPolicy),
- *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2), u32 added bytes, blob key, (i64 mark)
+ *              u32 count, keys:    u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2), u32 added bytes,
+ *                                  blob key, (i64 mark)
  *              u32 count, ranges:  u32 bucket, blob low, optional blob high, u32 expected count
  *              writes: the staged ones
  *   decision   u8 2, u32 sequence, u64 stream, u32 high, u32 low, u32 count, parts: u16 shard, writes
- *   writes     u32 count, each: u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value (none: remove)
+ *   writes     u32 count, each: u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value
+ *              (none: remove)
  *
  *   command         value                                                        result
  *   lockPart        lock                                                         a LockAnswer
@@ -21,7 +23,8 @@
  *   decideCommit    decision with the largest stamp of its locks, then the       written, or nil without the lock
  *                   result for the command's session, if it has one
  *   finishPart      u8 3, u32 sequence, u8 committed, u32 high, u32 low, writes  ok
- *   resolveCommit   u8 4, u32 sequence                                           written: committed; 0: aborted now; nil: no record
+ *   resolveCommit   u8 4, u32 sequence                                           written: committed; 0: aborted now;
+ *                                                                                nil: no record
  *   forgetCommit    u8 4, u32 sequence                                           ok
  *
  * With MODIFIER_AT_LOCKS, the stamp in `decideCommit` is that of the transaction, and change feeds judge expiry by it.
@@ -55,10 +58,10 @@ const WANTED_SHIFT = 2;
 const ITEM_BYTES_MIN = 6;
 const KEEP_BYTES_MAX = 64 * 1024;
 
-/** What the answer to a lock tells of a key: bits. */
+/** Bits that select the facts about a key that the answer to a lock contains. */
 export const Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 } as const;
 
-/** What a lock does when it meets another. */
+/** The behaviour of a lock that conflicts with another. */
 export const WaitPolicy = {
   /** It is refused. */
   impatient: 1,
@@ -76,13 +79,13 @@ export interface LockedKey {
   readonly key: Uint8Array;
   readonly isExclusive: boolean;
   readonly wanted: number;
-  /** What the transaction may add to the bucket, for its quota. */
+  /** The bytes that the transaction may add to the bucket, for its quota. */
   readonly addedBytes: number;
-  /** Of the condition `untouched`. */
+  /** The mark of the condition `untouched`. */
   readonly mark: bigint | null;
 }
 
-/** Always shared. */
+/** A lock on a range is always shared. */
 export interface LockedRange {
   readonly bucket: number;
   readonly low: Uint8Array;
@@ -106,7 +109,7 @@ export interface AttemptId {
 export interface Lock extends AttemptId {
   readonly part: number;
   readonly home: number;
-  /** After this time a leader takes the coordinator for lost. */
+  /** After this time a leader assumes that the coordinator has failed. */
   readonly leaseMs: number;
   readonly waitPolicy: number;
   readonly keys: readonly LockedKey[];
@@ -116,21 +119,21 @@ export interface Lock extends AttemptId {
 
 export interface Decision extends AttemptId {
   readonly stamp: Stamp;
-  /** With the writes that are not staged. */
+  /** Each part has the writes that are not staged. */
   readonly parts: readonly { readonly shard: number; readonly writes: readonly PartWrite[] }[];
 }
 
 export interface Finish {
   readonly sequence: number;
-  /** Null: abort. */
+  /** Null for an abort. */
   readonly stamp: Stamp | null;
   readonly writes: readonly PartWrite[];
 }
 
-/** What a shard answers to a lock. */
+/** A shard's answer to a lock. */
 export interface LockAnswer {
   readonly stamp: Stamp;
-  /** Of the home shard; otherwise 0. */
+  /** The epoch of the home shard; 0 from other shards. */
   readonly epoch: number;
   /** For each key stamped, version, nil or an error; then for each range the number of its keys. */
   readonly found: readonly Result[];
@@ -166,7 +169,7 @@ export function isCommitKey(key: Uint8Array): boolean {
   return true;
 }
 
-/** Of any value. */
+/** Reads the sequence from the value of any step or record. */
 export function sequenceOf(value: Uint8Array): number {
   return (value[1]! | (value[2]! << 8) | (value[3]! << 16) | (value[4]! << 24)) >>> 0;
 }
@@ -286,7 +289,10 @@ export function encodeReference(sequence: number): Uint8Array {
   return taken();
 }
 
-/** As `results`: an empty `stamped`, which no outcome of a transaction has, the epoch, and what was found. */
+/**
+ * Encodes the answer as `results`: an empty `stamped` (which no outcome of a transaction has), the epoch, and the
+ * results in `found`.
+ */
 export function lockAnswerResult({ stamp, epoch, found }: LockAnswer): Result {
   const head: Result = {
     kind: "stamped",

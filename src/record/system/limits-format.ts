@@ -1,6 +1,6 @@
 /**
- * The limits that influence results of commands. They are part of the log, so that every replica decides alike, now and during a
- * replay. Each shard stores them in its system bucket under `limits`.
+ * The limits that influence results of commands. They are part of the log, so that every replica decides alike, now and
+ * during a replay. Each shard stores them in its system bucket under `limits`.
  *
  *   offset  bytes
  *        0      4  the longest value that a computed one (APPEND, SETRANGE, a transaction) may have, u32

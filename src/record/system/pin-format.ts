@@ -5,9 +5,9 @@
  *   command renewPins              u32 count, then for each pin: stamp, u64 holder, u64 lease ms (0 releases it)
  *   key pin/<stamp>/<holder>       stamp, u64 holder, u64 end of the lease, u8 keeps later versions
  *
- * The flags are 1: it keeps later versions, 2: it is assured, so `snapshotsMax` does not apply.
- * A stamp is u32 high, u32 low. A pin with an odd holder is durable: it has a key in the system bucket. The others are only in the
- * memory of the replicas. Any thread.
+ * The flags are 1: it keeps later versions, 2: it is assured, so `snapshotsMax` does not apply. A stamp is u32 high,
+ * u32 low. A pin with an odd holder is durable: it has a key in the system bucket. The others are only in the memory of
+ * the replicas. Any thread.
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { decodeWhole, type Field, flag, list, record, u64, type ValueOf } from "../../core/bytes/message-fields.ts";

@@ -1,15 +1,15 @@
 /**
- * The state of client sessions in a shard. With it a command that arrives twice is executed once (Ongaro's thesis §6.3). It is
- * stored as ordinary versions in a bucket without a name.
+ * The state of client sessions in a shard. With it a command that arrives twice is executed once (Ongaro's thesis
+ * §6.3). It is stored as ordinary versions in a bucket without a name.
  *
  *   key                                   value
- *   u8 1, u64 session                     the session is open until the version expires; u32: its lifetime after each use,
- *                                         in milliseconds
- *   u8 2, u64 session, u8 place           u32 sequence, then the result (result-format.ts) of the command with that sequence;
- *                                         place = sequence modulo SESSION_WINDOW
+ *   u8 1, u64 session                     the session is open until the version expires; u32: its lifetime after each
+ *                                         use, in milliseconds
+ *   u8 2, u64 session, u8 place           u32 sequence, then the result (result-format.ts) of the command with that
+ *                                         sequence; place = sequence modulo SESSION_WINDOW
  *
- * Numbers in keys are big-endian, so that a session's results are adjacent; in values little-endian. A result expires after twice
- * the lifetime of its session, so every result that an open session may ask for again still exists.
+ * Numbers in keys are big-endian, so that a session's results are adjacent; in values little-endian. A result expires
+ * after twice the lifetime of its session, so every result that an open session may ask for again still exists.
  */
 import { viewOf } from "../../core/bytes/bytes.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -74,7 +74,10 @@ export function decodeKeptResult(value: Uint8Array): KeptResult {
   return { sequence: reader.u32(), result: decodeResult(reader) };
 }
 
-/** Key and value bytes that one command of a session adds besides its result: the key of the result, and the renewed session. */
+/**
+ * Key and value bytes that one command of a session adds besides its result: the key of the result, and the renewed
+ * session.
+ */
 export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + TTL_BYTES;
 
 /** A longer result is not kept. A retry then learns only that the command was executed. */
