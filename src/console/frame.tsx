@@ -49,6 +49,8 @@ const SECTIONS = {
     { path: "settings", title: "Settings", Page: SettingsPage, icon: "M3 6h14M3 14h14M7 3v6M13 11v6" },
   ],
 };
+const PAGES = Object.values(SECTIONS).flat();
+
 /** No answer at all, or that of a proxy which got none. */
 const SILENT_STATUSES = [0, 502, 504];
 const HEALTH_TONES = { healthy: "good", degraded: "warn", unavailable: "bad" } as const;
@@ -61,10 +63,7 @@ interface FrameProps {
 export function Frame(props: FrameProps): VNode {
   const { page, query } = useAddress();
   const { data: live, error } = useLive();
-  const { title = "No such page", Page } =
-    Object.values(SECTIONS)
-      .flat()
-      .find(({ path }) => path === page) ?? {};
+  const { title = "No such page", Page } = PAGES.find(({ path }) => path === page) ?? {};
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {
     document.title = `${title} · EnvelopeDB`;
@@ -128,12 +127,9 @@ function LostNode({ figures }: { readonly figures: Figures }): VNode {
   );
 }
 
-function Sidebar({
-  page,
-  session,
-  onLogOut,
-  onSkip,
-}: FrameProps & { readonly page: string; readonly onSkip: () => void }): VNode {
+type SidebarProps = FrameProps & { readonly page: string; readonly onSkip: () => void };
+
+function Sidebar({ page, session, onLogOut, onSkip }: SidebarProps): VNode {
   const [isOpen, setOpen] = useState(false);
   return (
     <header class={isOpen ? "sidebar open" : "sidebar"}>

@@ -14,11 +14,8 @@ import { useLoaded } from "./use-loaded.ts";
 const SESSION_CHECK_MS = 15_000;
 
 function Console(): VNode {
-  const {
-    data: session,
-    error,
-    reload,
-  } = useLoaded("session", () => get<Session>("session"), { everyMs: SESSION_CHECK_MS });
+  const load = (): Promise<Session> => get("session");
+  const { data: session, error, reload } = useLoaded("session", load, { everyMs: SESSION_CHECK_MS });
   if (session === undefined)
     return (
       <main class="login">

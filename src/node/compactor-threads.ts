@@ -34,37 +34,30 @@ export function compactorThreads(
       end.push({ port: port1, state });
       ports.push(port2);
     }
-    assert(code !== null, "compactors have code to run");
-    return compactorThread(code, { ports, state, hold }, log);
+    return { ports, state, hold };
   });
+  let workers: Worker[] = [];
+  let isStopping = false;
+  const startThread = (data: CompactorData): Worker => {
+    assert(code !== null, "compactors have code to run");
+    const worker = new Worker(code, { workerData: data, transferList: [...data.ports] });
+    worker.on("error", (error: unknown) => log.error("a compactor died", { error: String(error) }));
+    worker.on("exit", () => {
+      Atomics.store(new Int32Array(data.state), 0, CompactorState.dead);
+      if (!isStopping) log.warn("a compactor has ended; other threads do its work", {});
+    });
+    // A compactor must not keep the process alive.
+    worker.unref();
+    return worker;
+  };
   return {
     ends,
     start: () => {
-      for (const thread of threads) thread.start();
-    },
-    stop: () => {
-      for (const thread of threads) thread.stop();
-    },
-  };
-}
-
-function compactorThread(code: URL, data: CompactorData, log: Logger): Pick<CompactorThreads, "start" | "stop"> {
-  let worker: Worker | null = null;
-  let isStopping = false;
-  return {
-    start: () => {
-      worker = new Worker(code, { workerData: data, transferList: [...data.ports] });
-      worker.on("error", (error: unknown) => log.error("a compactor died", { error: String(error) }));
-      worker.on("exit", () => {
-        Atomics.store(new Int32Array(data.state), 0, CompactorState.dead);
-        if (!isStopping) log.warn("a compactor has ended; other threads do its work", {});
-      });
-      // A compactor must not keep the process alive.
-      worker.unref();
+      workers = threads.map(startThread);
     },
     stop: () => {
       isStopping = true;
-      worker?.postMessage("stop");
+      for (const worker of workers) worker.postMessage("stop");
     },
   };
 }

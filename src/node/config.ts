@@ -171,12 +171,8 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
   const names = new Set(parsed.peers.map((peer) => peer.name));
   const addresses = new Set(parsed.peers.map((peer) => peer.address));
   if (parsed.peers.length > 0 && own === undefined) {
-    throw refused(
-      "peers",
-      origin("peers"),
-      undefined,
-      `must name this node too (id ${parsed.id}, from ${origin("id")})`,
-    );
+    const why = `must name this node too (id ${parsed.id}, from ${origin("id")})`;
+    throw refused("peers", origin("peers"), undefined, why);
   }
   if (names.size < parsed.peers.length) throw refused("peers", origin("peers"), undefined, "names a node twice");
   if (addresses.size < parsed.peers.length) throw refused("peers", origin("peers"), undefined, "has an address twice");

@@ -187,14 +187,8 @@ export class NodeAccess {
 
   #enterFirstUser(user: UserRecord): void {
     const name = this.#settings.initialUser;
-    const event = {
-      event: "act",
-      user: "",
-      address: "",
-      command: `user|add ${name}`,
-      bucket: "",
-      outcome: "",
-    } as const;
+    const command = `user|add ${name}`;
+    const event = { event: "act", user: "", address: "", command, bucket: "", outcome: "" } as const;
     const details = { roles: user.roles };
     this.#audit.record({ ...event, outcome: "initialUser", details }, (sequence) => {
       if (sequence === 0 || this.#isStopped) return this.#lookLater();

@@ -21,10 +21,9 @@ import type { Network } from "../env/network.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { closeToOthers } from "../env/disk/private-files.ts";
 import { NodeGate } from "../env/disk/node-gate.ts";
-import { type ThreadCode, threadCode } from "./thread-code.ts";
+import { type RunningShards, shardsInWorkers, shardsOnThisThread, type ThreadCode, threadCode } from "./node-shards.ts";
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
-import { type RunningShards, shardsInWorkers, shardsOnThisThread } from "./node-shards.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
 
 const POLL_MS = 5;
@@ -94,22 +93,18 @@ export async function openCore(
   environment: Environment,
   logs = new NodeLogs(environment.log, claim.settings),
 ): Promise<NodeCore> {
-  const core = await newCore(claim, environment, logs);
+  let core: NodeCore;
+  try {
+    core = new NodeCore(claim, environment, logs, await threadCode(claim.settings));
+  } catch (cause) {
+    claim.lock.release();
+    throw cause;
+  }
   try {
     await core.until(() => core.node.opened);
     return core;
   } catch (cause) {
     await core.stop();
-    throw cause;
-  }
-}
-
-/** Starts to open the shards. Releases the directory if that fails on this thread. */
-async function newCore(claim: Claim, environment: Environment, logs: NodeLogs): Promise<NodeCore> {
-  try {
-    return new NodeCore(claim, environment, logs, await threadCode(claim.settings));
-  } catch (cause) {
-    claim.lock.release();
     throw cause;
   }
 }

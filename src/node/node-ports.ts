@@ -18,11 +18,12 @@ import type { NodeNetworks } from "./node-tls.ts";
 import { binaryServices } from "../server/binary/binary-services.ts";
 import type { BinaryServices } from "../server/binary/binary-session.ts";
 import { ClientPort } from "../server/client-port.ts";
-import type { NodeStatus } from "../server/http/http-node.ts";
+import type { HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
-import { httpSettings } from "./node-http.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
+import { hostname } from "node:os";
+import { itemsOf } from "../core/settings/setting-types.ts";
 
 /**
  * File descriptors that are not available to clients: for the runtime, ports and HTTP; for the log, tables and jobs of a shard;
@@ -207,4 +208,19 @@ export function withPort(address: string, port: number): string {
 function usableByOthers(address: string): string {
   const { hostname } = splitAddress(address);
   return hostname === "0.0.0.0" || hostname === "::" ? "" : address;
+}
+
+// The settings of a node as its HTTP port needs them.
+
+/** The names of the machine and of the node's own addresses need not be listed in `httpHosts`. */
+function httpSettings(settings: NodeSettings): HttpSettings {
+  const advertised = settings.peers.filter(({ name }) => name === settings.id).map(({ address }) => address);
+  const addresses = [settings.http, settings.client, settings.peer, ...advertised];
+  const ownNames = [hostname(), ...addresses.map((address) => splitAddress(address).hostname)];
+  return {
+    hasTls: settings.tlsHttp !== "off",
+    hosts: [...itemsOf(settings.httpHosts), ...ownNames.map((name) => name.toLowerCase())],
+    corsOrigins: itemsOf(settings.httpCorsOrigins),
+    sessionMs: settings.httpSessionMs,
+  };
 }

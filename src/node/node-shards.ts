@@ -4,7 +4,7 @@
  */
 import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
 import type { HeldDirectory } from "../bridge/worker-data.ts";
-import { createShardMemory } from "../bridge/shard-memory.ts";
+import { createShardMemory, type ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
 import { SharedState } from "../bridge/shared-state.ts";
 import type { Identity } from "../cluster/members/identity.ts";
@@ -25,7 +25,8 @@ import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
-import type { ThreadCode } from "./thread-code.ts";
+import { threadFile } from "../env/threads/thread-file.ts";
+import type { ThreadPlan } from "./resource-plan.ts";
 
 /** Limit of entries that a shard keeps in memory until they are applied. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
@@ -86,17 +87,10 @@ export function shardsOnThisThread(housing: Housing): RunningShards {
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     const opened = Shard.open(shardEnvironment, shardOptions(housing, shard), memory, onReply);
-    const state = new SharedState(memory.state);
     local[shard] = opened;
     meters[shard] = new ShardMeters(memory.meters);
     const link = new DirectLink(opened);
-    return {
-      link,
-      state,
-      memtables: new MemtableSet(state, memory.arenas),
-      rowCacheBytes: settings.rowCacheBytes / settings.shards,
-      steps: link,
-    };
+    return { ...sharedParts(memory, settings), link, steps: link };
   };
   return { open, local, meters, rings: () => [null], start: () => undefined, stop: threads.stop };
 }
@@ -123,19 +117,12 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
   const meters: ShardMeters[] = [];
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
-    const state = new SharedState(memory.state);
     meters[shard] = new ShardMeters(memory.meters);
     const link = at(workers, shard % workerCount).add(
       { shard: shardId(shard), memory, options: shardOptions(housing, shard) },
       onReply,
     );
-    return {
-      link,
-      state,
-      memtables: new MemtableSet(state, memory.arenas),
-      rowCacheBytes: settings.rowCacheBytes / settings.shards,
-      steps: null,
-    };
+    return { ...sharedParts(memory, settings), link, steps: null };
   };
   return {
     open,
@@ -147,6 +134,12 @@ export function shardsInWorkers(housing: Housing, events: WorkerEvents, logs: No
     },
     stop: threads.stop,
   };
+}
+
+/** The parts of a shard's port that read its shared memory. */
+function sharedParts(memory: ShardMemory, { rowCacheBytes, shards }: NodeSettings) {
+  const state = new SharedState(memory.state);
+  return { state, memtables: new MemtableSet(state, memory.arenas), rowCacheBytes: rowCacheBytes / shards };
 }
 
 /** Limit of the messages that Raft sends to the shards of one worker before it gets replies. */
@@ -198,5 +191,23 @@ function valueOptions(settings: NodeSettings): ValueOptions {
     collectBelow: settings.collectBelowPercent / 100,
     segmentBytes: settings.segmentBytes,
     hotKeyBytes: settings.hotKeyBytes,
+  };
+}
+
+// The code of the threads that a node starts. A part of the composition root.
+
+/** Null if the node has no such threads. */
+export interface ThreadCode {
+  readonly shard: URL | null;
+  readonly compactor: URL | null;
+}
+
+export async function threadCode({ workers, compactors }: ThreadPlan): Promise<ThreadCode> {
+  const here = import.meta.url;
+  const shard = () => import("../../dist/threads/shard.thread.js", { with: { type: "file" } });
+  const compactor = () => import("../../dist/threads/compactor.thread.js", { with: { type: "file" } });
+  return {
+    shard: workers === 0 ? null : await threadFile(here, "../../workers/shard.worker.ts", shard),
+    compactor: compactors === 0 ? null : await threadFile(here, "../../workers/compactor.worker.ts", compactor),
   };
 }

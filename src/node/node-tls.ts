@@ -18,6 +18,8 @@ const HANDSHAKES_SHARE = 16;
 /** The client port and the peer port. */
 const PORTS_WITH_HANDSHAKES = 2;
 
+type PortOptions = Pick<TlsNetworkOptions, "callers" | "protocols"> & Partial<Pick<TlsNetworkOptions, "objection">>;
+
 export interface NodeNetworks {
   readonly client: Network;
   readonly peer: Network;
@@ -38,14 +40,8 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
   const { network, clock, log } = environment;
   const { tlsCertificate, tlsKey, tlsAuthority, tlsClient, tlsPeer, tlsHttp, cluster, id } = settings;
   if (tlsCertificate === undefined || tlsKey === undefined) {
-    const nothing = {
-      http: network,
-      renewCertificates: null,
-      handshakesMax: 0,
-      onRefused: () => undefined,
-      certificate: () => null,
-    };
-    return { client: network, peer: network, ...nothing, stop: () => undefined };
+    const plain = { client: network, peer: network, http: network, handshakesMax: 0, renewCertificates: null };
+    return { ...plain, certificate: () => null, onRefused: () => undefined, stop: () => undefined };
   }
   const handshakesMax = Math.min(HANDSHAKES_MAX, Math.ceil(descriptorCount / HANDSHAKES_SHARE));
   const paths = { certificate: tlsCertificate, key: tlsKey, authority: tlsAuthority ?? null };
@@ -58,28 +54,23 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
         : `does not name this node: ${own} must be among its alternative names, which are ${hosts.join(", ") || "none"}`,
   });
   const refusalLogs = new Map<string, RefusalLog>();
-  const secured = (port: string, options: Pick<TlsNetworkOptions, "callers" | "objection" | "protocols">): Network => {
+  const secured = (port: string, options: PortOptions): Network => {
+    const { objection = () => null, ...rest } = options;
     const refusals = new RefusalLog(clock, log, port);
     refusalLogs.set(port, refusals);
     const refused = (from: string, why: string): void => refusals.note(from, why);
-    return new TlsNetwork(clock, { credentials, checksHost: false, handshakesMax, refused, ...options });
+    return new TlsNetwork(clock, { credentials, checksHost: false, handshakesMax, refused, objection, ...rest });
   };
   const callers = { on: tlsAuthority === undefined ? "unasked" : "optional", required: "required" } as const;
+  const httpCallers = tlsHttp === "required" ? "required" : "unasked";
   const foreign = ({ hosts, commonName }: CertificateNames): string | null =>
     hosts.some((host) => host.toLowerCase().endsWith(nodeHost("", cluster)))
       ? null
       : `its certificate, that of ${JSON.stringify(commonName)}, is not that of a node of cluster ${cluster}`;
   return {
-    client: tlsClient === "off" ? network : secured("client", { callers: callers[tlsClient], objection: () => null }),
+    client: tlsClient === "off" ? network : secured("client", { callers: callers[tlsClient] }),
     peer: tlsPeer === "off" ? network : secured("peer", { callers: "required", objection: foreign }),
-    http:
-      tlsHttp === "off"
-        ? network
-        : secured("http", {
-            callers: tlsHttp === "required" ? "required" : "unasked",
-            objection: () => null,
-            protocols: HTTP_PROTOCOLS,
-          }),
+    http: tlsHttp === "off" ? network : secured("http", { callers: httpCallers, protocols: HTTP_PROTOCOLS }),
     handshakesMax: (PORTS_WITH_HANDSHAKES + (tlsHttp === "off" ? 0 : 1)) * handshakesMax,
     renewCertificates: () => credentials.look(),
     certificate: () => credentials.status,

@@ -91,26 +91,19 @@ export async function runRestore(flags: CommonFlags & TargetFlags & RestoreReque
     throw new EnvelopeError("INVALID_ARGUMENT", "--as needs exactly one --bucket");
   using task = taskOf("restore", flags);
   const point = await RestorePoint.find(task.repository, flags);
-  await Run.perform(
-    task,
-    { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) },
-    async (run) => {
-      const restored = await restore(run, point, flags);
-      const { buckets, access, accessSkipped } = restored;
-      const result = {
-        id: point.backup.id,
-        moment: new Date(point.timeMs).toISOString(),
-        writes: run.keys,
-        ...restored,
-      };
-      const lines = [
-        `restored the state of ${result.moment} from backup ${result.id}: ${run.keys} writes to ${buckets.length} buckets`,
-        ...(access.length === 0 ? [] : [`${access.length} users and roles restored; tokens have to be issued again`]),
-        ...(accessSkipped === 0 ? [] : [`${accessSkipped} users and roles exist already, and were left as they are`]),
-      ];
-      print(flags, result, lines.join("\n"));
-    },
-  );
+  const options = { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) } as const;
+  await Run.perform(task, options, async (run) => {
+    const restored = await restore(run, point, flags);
+    const { buckets, access, accessSkipped } = restored;
+    const { id } = point.backup;
+    const moment = new Date(point.timeMs).toISOString();
+    const lines = [
+      `restored the state of ${moment} from backup ${id}: ${run.keys} writes to ${buckets.length} buckets`,
+      ...(access.length === 0 ? [] : [`${access.length} users and roles restored; tokens have to be issued again`]),
+      ...(accessSkipped === 0 ? [] : [`${accessSkipped} users and roles exist already, and were left as they are`]),
+    ];
+    print(flags, { id, moment, writes: run.keys, ...restored }, lines.join("\n"));
+  });
   return 0;
 }
 

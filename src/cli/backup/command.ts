@@ -3,8 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { duration, wholeNumber } from "../options.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { addTargetOptions } from "../target-options.ts";
-import { parseKeepFor } from "./keep-for.ts";
-import type { Schedule } from "./schedule.ts";
+import { parseKeepFor, type Schedule } from "./schedule.ts";
 
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
 

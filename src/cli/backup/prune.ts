@@ -3,7 +3,7 @@
  * interruption leaves only unused files. Files with names that are not ours are never touched.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import type { KeepFor } from "./keep-for.ts";
+import type { KeepFor } from "./schedule.ts";
 import { LocationLock } from "./locations/location-lock.ts";
 import type { ListedFile } from "./locations/location.ts";
 import {

@@ -3,7 +3,7 @@ import { isCutRow, type Row } from "../../core/reports/backup-row-format.ts";
 import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { shownKey } from "../export/escaped-bytes.ts";
+import { shownKey } from "../export/key-entry.ts";
 import { type Backup, type Part, type Segment, stampMs, stampTime, type StoredFile } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { chainFrom, type Repository } from "./repository.ts";

@@ -5,7 +5,7 @@
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { ProgressLine } from "../progress.ts";
-import { shownKey } from "../export/escaped-bytes.ts";
+import { shownKey } from "../export/key-entry.ts";
 import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";

@@ -1,7 +1,7 @@
 /** `backup verify`: reads and decodes every file of the backups and of the archived log. It changes nothing. */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { fileName, filesOf, partsOf, segmentName } from "./manifest-format.ts";
+import { fileName, partsOf, segmentName } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { orDamage } from "./repository.ts";
 import { checkInterrupt } from "../resp/retries.ts";
@@ -34,16 +34,9 @@ export async function verifyBackups(task: Task, id: string | undefined): Promise
     if (backup instanceof EnvelopeError) continue;
     if (id === undefined) oldest.set(backup.database, backup.stamp);
     for (const part of partsOf(backup)) {
-      const name = filesOf(part)
-        .map(({ sha256 }) => sha256)
-        .join();
-      const check = checks.get(name) ?? {
-        bytes: part.base.bytes,
-        read: () => repository.partRows(part),
-        verdicts: new Set(),
-      };
-      check.verdicts.add(verdict);
-      checks.set(name, check);
+      const name = `${part.base.sha256} ${part.patch?.sha256}`;
+      const read = (): Promise<Row[]> => repository.partRows(part);
+      checks.getOrInsert(name, { bytes: part.base.bytes, read, verdicts: new Set() }).verdicts.add(verdict);
     }
   }
   for (const [database, stamp] of oldest) verdicts.push(...(await planLog(task, database, stamp, checks)));
@@ -80,10 +73,8 @@ async function runChecks({ progress, signal }: Task, checks: readonly Check[]): 
   const totalBytes = checks.reduce((sum, { bytes }) => sum + bytes, 0);
   let byteCount = 0;
   let rowCount = 0;
-  for await (const { check, rows } of overlapped(checks, async (check) => ({
-    check,
-    rows: await orDamage(check.read()),
-  }))) {
+  const results = overlapped(checks, async (check) => ({ check, rows: await orDamage(check.read()) }));
+  for await (const { check, rows } of results) {
     checkInterrupt(signal);
     if (rows instanceof EnvelopeError) for (const { problems } of check.verdicts) problems.push(rows.message);
     else rowCount += rows.length;

@@ -41,14 +41,12 @@ export async function shardLeaders(
 ): Promise<readonly ShardLeader[]> {
   const answers = await Promise.all(httpAddresses.map((address) => askStatus(address, authority)));
   const leaders = new Map<number, ShardLeader>();
-  for (const answer of answers) {
-    for (const { shard, role, term } of answer?.shards ?? []) {
+  for (const { node, shards } of answers.filter((answer) => answer !== null)) {
+    for (const { shard, role, term } of shards) {
       const known = leaders.get(shard);
-      const isLeader = role === "leader";
-      if (known === undefined) leaders.set(shard, { shard, leader: isLeader ? (answer?.node ?? null) : null, term });
-      else if (isLeader && (known.leader === null || term > known.term)) {
-        leaders.set(shard, { shard, leader: answer?.node ?? null, term });
-      }
+      const leader = role === "leader" ? node : null;
+      const isBetter = known === undefined || (leader !== null && (known.leader === null || term > known.term));
+      if (isBetter) leaders.set(shard, { shard, leader, term });
     }
   }
   return [...leaders.values()].sort((a, b) => a.shard - b.shard);

@@ -5,14 +5,13 @@
  *   CSV          key,value,expiresAt,encoding
  *                "a","1",2030-01-01T00:00:00.000Z,text
  *
- * The encoding of a CSV row is `text` (cells are literal), `escaped` (escaped-bytes.ts) or `base64` (the value; the key is
+ * The encoding of a CSV row is `text` (cells are literal), `escaped` (key-entry.ts) or `base64` (the value; the key is
  * escaped). In the last two, an apostrophe at the start of a cell is not data: it keeps a spreadsheet from seeing a formula.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
 import { strictText } from "../text-encoding.ts";
-import { escapeBytes, unescapeBytes } from "./escaped-bytes.ts";
-import type { KeyEntry } from "./key-entry.ts";
+import { escapeBytes, type KeyEntry, unescapeBytes } from "./key-entry.ts";
 
 export const CSV_HEADER = "key,value,expiresAt,encoding\r\n";
 

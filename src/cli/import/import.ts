@@ -6,12 +6,11 @@
 import { byteString } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { shownKey } from "../export/escaped-bytes.ts";
+import { shownKey } from "../export/key-entry.ts";
 import { type Destination, differences, KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { ProgressLine } from "../progress.ts";
 import { whenAborted } from "../stop-signals.ts";
-import { whyElsewhere, writeCheckpoint } from "./checkpoint.ts";
 import {
   type Checkpoint,
   type Comparison,
@@ -21,6 +20,8 @@ import {
   problemLines,
   type Step,
   type Tally,
+  whyElsewhere,
+  writeCheckpoint,
 } from "./import-task.ts";
 import { isPipe } from "./input-file.ts";
 import type { ImportOptions } from "./options.ts";

@@ -6,7 +6,6 @@ import { z } from "zod";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { readCheckpoint } from "./checkpoint.ts";
 import {
   type Checkpoint,
   type Comparison,
@@ -14,6 +13,7 @@ import {
   type OpenInput,
   type Problem,
   problemLines,
+  readCheckpoint,
   type RunFigures,
   type Step,
   type Tally,

@@ -45,24 +45,16 @@ export function groupList(prefixBytes = 0): List<KeyGroup> {
     (prefixBytes > SHOWN_PREFIX_BYTES_MAX ? `…${showKey(name.subarray(prefixBytes))}` : showKey(name) || '""') +
     (kind === "prefix" ? "*" : "");
   const atLeast = ({ isComplete }: KeyGroup): string => (isComplete ? "" : "≥ ");
+  const size = (group: KeyGroup): string => atLeast(group) + showBytes(group.bytes);
+  const keys = (group: KeyGroup): string => (group.kind === "key" ? "" : atLeast(group) + showCount(group.keys, "key"));
   const bar = (group: KeyGroup): string => {
     const most = list.rows.reduce((largest, row) => Math.max(largest, row.bytes), 1);
     return "█".repeat(Math.round((BAR_CELLS * group.bytes) / most)).padEnd(BAR_CELLS, "·");
   };
   const list: List<KeyGroup> = new List<KeyGroup>([
     { title: "NAME", width: 20, text: (group) => names.getOrInsertComputed(group, nameOf) },
-    {
-      title: "SIZE",
-      width: 11,
-      text: (group) => atLeast(group) + showBytes(group.bytes),
-      rank: (group) => group.bytes,
-    },
-    {
-      title: "KEYS",
-      width: 17,
-      text: (group) => (group.kind === "key" ? "" : atLeast(group) + showCount(group.keys, "key")),
-      rank: (group) => group.keys,
-    },
+    { title: "SIZE", width: 11, text: size, rank: (group) => group.bytes },
+    { title: "KEYS", width: 17, text: keys, rank: (group) => group.keys },
     { title: "SHARE", width: BAR_CELLS, text: bar, rank: (group) => group.bytes },
   ]);
   return list;
@@ -170,13 +162,8 @@ export class ExploreScreen implements Screen {
   }
 
   #level(bucket: string, prefix: Uint8Array, from = prefix): Level {
-    return {
-      kind: "level",
-      bucket,
-      list: groupList(prefix.length),
-      survey: { ...this.#defaults, prefix, from },
-      next: null,
-    };
+    const survey = { ...this.#defaults, prefix, from };
+    return { kind: "level", bucket, list: groupList(prefix.length), survey, next: null };
   }
 
   #openSelected(): void {

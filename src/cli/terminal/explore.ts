@@ -5,7 +5,7 @@ import type { Target } from "../../client/target.ts";
 import { showKey, textIn, typedKey } from "../../core/text/shown-bytes.ts";
 import { describeValue, ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
-import { isTerminal, printJson, printList } from "./output.ts";
+import { isTerminal, printJson, printList } from "./nodes.ts";
 import { connectOptions } from "../login.ts";
 import { connect } from "../../client/connect.ts";
 
@@ -62,14 +62,8 @@ async function printValue(bucket: Bucket<Uint8Array>, key: Uint8Array, isJson: b
   if (isJson) {
     const text = textIn(value);
     const content = text === null ? { valueBase64: value.toBase64() } : { value: text };
-    printJson({
-      bucket: bucket.name,
-      key: showKey(key),
-      bytes: value.length,
-      version: String(version),
-      expiresAt,
-      ...content,
-    });
+    const facts = { bucket: bucket.name, key: showKey(key), bytes: value.length, version: String(version), expiresAt };
+    printJson({ ...facts, ...content });
   } else {
     const { summary, text } = describeValue(found);
     process.stdout.write(`${summary}\n${text}\n`);

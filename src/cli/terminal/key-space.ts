@@ -47,13 +47,8 @@ export async function surveyKeys(
       if (group === null || Buffer.compare(group.name, name) !== 0) {
         if (group !== null) group.isComplete = true;
         if (groups.length === entriesMax) return Uint8Array.from(name);
-        group = {
-          kind: end === 0 ? "key" : "prefix",
-          name: Uint8Array.from(name),
-          keys: 0,
-          bytes: 0,
-          isComplete: false,
-        };
+        const kind = end === 0 ? "key" : "prefix";
+        group = { kind, name: Uint8Array.from(name), keys: 0, bytes: 0, isComplete: false };
         groups.push(group);
       } else if (!isExact && (group.keys >= GROUP_KEYS_MAX || group.bytes >= GROUP_BYTES_MAX)) {
         start = group.name.with(-1, group.name.at(-1)! + 1);

@@ -90,7 +90,7 @@ export class List<Row> {
     else {
       const rows = this.#sorted();
       const row = rows[moved(this.#cursorIn(rows), key, this.#pageRows, rows.length - 1)];
-      if (row !== undefined) this.#selectedName = this.#columns[0]!.text(row);
+      if (row !== undefined) this.#selectedName = this.#nameOf(row);
     }
   }
 
@@ -103,10 +103,7 @@ export class List<Row> {
     const widths = this.#columns.map(({ width }) => width);
     const freeCells = (): number => widths.reduce((free, width) => free - width - 1, size.columns - 1);
     while (widths.length > 1 && freeCells() < 0) widths.pop();
-    const longest = rows.reduce(
-      (most, row) => Math.max(most, Bun.stringWidth(this.#columns[0]!.text(row))),
-      widths[0]!,
-    );
+    const longest = rows.reduce((most, row) => Math.max(most, Bun.stringWidth(this.#nameOf(row))), widths[0]!);
     widths[0] = Math.max(1, Math.min(FIRST_COLUMN_MAX, longest, widths[0]! + freeCells()));
     this.#shownColumnCount = widths.length;
     const cells = (textOf: (column: Column<Row>, i: number) => string): string =>
@@ -121,11 +118,13 @@ export class List<Row> {
     return [[{ text: `  ${titles}`, bold: true, color: "cyan" }], ...page];
   }
 
+  #nameOf(row: Row): string {
+    return this.#columns[0]!.text(row);
+  }
+
   #cursorIn(rows: readonly Row[]): number {
-    return Math.max(
-      0,
-      rows.findIndex((row) => this.#columns[0]!.text(row) === this.#selectedName),
-    );
+    const index = rows.findIndex((row) => this.#nameOf(row) === this.#selectedName);
+    return Math.max(0, index);
   }
 
   #sorted(): readonly Row[] {

@@ -17,13 +17,12 @@ export interface Update extends Overview {
 
 export function summaryLines(view: Overview): readonly Line[] {
   const upCount = view.nodes.filter(({ state }) => !isSilent(state)).length;
+  const nodes = `${upCount} of ${showCount(view.nodes.length, "node")} up`;
   return [
     [
       { text: `EnvelopeDB ${visibleText(view.cluster)} `, bold: true },
       { text: `● ${view.health}`, color: HEALTH_COLORS[view.health] },
-      {
-        text: `  ${upCount} of ${showCount(view.nodes.length, "node")} up · ${showCount(view.shards.length, "shard")} · ${showRate(view.errorsPerSecond, "errors")}`,
-      },
+      { text: `  ${nodes} · ${showCount(view.shards.length, "shard")} · ${showRate(view.errorsPerSecond, "errors")}` },
     ],
     loadLine("reads ", view.readsPerSecond, view.readP50Ms, view.readP99Ms),
     loadLine("writes", view.writesPerSecond, view.writeP50Ms, view.writeP99Ms),
@@ -31,11 +30,8 @@ export function summaryLines(view: Overview): readonly Line[] {
 }
 
 function loadLine(title: string, rate: number | null, p50Ms: number | null, p99Ms: number | null): Line {
-  return [
-    {
-      text: `${title} ${showRate(rate).padStart(11)}  p50 ${showMs(p50Ms).padStart(7)}  p99 ${showMs(p99Ms).padStart(7)}`,
-    },
-  ];
+  const latencies = `p50 ${showMs(p50Ms).padStart(7)}  p99 ${showMs(p99Ms).padStart(7)}`;
+  return [{ text: `${title} ${showRate(rate).padStart(11)}  ${latencies}` }];
 }
 
 export function keyUseText({ distinctKeys, operations, windowMs, missingNodes }: KeyUseReport): string {
@@ -143,12 +139,7 @@ export class TopScreen implements Screen {
     const freeCells = columns - (line[0]?.text.length ?? 0) - 2;
     const rates = this.#history.slice(-Math.max(1, freeCells)).map((sample) => sample[series] ?? 0);
     const most = Math.max(1, ...rates);
-    return [
-      ...line,
-      {
-        text: `  ${rates.map((rate) => SPARKS[Math.round((rate / most) * (SPARKS.length - 1))]).join("")}`,
-        color: "cyan",
-      },
-    ];
+    const sparks = rates.map((rate) => SPARKS[Math.round((rate / most) * (SPARKS.length - 1))]);
+    return [...line, { text: `  ${sparks.join("")}`, color: "cyan" }];
   }
 }

@@ -5,7 +5,7 @@ import { showBytes, showCount, showMs, showPercent, UNKNOWN } from "../../core/t
 import type { PageProps } from "../address.ts";
 import { get } from "../api.ts";
 import { POLL_MS } from "../live.ts";
-import { Badge, Card, Name, Tiles, Time, whenLoaded } from "../parts/layout.tsx";
+import { Badge, Card, Noted, Tiles, Time, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -23,23 +23,7 @@ const COLUMNS: readonly Column<BackupRun>[] = [
       </Badge>
     ),
   ],
-  [
-    "Location",
-    16,
-    ({ location, error }) => (
-      <>
-        <div>
-          <Name text={location} />
-        </div>
-        {error && (
-          <small>
-            <Name text={error} />
-          </small>
-        )}
-      </>
-    ),
-    "wrap",
-  ],
+  ["Location", 16, ({ location, error }) => <Noted text={location} note={error} />, "wrap"],
   ["Content", 9, ({ keys }) => showCount(keys, "key"), "number"],
   ["Size", 6, ({ bytes }) => showBytes(bytes), "number"],
   ["Written", 6, ({ storedBytes }) => showBytes(storedBytes), "number"],

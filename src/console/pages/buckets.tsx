@@ -7,7 +7,7 @@ import { visibleText } from "../../core/text/visible-text.ts";
 import { link } from "../address.ts";
 import { type Bucket, bucketPath, get, isSpareBucket, listBuckets, send } from "../api.ts";
 import { Button, DialogButton, Field, millisecondsOf, numberOf, textOf } from "../parts/forms.tsx";
-import { Card, Name, whenLoaded } from "../parts/layout.tsx";
+import { Card, NameLink, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -26,15 +26,7 @@ export function BucketsPage(): VNode {
   const create = (form: FormData): Promise<void> =>
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
-    [
-      "Bucket",
-      9,
-      ({ name }) => (
-        <a href={link("keys", { bucket: name })}>
-          <Name text={name} />
-        </a>
-      ),
-    ],
+    ["Bucket", 9, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
     ["Content", 13, ({ name }) => <Content key={revision} name={name} />, "wrap"],
     ["Settings", 17, (bucket) => summary(false, { ...bucket }), "wrap"],
     ["Limits", 12, (bucket) => summary(true, { ...bucket }), "wrap"],
@@ -44,7 +36,7 @@ export function BucketsPage(): VNode {
   const aside = (
     <>
       <Button onClick={() => setShowsSpare(!showsSpare)}>{showsSpare ? "Hide" : "Show"} buckets 1 to 15</Button>
-      <DialogButton label="New bucket" title="New bucket" action="Create" tone="primary" submit={create}>
+      <DialogButton label="New bucket" action="Create" tone="primary" submit={create}>
         <Field label="Name" name="name" required />
         <SettingFields rows={BUCKET_SETTINGS} shown={{}} />
       </DialogButton>
@@ -96,13 +88,7 @@ function Actions({ bucket, onChange }: { readonly bucket: Bucket; readonly onCha
       await run().then(onChange);
     };
     return (
-      <DialogButton
-        label={action}
-        title={`${action} the bucket ${name}?`}
-        action={action}
-        tone="danger"
-        submit={submit}
-      >
+      <DialogButton label={action} title={`${action} the bucket ${name}?`} tone="danger" submit={submit}>
         <Field
           label="Name of the bucket"
           name="name"

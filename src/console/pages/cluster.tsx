@@ -8,19 +8,11 @@ import { isSilent, type NodeRow } from "../../overview/overview.ts";
 import type { ShardRow } from "../../overview/shard-rows.ts";
 import { link, type PageProps } from "../address.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Badge, Card, Name, Tiles } from "../parts/layout.tsx";
+import { Badge, BoldName, Card, Name, Tiles } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
 const NODE_COLUMNS: readonly Column<NodeRow>[] = [
-  [
-    "Node",
-    5,
-    ({ name }) => (
-      <b>
-        <Name text={name} />
-      </b>
-    ),
-  ],
+  ["Node", 5, ({ name }) => <BoldName text={name} />],
   ["State", 8, ({ state }) => <Badge tone={state === "up" ? "good" : isSilent(state) ? "bad" : "warn"}>{state}</Badge>],
   ["Rack", 6, ({ rack }) => <Name text={rack || UNKNOWN} />],
   ["Address", 9, ({ address }) => <Name text={address ?? UNKNOWN} />],
@@ -37,19 +29,13 @@ export function ClusterPage({ live: { overview, history, earlier, figures } }: P
   const { nodes, shards } = overview;
   const checks = diagnose(earlier, figures);
   const findings = checks.flatMap((check) => check.findings);
+  const connectionCount = sumOf(nodes, ({ connections }) => connections ?? 0);
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []));
   return (
     <>
       <Tiles
         tiles={[
-          [
-            "Throughput",
-            showRate(overview.opsPerSecond),
-            showCount(
-              sumOf(nodes, ({ connections }) => connections ?? 0),
-              "connection",
-            ),
-          ],
+          ["Throughput", showRate(overview.opsPerSecond), showCount(connectionCount, "connection")],
           ["Latency, p99", showMs(overview.p99Ms), showRate(overview.errorsPerSecond, "errors")],
           [
             "Nodes",

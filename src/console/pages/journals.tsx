@@ -6,7 +6,7 @@ import { showCount, showMs } from "../../core/text/quantities.ts";
 import { link } from "../address.ts";
 import { get } from "../api.ts";
 import { Button, Search } from "../parts/forms.tsx";
-import { Badge, Card, Name, Time, whenLoaded } from "../parts/layout.tsx";
+import { Badge, Card, Name, Noted, Time, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -87,16 +87,8 @@ function operationCell(slow: SlowOperation): VNode {
     slow.forwarded && "forwarded",
     slow.traceId && `trace ${slow.traceId}`,
   ];
-  return (
-    <>
-      <div class="key-name">
-        <Name text={[slow.command.toUpperCase(), ...slow.arguments].join(" ")} />
-      </div>
-      <small>
-        <Name text={notes.filter(Boolean).join(" · ")} />
-      </small>
-    </>
-  );
+  const command = [slow.command.toUpperCase(), ...slow.arguments].join(" ");
+  return <Noted class="key-name" text={command} note={notes.filter(Boolean).join(" · ")} />;
 }
 
 function stagesCell({ stageMicros }: SlowOperation): VNode {
@@ -146,21 +138,7 @@ const fieldsOf = ({ fields }: NodeEvent): string =>
 const EVENT_COLUMNS: readonly Column<NodeEvent>[] = [
   ["Level", 5.5, ({ level }) => <Badge tone={LEVEL_TONES[level]}>{level}</Badge>],
   ["Module", 6, ({ module }) => module],
-  [
-    "Event",
-    36,
-    (event) => (
-      <>
-        <div>
-          <Name text={event.message} />
-        </div>
-        <small>
-          <Name text={fieldsOf(event)} />
-        </small>
-      </>
-    ),
-    "wrap",
-  ],
+  ["Event", 36, (event) => <Noted text={event.message} note={fieldsOf(event)} />, "wrap"],
 ];
 
 export function EventsPage(): VNode {

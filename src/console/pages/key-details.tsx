@@ -91,7 +91,6 @@ function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readon
       <DialogButton
         label="Delete"
         title={`Delete ${place.name}?`}
-        action="Delete"
         tone="danger"
         submit={() => changeKey(place, seen).then(onDelete).then(onChange)}
       />

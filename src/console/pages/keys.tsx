@@ -46,7 +46,7 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
         />
         <Search label="Key prefix" value={typed} onChange={setTyped} />
         <Button onClick={onChange}>Reload</Button>
-        <DialogButton label="New key" title="New key" action="Create" tone="primary" submit={create}>
+        <DialogButton label="New key" action="Create" tone="primary" submit={create}>
           <Field label="Key" name="key" defaultValue={prefix} required />
           <ValueFields bytes={NO_VALUE} />
         </DialogButton>

@@ -6,22 +6,12 @@ import { showBytes, showMs, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { get, send } from "../api.ts";
 import { Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
-import { Badge, Card, Name, whenLoaded } from "../parts/layout.tsx";
+import { Badge, Card, Name, Noted, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
 const COLUMNS: readonly Column<SettingState>[] = [
-  [
-    "Setting",
-    26,
-    ({ name, description }) => (
-      <>
-        <div class="key-name">{name}</div>
-        <small>{description}</small>
-      </>
-    ),
-    "wrap",
-  ],
+  ["Setting", 26, ({ name, description }) => <Noted class="key-name" text={name} note={description} />, "wrap"],
   [
     "Value",
     13,
@@ -53,7 +43,6 @@ export function SettingsPage(): VNode {
           <DialogButton
             label="Reset"
             title={`Reset ${name} to “${visibleText(startValue)}”?`}
-            action="Reset"
             submit={() => change(null)}
           />
         )}

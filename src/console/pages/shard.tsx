@@ -10,7 +10,7 @@ import { go, link, type PageProps } from "../address.ts";
 import { type Live, type Sample, withSample } from "../live.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Choice } from "../parts/forms.tsx";
-import { Badge, Bar, Card, Empty, Facts, Name } from "../parts/layout.tsx";
+import { Badge, Bar, Card, Empty, Facts, Name, NameLink } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
 const LEVELS_MIN = 7;
@@ -21,15 +21,7 @@ const showIndex = (index: number | null): string =>
 const showFlow = (bytes: number | null): string => (bytes === null ? UNKNOWN : `${showBytes(bytes)}/s`);
 
 const COLUMNS: readonly Column<ReplicaRow>[] = [
-  [
-    "Node",
-    6,
-    ({ shard, node }) => (
-      <a href={link("shards", { shard: String(shard), node })}>
-        <Name text={node} />
-      </a>
-    ),
-  ],
+  ["Node", 6, ({ shard, node }) => <NameLink text={node} href={link("shards", { shard: String(shard), node })} />],
   [
     "Role",
     8,
@@ -151,15 +143,9 @@ function Replica(props: ReplicaProps): VNode {
   );
 }
 
-function Fill({
-  title,
-  bytes,
-  bytesMax,
-}: {
-  readonly title: string;
-  readonly bytes: number;
-  readonly bytesMax: number;
-}): VNode {
+type FillProps = { readonly title: string; readonly bytes: number; readonly bytesMax: number };
+
+function Fill({ title, bytes, bytesMax }: FillProps): VNode {
   return (
     <div>
       <Facts facts={{ [title]: `${showBytes(bytes)} of ${showBytes(bytesMax)}` }} />

@@ -28,7 +28,7 @@ export function Tokens({ users }: { readonly users: readonly string[] }): VNode 
   };
   const actions = (
     <>
-      <DialogButton label="Issue a token" title="Issue a token" action="Issue" submit={issue}>
+      <DialogButton label="Issue a token" action="Issue" submit={issue}>
         <Choice label="User" name="user" value={users[0] ?? ""} options={users} />
         <Field
           label="Lifetime"
@@ -47,7 +47,7 @@ export function Tokens({ users }: { readonly users: readonly string[] }): VNode 
       >
         <Check name="now" value="End all existing tokens now" isOn={false} />
       </DialogButton>
-      <DialogButton label="Revoke a token" title="Revoke a token" action="Revoke" tone="danger" submit={revoke}>
+      <DialogButton label="Revoke a token" action="Revoke" tone="danger" submit={revoke}>
         <Field label="Token id" name="id" defaultValue={issued?.id ?? ""} required />
       </DialogButton>
     </>

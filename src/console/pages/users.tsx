@@ -5,7 +5,7 @@ import { visibleText } from "../../core/text/visible-text.ts";
 import { type Grant, get, send } from "../api.ts";
 import { Check, DialogButton, Field, numberOf, textOf } from "../parts/forms.tsx";
 import { editedGrants, GrantFields, Grants } from "../parts/grants.tsx";
-import { Badge, Card, Name, whenLoaded } from "../parts/layout.tsx";
+import { Badge, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 import { Tokens } from "./tokens.tsx";
@@ -64,26 +64,12 @@ function Users({ users, roles, reload }: Access): VNode {
           tone="danger"
           submit={() => send("DELETE", `${path}/tokens`)}
         />
-        <DialogButton
-          label="Delete"
-          title={`Delete the user ${name}?`}
-          action="Delete"
-          tone="danger"
-          submit={() => send("DELETE", path).then(reload)}
-        />
+        {deleteButton(`the user ${name}`, path, reload)}
       </>
     );
   };
   const columns: readonly Column<User>[] = [
-    [
-      "User",
-      8,
-      ({ name }) => (
-        <b>
-          <Name text={name} />
-        </b>
-      ),
-    ],
+    ["User", 8, ({ name }) => <BoldName text={name} />],
     ["State", 7, ({ enabled }) => <Badge tone={enabled ? "good" : "plain"}>{enabled ? "enabled" : "disabled"}</Badge>],
     ["Roles", 9, (user) => <Name text={user.roles.join(", ") || UNKNOWN} />, "wrap"],
     ["Grants", 15, ({ grants }) => <Grants grants={grants} />, "wrap"],
@@ -94,7 +80,6 @@ function Users({ users, roles, reload }: Access): VNode {
   const add = (
     <DialogButton
       label="New user"
-      title="New user"
       action="Create"
       tone="primary"
       submit={(form) => send("POST", "users", { name: textOf(form, "name"), ...editedUser(form) }).then(reload)}
@@ -118,6 +103,11 @@ function Users({ users, roles, reload }: Access): VNode {
       <Table label="Users" columns={columns} rows={users} idOf={({ name }) => name} empty={empty} />
     </Card>
   );
+}
+
+function deleteButton(what: string, path: string, reload: () => void): VNode {
+  const submit = (): Promise<void> => send("DELETE", path).then(reload);
+  return <DialogButton label="Delete" title={`Delete ${what}?`} tone="danger" submit={submit} />;
 }
 
 function UserFields({ user, roles }: { readonly user: User; readonly roles: readonly Role[] }): VNode {
@@ -161,33 +151,18 @@ function Roles({ roles, reload }: Omit<Access, "users">): VNode {
         >
           <GrantFields grants={role.grants} />
         </DialogButton>
-        <DialogButton
-          label="Delete"
-          title={`Delete the role ${name}?`}
-          action="Delete"
-          tone="danger"
-          submit={() => send("DELETE", path).then(reload)}
-        />
+        {deleteButton(`the role ${name}`, path, reload)}
       </>
     );
   };
   const columns: readonly Column<Role>[] = [
-    [
-      "Role",
-      8,
-      ({ name }) => (
-        <b>
-          <Name text={name} />
-        </b>
-      ),
-    ],
+    ["Role", 8, ({ name }) => <BoldName text={name} />],
     ["Grants", 18, ({ grants }) => <Grants grants={grants} />, "wrap"],
     ["Actions", 10, actions, "actions"],
   ];
   const add = (
     <DialogButton
       label="New role"
-      title="New role"
       action="Create"
       submit={(form) => send("POST", "roles", { name: textOf(form, "name"), grants: editedGrants(form) }).then(reload)}
     >

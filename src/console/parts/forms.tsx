@@ -88,15 +88,9 @@ export function Choice({ label, name, value, options, onChange }: ChoiceProps): 
   );
 }
 
-export function Check({
-  name,
-  value,
-  isOn,
-}: {
-  readonly name: string;
-  readonly value: string;
-  readonly isOn: boolean;
-}): VNode {
+type CheckProps = { readonly name: string; readonly value: string; readonly isOn: boolean };
+
+export function Check({ name, value, isOn }: CheckProps): VNode {
   return (
     <label class="check">
       <input type="checkbox" name={name} value={value} defaultChecked={isOn} />
@@ -113,13 +107,8 @@ interface FormProps extends Parent {
   readonly submit: (form: FormData) => Promise<unknown>;
 }
 
-export function Form({
-  action,
-  tone = "primary",
-  submit,
-  other,
-  children,
-}: FormProps & { readonly other: ComponentChildren }): VNode {
+export function Form(props: FormProps & { readonly other: ComponentChildren }): VNode {
+  const { action, tone = "primary", submit, other, children } = props;
   const [state, setState] = useState<Error | "busy">();
   const onSubmit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
@@ -146,26 +135,29 @@ export function Form({
   );
 }
 
+interface DialogProps extends Omit<FormProps, "action"> {
+  readonly label: string;
+  /** The title and the action are the label by default. */
+  readonly title?: string;
+  readonly action?: string;
+}
+
 /** A button that opens a form in a dialog. */
-export function DialogButton({
-  label,
-  title,
-  submit,
-  ...form
-}: FormProps & { readonly label: string; readonly title: string }): VNode {
+export function DialogButton({ label, title = label, action = label, submit, ...rest }: DialogProps): VNode {
   const [isOpen, setOpen] = useState(false);
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), [isOpen]);
   const close = (): void => dialog.current?.close();
+  const cancel = <Button onClick={close}>Cancel</Button>;
   return (
     <>
-      <Button tone={form.tone} onClick={() => setOpen(true)}>
+      <Button tone={rest.tone} onClick={() => setOpen(true)}>
         {label}
       </Button>
       {isOpen && (
         <dialog ref={dialog} aria-label={title} onClose={() => setOpen(false)}>
           <h2>{title}</h2>
-          <Form {...form} submit={(data) => submit(data).then(close)} other={<Button onClick={close}>Cancel</Button>} />
+          <Form {...rest} action={action} submit={(data) => submit(data).then(close)} other={cancel} />
         </dialog>
       )}
     </>
@@ -186,12 +178,8 @@ export function numberOf(form: FormData, name: string, parse = wholeNumber, want
 
 /** The unit is required: a TTL of "60" that meant seconds would remove its key at once. */
 export function millisecondsOf(form: FormData, name: string): number {
-  return numberOf(
-    form,
-    name,
-    (text) => (/\d$/.test(text) ? null : parseDuration(text)),
-    "a duration like 90s, 15m, 12h or 7d",
-  );
+  const parse = (text: string): number | null => (/\d$/.test(text) ? null : parseDuration(text));
+  return numberOf(form, name, parse, "a duration like 90s, 15m, 12h or 7d");
 }
 
 function wholeNumber(text: string): number | null {

@@ -13,11 +13,41 @@ export function Name({ text }: { readonly text: string }): VNode {
   return <bdi title={visibleText(text)}>{visibleText(text)}</bdi>;
 }
 
-export function Card({
-  title,
-  aside,
-  children,
-}: Parent & { readonly title: ComponentChildren; readonly aside?: ComponentChildren }): VNode {
+export function BoldName({ text }: { readonly text: string }): VNode {
+  return (
+    <b>
+      <Name text={text} />
+    </b>
+  );
+}
+
+export function NameLink({ text, href }: { readonly text: string; readonly href: string }): VNode {
+  return (
+    <a href={href}>
+      <Name text={text} />
+    </a>
+  );
+}
+
+/** Text from users, with a smaller note below it. */
+export function Noted(props: { readonly text: string; readonly note: string | null; readonly class?: string }): VNode {
+  return (
+    <>
+      <div class={props.class}>
+        <Name text={props.text} />
+      </div>
+      {props.note && (
+        <small>
+          <Name text={props.note} />
+        </small>
+      )}
+    </>
+  );
+}
+
+type CardProps = Parent & { readonly title: ComponentChildren; readonly aside?: ComponentChildren };
+
+export function Card({ title, aside, children }: CardProps): VNode {
   return (
     <section class="card">
       <div class="card-head">
@@ -29,11 +59,9 @@ export function Card({
   );
 }
 
-export function Tiles({
-  tiles,
-}: {
-  readonly tiles: readonly (readonly [title: string, value: string, note: string])[];
-}): VNode {
+type Tile = readonly [title: string, value: string, note: string];
+
+export function Tiles({ tiles }: { readonly tiles: readonly Tile[] }): VNode {
   return (
     <dl class="tiles">
       {tiles.map(([title, value, note]) => (
@@ -62,10 +90,9 @@ export function Facts({ facts }: { readonly facts: Readonly<Record<string, Compo
   );
 }
 
-export function Badge({
-  tone,
-  children,
-}: Parent & { readonly tone: "good" | "warn" | "bad" | "accent" | "plain" }): VNode {
+type Tone = "good" | "warn" | "bad" | "accent" | "plain";
+
+export function Badge({ tone, children }: Parent & { readonly tone: Tone }): VNode {
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 

@@ -5,9 +5,15 @@ import { utf8 } from "../../../core/bytes/bytes.ts";
 import { crc32 } from "../../../core/bytes/crc32.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
-import { shownKey } from "../../export/escaped-bytes.ts";
-import { readCheckpoint } from "../checkpoint.ts";
-import { type ImportTask, type OpenInput, type Problem, problemLines, type Step } from "../import-task.ts";
+import { shownKey } from "../../export/key-entry.ts";
+import {
+  type ImportTask,
+  type OpenInput,
+  type Problem,
+  problemLines,
+  readCheckpoint,
+  type Step,
+} from "../import-task.ts";
 import type { ImportOptions } from "../options.ts";
 import type { KeySource, SourceOptions } from "./key-source.ts";
 import { isDatabase, openSource } from "./open-source.ts";

@@ -10,8 +10,7 @@ import { join, resolve } from "node:path";
 import { equalBytes, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { hasPrefix } from "../../../core/prefix-index.ts";
-import { shownKey } from "../../export/escaped-bytes.ts";
-import type { KeyEntry } from "../../export/key-entry.ts";
+import { type KeyEntry, shownKey } from "../../export/key-entry.ts";
 import {
   BATCH_BYTES,
   BATCH_KEYS,

@@ -8,8 +8,7 @@ import type { Argument } from "../../resp/request.ts";
 import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { shownKey } from "../../export/escaped-bytes.ts";
-import type { KeyEntry } from "../../export/key-entry.ts";
+import { type KeyEntry, shownKey } from "../../export/key-entry.ts";
 import {
   type KeyBatch,
   type KeySource,
