@@ -12,6 +12,9 @@ import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const FILE_LINES_MAX = 400;
+const FOLDER_FILES_MAX = 25;
+const COMMENT_COLUMNS_MAX = 120;
+const ARCHITECTURE = "docs/internals/architecture.md";
 
 /** The only files of src/env that code below the composition roots may import. */
 const ENV_INTERFACES = [
@@ -169,12 +172,49 @@ test("imports follow the arrows of the layout and no others", () => {
 });
 
 test("the page about the architecture has the same arrows", () => {
-  const documented = rowsIn(sectionOf("docs/internals/architecture.md", "Folders")).map(
+  const documented = rowsIn(sectionOf(ARCHITECTURE, "Folders")).map(
     ([folder = "", , targets = ""]) => {
       return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
     },
   );
   expect(Object.fromEntries(documented)).toEqual(ARROWS);
+});
+
+/** The subfolders of src, the lower ones of each folder first, as the page about the architecture lists them. */
+const subfolders = rowsIn(sectionOf(ARCHITECTURE, "Subfolders")).map(([folder = ""]) => `src/${folder.replaceAll("`", "")}`);
+
+test("the page about the architecture lists every subfolder", () => {
+  const present = new Set(production.map(dirname).filter((folder) => folder.split("/").length > 2));
+  for (const folder of present) if (folder.split("/").length > 3) present.add(dirname(folder));
+  expect(subfolders.toSorted()).toEqual([...present].sort());
+});
+
+test("no subfolder imports a sibling that lies above it", () => {
+  const upwards = production.flatMap((path) =>
+    importsOf(path).flatMap(({ target }) => {
+      const [from, to] = [path.split("/"), target.split("/")];
+      const depth = from.findIndex((name, i) => name !== to[i]) + 1;
+      const [own, other] = [from, to].map((names) => subfolders.indexOf(names.slice(0, depth).join("/")));
+      return own >= 0 && other > own ? [`${path} imports ${target}`] : [];
+    }),
+  );
+  expect(upwards).toEqual([]);
+});
+
+test("no folder has too many files", () => {
+  const crowded = [...Map.groupBy(everything, dirname)].filter(([, files]) => files.length > FOLDER_FILES_MAX);
+  expect(crowded.map(([folder]) => folder)).toEqual([]);
+});
+
+test("no two classes have the same name", () => {
+  const names = production.flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)]);
+  const twice = [...Map.groupBy(names, ([, name]) => name)].filter(([, all]) => all.length > 1);
+  expect(twice.map(([name]) => name)).toEqual([]);
+});
+
+test("comments fit the width of the code", () => {
+  const isTooLong = (line) => line.length > COMMENT_COLUMNS_MAX && /^\s*(\/\*|\*|\/\/)/.test(line);
+  expect(production.filter((path) => sourceOf(path).split("\n").some(isTooLong))).toEqual([]);
 });
 
 test("no file imports itself, by whatever way", () => {
