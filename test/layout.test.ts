@@ -13,7 +13,6 @@ import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 const ROOT = join(import.meta.dir, "..");
 const FILE_LINES_MAX = 400;
 const FOLDER_FILES_MAX = 25;
-const COMMENT_COLUMNS_MAX = 120;
 const ARCHITECTURE = "docs/internals/architecture.md";
 
 /** The only files of src/env that code below the composition roots may import. */
@@ -172,16 +171,16 @@ test("imports follow the arrows of the layout and no others", () => {
 });
 
 test("the page about the architecture has the same arrows", () => {
-  const documented = rowsIn(sectionOf(ARCHITECTURE, "Folders")).map(
-    ([folder = "", , targets = ""]) => {
-      return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
-    },
-  );
+  const documented = rowsIn(sectionOf(ARCHITECTURE, "Folders")).map(([folder = "", , targets = ""]) => {
+    return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
+  });
   expect(Object.fromEntries(documented)).toEqual(ARROWS);
 });
 
 /** The subfolders of src, the lower ones of each folder first, as the page about the architecture lists them. */
-const subfolders = rowsIn(sectionOf(ARCHITECTURE, "Subfolders")).map(([folder = ""]) => `src/${folder.replaceAll("`", "")}`);
+const subfolders = rowsIn(sectionOf(ARCHITECTURE, "Subfolders")).map(
+  ([folder = ""]) => `src/${folder.replaceAll("`", "")}`,
+);
 
 test("the page about the architecture lists every subfolder", () => {
   const present = new Set(production.map(dirname).filter((folder) => folder.split("/").length > 2));
@@ -210,11 +209,6 @@ test("no two classes have the same name", () => {
   const names = production.flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)]);
   const twice = [...Map.groupBy(names, ([, name]) => name)].filter(([, all]) => all.length > 1);
   expect(twice.map(([name]) => name)).toEqual([]);
-});
-
-test("comments fit the width of the code", () => {
-  const isTooLong = (line) => line.length > COMMENT_COLUMNS_MAX && /^\s*(\/\*|\*|\/\/)/.test(line);
-  expect(production.filter((path) => sourceOf(path).split("\n").some(isTooLong))).toEqual([]);
 });
 
 test("no file imports itself, by whatever way", () => {

@@ -73,7 +73,7 @@ export async function runImport<Position>(
     const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
     try {
       if (target !== null) code = (await compare(pass, target.address)) ? code : 1;
-      else if (!(await new Load(pass, isReadOnce, task.isFile).run())) return 1;
+      else if (!(await new ImportRun(pass, isReadOnce, task.isFile).run())) return 1;
     } finally {
       progress.endLine();
       await input.close();
@@ -82,7 +82,7 @@ export async function runImport<Position>(
   return code;
 }
 
-class Load<Position> {
+class ImportRun<Position> {
   readonly #pass: Pass<Position>;
   readonly #rounds: Rounds<string | null>;
   readonly #replaced: ReplacedRecords | null;

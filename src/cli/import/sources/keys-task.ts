@@ -1,5 +1,5 @@
 /** `import SOURCE`: copies the entries of another database or an export. A position is that of the source after a batch. */
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { z } from "zod";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { crc32 } from "../../../core/bytes/crc32.ts";
@@ -34,8 +34,10 @@ const CHECKPOINT = z.object({
 export function keysTask(options: ImportOptions, given: Omit<SourceOptions, "note">): ImportTask<string> {
   return {
     unit: "keys",
-    // A source that does not exist gets the advice of `openSource`.
-    isFile: options.file === "-" || (existsSync(options.file) && !isDatabase(options.file)),
+    // A missing source or a directory gets the advice of `openSource`.
+    isFile:
+      options.file === "-" ||
+      (statSync(options.file, { throwIfNoEntry: false })?.isDirectory() === false && !isDatabase(options.file)),
     open: async (note) => inputOf(await openSource(options, { ...given, note }), options, { ...given, note }),
   };
 }
