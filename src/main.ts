@@ -2,8 +2,8 @@
 /**
  * The program: runs the command line and ends with its exit code.
  *
- * An uncaught error ends the process with exit code 1, so that no node continues after a failed assertion. For this reason
- * nothing is awaited at the top level: during a top-level await, Bun prints an uncaught exception and continues
+ * An uncaught error ends the process with exit code 1, so that no node continues after a failed assertion. For this
+ * reason nothing is awaited at the top level: during a top-level await, Bun prints an uncaught exception and continues
  * (oven-sh/bun#9843). It also continues after an unhandled rejection, unless that is thrown again.
  */
 import { runProgram } from "./cli/program.ts";

@@ -1,6 +1,6 @@
 /**
- * `completion SHELL` prints a script for bash, zsh or fish. The scripts call this program (`complete WORD…`, hidden) for the
- * candidates, so they support all subcommands and options of the installed version.
+ * `completion SHELL` prints a script for bash, zsh or fish. The scripts call this program (`complete WORD…`, hidden)
+ * for the candidates, so they support all subcommands and options of the installed version.
  */
 import { Argument, type Command, type Option } from "commander";
 import { typedCommand } from "./own-command.ts";

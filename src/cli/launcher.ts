@@ -1,7 +1,7 @@
 /**
- * `npx bun run …` is a chain of processes (npm, a shell, `bun run`, this one), and a signal that ends only npm is not passed on.
- * So a command started like this checks the chain regularly, and stops when a process in it is gone. A command started in another
- * way may outlive its parent (nohup, a supervisor) and is not affected. Linux only (/proc).
+ * `npx bun run …` is a chain of processes (npm, a shell, `bun run`, this one), and a signal that ends only npm is not
+ * passed on. So a command started like this checks the chain regularly, and stops when a process in it is gone. A
+ * command started in another way may outlive its parent (nohup, a supervisor) and is not affected. Linux only (/proc).
  */
 import { readFileSync } from "node:fs";
 

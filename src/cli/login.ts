@@ -1,6 +1,6 @@
 /**
- * The credentials of the command line for servers with users. They come from the environment, because other users of the machine
- * can read a process's arguments.
+ * The credentials of the command line for servers with users. They come from the environment, because other users of
+ * the machine can read a process's arguments.
  *
  *   ENVELOPEDB_TOKEN                      a token, or
  *   ENVELOPEDB_PASSWORD, ENVELOPEDB_USER  a password and its user (default: "default")

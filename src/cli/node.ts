@@ -1,8 +1,8 @@
 /**
- * `node`: one server in this process. It prints one line to standard output when it is ready, logs JSON lines to standard error,
- * and stops cleanly at the first SIGINT, SIGTERM or SIGHUP; a second signal ends it at once. With TLS, SIGHUP does not stop it
- * but makes it check its certificates. With `exitWithParent` it belongs to a `cluster`: it stops when its standard input closes,
- * and leaves SIGINT (which a terminal sends to the whole group) to the parent.
+ * `node`: one server in this process. It prints one line to standard output when it is ready, logs JSON lines to
+ * standard error, and stops cleanly at the first SIGINT, SIGTERM or SIGHUP; a second signal ends it at once. With TLS,
+ * SIGHUP does not stop it but makes it check its certificates. With `exitWithParent` it belongs to a `cluster`: it
+ * stops when its standard input closes, and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
 import { writeSync } from "node:fs";
 import type { Logger } from "../env/environment.ts";

@@ -1,6 +1,6 @@
 /**
- * Determines how this program was started: from a checkout, from an installed package, or as the compiled program. So it can
- * start itself again in the same way, and hints contain a command that works for the reader.
+ * Determines how this program was started: from a checkout, from an installed package, or as the compiled program. So
+ * it can start itself again in the same way, and hints contain a command that works for the reader.
  */
 import { basename, dirname, sep } from "node:path";
 

@@ -1,8 +1,9 @@
 /**
  * Signals that ask a command to end: the first one cleanly, a later one at once.
  *
- * One request may arrive as several signals within a moment: a supervisor or a terminal signals the whole process group, and a
- * wrapper in it (`bun run`, npm) passes its own signal on. So signals shortly after the first one are no second request.
+ * One request may arrive as several signals within a moment: a supervisor or a terminal signals the whole process
+ * group, and a wrapper in it (`bun run`, npm) passes its own signal on. So signals shortly after the first one are no
+ * second request.
  */
 
 const EXIT_BASE = 128;
@@ -12,8 +13,8 @@ export type StopSignal = keyof typeof NUMBERS;
 const SAME_REQUEST_MS = 1_000;
 
 /**
- * Aborts at the first signal, with its name as the reason. `again` gets the exit code for the second one. Signals in `ignored`
- * have no effect.
+ * Aborts at the first signal, with its name as the reason. `again` gets the exit code for the second one. Signals in
+ * `ignored` have no effect.
  */
 export function stopSignals(
   ignored: readonly StopSignal[] = [],
@@ -35,12 +36,12 @@ export function stopSignals(
   return stop.signal;
 }
 
-/** As a shell reports a process that the signal has ended. */
+/** The exit code with which a shell reports a process that the signal has ended. */
 export function exitCodeOf(signal: StopSignal): number {
   return EXIT_BASE + NUMBERS[signal];
 }
 
-/** A busy thread gets signals late. The event loop polls once more, so those that arrived in time are handled before `run`. */
+/** A busy thread gets signals late. One more poll of the event loop handles those that came in time before `run`. */
 function afterWaitingSignals(ms: number, run: () => void): void {
   setTimeout(() => setImmediate(run), ms).unref();
 }

@@ -1,7 +1,4 @@
-/**
- * What all subcommands take from their surroundings: the variables `ENVELOPEDB_…`, and `~` in paths that no shell has
- * expanded.
- */
+/** Checks the variables `ENVELOPEDB_…` for all subcommands, and expands `~` in paths that no shell has expanded. */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";

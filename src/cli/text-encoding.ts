@@ -1,7 +1,7 @@
 /**
- * Converts text of any encoding to UTF-8. A byte-order mark identifies the encoding, and so do the zero bytes of UTF-16. Anything
- * else is UTF-8 unless the user sets another encoding. UTF-8 passes unchanged and is checked record by record, so that one
- * invalid line does not end an import.
+ * Converts text of any encoding to UTF-8. A byte-order mark identifies the encoding, and so do the zero bytes of
+ * UTF-16. Anything else is UTF-8 unless the user sets another encoding. UTF-8 passes unchanged and is checked record by
+ * record, so that one invalid line does not end an import.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import { peek } from "./import/peek.ts";

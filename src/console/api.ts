@@ -44,7 +44,9 @@ export function textOfAnswer({ bytes }: Answer): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** `path` is below /v1/. The address is relative, so the console also works below a path of a proxy. Throws ApiError. */
+/**
+ * `path` is below /v1/. The address is relative, so the console also works below a path of a proxy. Throws ApiError.
+ */
 export async function request(
   method: string,
   path: string,

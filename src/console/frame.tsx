@@ -1,4 +1,4 @@
-/** What surrounds every page: navigation, the health of the cluster, theme and user. */
+/** The frame around every page: navigation, the health of the cluster, theme and user. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { otherConsoles } from "../overview/console-links.ts";

@@ -60,7 +60,9 @@ export async function readKey(place: KeyPlace): Promise<StoredValue> {
   return { bytes, etag: headers.get("etag") ?? "", expiresAtMs: expiry === null ? null : Number(expiry) };
 }
 
-/** Replaces the version that the user has seen (null: none) and keeps the expiry. Without `value` it deletes the key. */
+/**
+ * Replaces the version that the user has seen (null: none) and keeps the expiry. Without `value` it deletes the key.
+ */
 export async function changeKey(place: KeyPlace, seen: StoredValue | null, value?: Uint8Array): Promise<void> {
   const headers = seen === null ? { "if-none-match": "*" } : { "if-match": seen.etag };
   try {

@@ -1,6 +1,6 @@
 /**
- * The web console: the login where the cluster has users, then the pages. It runs in a browser and uses only the REST interface.
- * `bun run build:lib` bundles this folder into lib/console.json, which the nodes serve.
+ * The web console: the login where the cluster has users, then the pages. It runs in a browser and uses only the REST
+ * interface. `bun run build:lib` bundles this folder into lib/console.json, which the nodes serve.
  */
 import { render, type VNode } from "preact";
 import { useState } from "preact/hooks";

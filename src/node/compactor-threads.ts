@@ -1,7 +1,7 @@
 /**
- * The compactors of a node: threads that flush and compact for its shards. Each thread with shards has a port to every compactor.
- * If a compactor ends unexpectedly, it is marked as dead, and the others or the shards themselves do its work. Part of the
- * composition root; main thread.
+ * The compactors of a node: threads that flush and compact for its shards. Each thread with shards has a port to every
+ * compactor. If a compactor ends unexpectedly, it is marked as dead, and the others or the shards themselves do its
+ * work. Part of the composition root; main thread.
  */
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { CompactorEnd } from "../bridge/worker-data.ts";

@@ -27,7 +27,7 @@ import { replaceFile } from "../log/replace-file.ts";
 export interface SettingsHome extends Pick<Environment, "disk" | "log"> {
   readonly catalog: Pick<SettingsCatalog, "values" | "change" | "onChange">;
   readonly features: Features;
-  /** As many as there are file descriptors for. */
+  /** The number of connections for which there are file descriptors. */
   readonly connectionsMax: number;
 }
 
@@ -172,7 +172,7 @@ export class LiveSettings implements SettingsControl {
   }
 }
 
-/** Of a text that has been checked. */
+/** The caller has checked the text. */
 function parsedValue(name: string, text: string): unknown {
   const parsed = parseSetting(name, text);
   return "value" in parsed ? parsed.value : undefined;
@@ -203,7 +203,7 @@ function itemText(item: string | NodeSettings["peers"][number]): string {
 const FILE = "settings.json";
 const CONTENT = z.record(z.string(), z.object({ value: z.string(), startValue: z.string() }));
 
-/** By name. `startValue`: what flags, environment and settings file said when it was changed. */
+/** The changes by name. `startValue` is the value from flags, environment or file at the time of the change. */
 export type ChangedSettings = ReadonlyMap<string, { readonly value: string; readonly startValue: string }>;
 
 /** Throws CONFIG, IO. */

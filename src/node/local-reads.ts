@@ -1,10 +1,10 @@
 /**
- * Synchronous reads of a node that has no other members and runs its shards on this thread. Finds the shard of a key and converts
- * the cluster's time to the caller's.
+ * Synchronous reads of a node that has no other members and runs its shards on this thread. Finds the shard of a key
+ * and converts the cluster's time to the caller's.
  *
- * A plain put is acknowledged before it is applied. Usually the same turn applies it, but a shard may be behind after a large
- * turn or while it waits for a flush. A read of such a shard, or of a locked key, returns NOT_NOW. The catalog is never behind, because a change of a
- * bucket is acknowledged after this node has applied it. Main thread.
+ * A plain put is acknowledged before it is applied. Usually the same turn applies it, but a shard may be behind after a
+ * large turn or while it waits for a flush. A read of such a shard, or of a locked key, returns NOT_NOW. The catalog is
+ * never behind, because a change of a bucket is acknowledged after this node has applied it. Main thread.
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { recoverCommits } from "../cluster/commit/recovery.ts";

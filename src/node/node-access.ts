@@ -1,6 +1,6 @@
 /**
- * Access control of a node: the audit log, password checks, the first user, and the rule that a node which other machines can
- * reach is never open by mistake. Part of the composition root. Main thread.
+ * Access control of a node: the audit log, password checks, the first user, and the rule that a node which other
+ * machines can reach is never open by mistake. Part of the composition root. Main thread.
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
@@ -31,7 +31,10 @@ const DEFAULT_OPEN_FILE = "default-open";
 const LOGIN_FILE = "login-required";
 /** The version of the users after the first one has been created. */
 const FIRST_VERSION = 1;
-/** How often a node without a replica of the catalog asks for changes, and how often any node asks until it gets an answer. */
+/**
+ * The interval for asking shard 0 about users: always on a node without a replica of it, and on other nodes until they
+ * get an answer.
+ */
 const LOOK_MS = 1_000;
 /** Another node may still be creating the first user. */
 const LOOKS_UNTIL_REFUSAL = 10;
@@ -175,7 +178,9 @@ export class NodeAccess {
     this.#timer = this.#environment.clock.after(LOOK_MS, this.#look);
   }
 
-  /** Shard 0 has no users. Or it had none, and does not answer any more, because other nodes have ended for that reason. */
+  /**
+   * Either shard 0 has no users, or it had none and is silent now because the other nodes have ended for that reason.
+   */
   #foundNoUsers(): void {
     this.#emptyLooks += 1;
     if (this.#firstUser !== null) return this.#enterFirstUser(this.#firstUser);

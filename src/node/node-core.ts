@@ -1,6 +1,6 @@
 /**
- * A node without its ports: claims the data directory, opens its shards (in workers, or on this thread) and joins the cluster.
- * Shared by a server and a database inside a process. Part of the composition root; main thread.
+ * A node without its ports: claims the data directory, opens its shards (in workers, or on this thread) and joins the
+ * cluster. Shared by a server and a database inside a process. Part of the composition root; main thread.
  */
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import { Identity } from "../cluster/members/identity.ts";
@@ -44,8 +44,8 @@ export interface Claim {
 }
 
 /**
- * Locks the directory, and joins a cluster if the node is to join one. Throws DIRECTORY_IN_USE, FOREIGN_DIRECTORY, NEWER_FORMAT,
- * CORRUPTION, IO, or the reason why it cannot join.
+ * Locks the directory, and joins a cluster if the node is to join one. Throws DIRECTORY_IN_USE, FOREIGN_DIRECTORY,
+ * NEWER_FORMAT, CORRUPTION, IO, or the reason why it cannot join.
  */
 export async function claimDirectory(given: NodeSettings, environment: Environment): Promise<Claim> {
   const lock = lockedDirectory(given, environment);
@@ -120,7 +120,7 @@ export class NodeCore {
   /** Null for a server, and if the shards run in workers. */
   readonly reads: LocalReads | null;
   readonly #claim: Claim;
-  /** Also runs behind a closed gate. */
+  /** This clock also runs while the gate is closed. */
   readonly #clock: Clock;
   readonly #failureListeners: ((failure: EnvelopeError) => void)[] = [];
   #failure: EnvelopeError | null = null;
@@ -210,8 +210,8 @@ export class NodeCore {
   }
 
   /**
-   * Lets the shards finish, runs `last`, and releases the directory. If a shard may still write, the directory stays locked as
-   * long as the process lives.
+   * Lets the shards finish, runs `last`, and releases the directory. If a shard may still write, the directory stays
+   * locked as long as the process lives.
    */
   async stop(last: () => Promise<void> = async () => undefined): Promise<void> {
     const hasStopped = this.gate?.isBroken === true ? this.#hasNoThreads : await this.#stopNode();

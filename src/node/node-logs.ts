@@ -6,7 +6,7 @@ import { type LoggedEvent, type ModuleLogs, moduleLogs } from "../env/module-log
 import { PinoLog } from "../env/pino-log.ts";
 import type { NodeSettings } from "./config.ts";
 
-/** For each module, so that a flood of closed clients does not displace an election. */
+/** The limit applies to each module, so that a flood of closed clients does not displace an election. */
 const EVENTS_KEPT = 100;
 
 type LogSettings = Pick<NodeSettings, "logLevel" | "logModules">;

@@ -1,6 +1,6 @@
 /**
- * Connects what operators see and change at run time to a node's ports: reports, live settings and the export of spans. Part of the
- * composition root; main thread.
+ * Connects what operators see and change at run time to a node's ports: reports, live settings and the export of spans.
+ * Part of the composition root; main thread.
  */
 import { assert } from "../core/assert.ts";
 import type { ClusterReport, Reports } from "../core/reports/node-figures.ts";
@@ -94,7 +94,7 @@ export class NodeMonitor implements NodeReports {
       if (!this.#isStopped) this.#timer = environment.clock.after(REFRESH_MS, this.#refresh);
     };
     this.settings.publish(() => {
-      // By the leader's report, because a removed replica takes itself for a member for a while.
+      // Use the leader's report, because a removed replica still believes for a while that it is a member.
       const isVoter = node.health.configurationOf(0).voters.includes(node.identity.nodeId);
       if (this.#isStopped || isVoter) later();
       else node.settingsCatalog.refresh(later);

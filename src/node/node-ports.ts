@@ -1,6 +1,6 @@
 /**
- * The ports for clients of a node: Redis's protocol, the binary one and HTTP, with access control. Part of the composition root;
- * main thread.
+ * The ports for clients of a node: Redis's protocol, the binary one and HTTP, with access control. Part of the
+ * composition root; main thread.
  */
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
@@ -26,8 +26,9 @@ import { hostname } from "node:os";
 import { itemsOf } from "../core/settings/setting-types.ts";
 
 /**
- * File descriptors that are not available to clients: for the runtime, ports and HTTP; for the log, tables and jobs of a shard;
- * for a thread; for a compactor; for the connections to and from a member, including old ones that are closing.
+ * File descriptors that are not available to clients: for the runtime, ports and HTTP; for the log, tables and jobs of
+ * a shard; for a thread; for a compactor; for the connections to and from a member, including old ones that are
+ * closing.
  */
 const DESCRIPTORS_BASE = 24;
 const DESCRIPTORS_OF_SHARD = 12;
@@ -57,8 +58,8 @@ export interface OpenPorts {
 }
 
 /**
- * Resolves once clients are served. `unfit` is called with a later reason to stop serving: there are no users, and other machines
- * can reach the ports. Throws CONFIG for an address in use, or the reason why the node must not serve.
+ * Resolves once clients are served. `unfit` is called with a later reason to stop serving: there are no users, and
+ * other machines can reach the ports. Throws CONFIG for an address in use, or the reason why the node must not serve.
  */
 export async function openPorts(
   core: NodeCore,
@@ -209,8 +210,6 @@ function usableByOthers(address: string): string {
   const { hostname } = splitAddress(address);
   return hostname === "0.0.0.0" || hostname === "::" ? "" : address;
 }
-
-// The settings of a node as its HTTP port needs them.
 
 /** The names of the machine and of the node's own addresses need not be listed in `httpHosts`. */
 function httpSettings(settings: NodeSettings): HttpSettings {

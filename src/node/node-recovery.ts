@@ -1,11 +1,11 @@
 /**
- * Turns the node of a stopped data directory into the only member of its own cluster, with all data in the directory. For the
- * permanent loss of a majority. Part of the composition root. Each step can be repeated safely:
+ * Turns the node of a stopped data directory into the only member of its own cluster, with all data in the directory.
+ * For the permanent loss of a majority. Part of the composition root. Each step can be repeated safely:
  *
  *   1  read every shard, and refuse if the node has no replica of one
  *   2  node.meta: a new branch, so that this node and former members ignore each other
- *   3  the log of every shard: a configuration with only this node. It commits all earlier entries, including some that no
- *      majority had. One of these may be an acknowledged write
+ *   3  the log of every shard: a configuration with only this node. It commits all earlier entries, including some
+ *      that no majority had. One of these may be an acknowledged write
  *   4  the catalog: the other members are removed, so that their names are free
  */
 import { raftBoot } from "../cluster/group/group-core.ts";
@@ -48,8 +48,8 @@ interface OpenedShard {
 }
 
 /**
- * Describes the content of a directory. Changes only what every start changes. Throws DIRECTORY_IN_USE, MISSING_FILE, CORRUPTION,
- * or the reason why a shard cannot open.
+ * Describes the content of a directory. Changes only what every start changes. Throws DIRECTORY_IN_USE, MISSING_FILE,
+ * CORRUPTION, or the reason why a shard cannot open.
  */
 export async function lookAtDirectory(
   given: NodeSettings,
@@ -96,8 +96,8 @@ export async function recoverDirectory(
 }
 
 /**
- * Assigns a copied directory to another cluster. All copies with the same label belong together, separate from the original.
- * Returns the node's name. Throws DIRECTORY_IN_USE, MISSING_FILE, CORRUPTION.
+ * Assigns a copied directory to another cluster. All copies with the same label belong together, separate from the
+ * original. Returns the node's name. Throws DIRECTORY_IN_USE, MISSING_FILE, CORRUPTION.
  */
 export function forkDirectory(directory: string, label: string, environment: Environment): string {
   const lock = lockedDirectory(directory, environment.disk);

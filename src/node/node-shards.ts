@@ -1,6 +1,6 @@
 /**
- * Runs a node's shards: on this thread with a direct link, or in workers with rings. Both open the same shard on the same
- * directory, so a node may change between them at any restart.
+ * Runs a node's shards: on this thread with a direct link, or in workers with rings. Both open the same shard on the
+ * same directory, so a node may change between them at any restart.
  */
 import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
 import type { HeldDirectory } from "../bridge/worker-data.ts";
@@ -44,9 +44,9 @@ export interface RunningShards {
   readonly open: OpenShard;
   /** The opened shards by number, if they run on this thread. */
   readonly local?: readonly Shard[];
-  /** Of the opened shards, by number. */
+  /** The meters of the opened shards, by number. */
   readonly meters: readonly ShardMeters[];
-  /** For each thread that hosts shards; null for this thread. */
+  /** The rings of each thread that hosts shards; null for this thread. */
   rings(): readonly (RingFigures | null)[];
   /** Starts to work with the opened shards. */
   start(): void;
@@ -194,9 +194,7 @@ function valueOptions(settings: NodeSettings): ValueOptions {
   };
 }
 
-// The code of the threads that a node starts. A part of the composition root.
-
-/** Null if the node has no such threads. */
+/** The code of the threads that a node starts; null if it has no such threads. */
 export interface ThreadCode {
   readonly shard: URL | null;
   readonly compactor: URL | null;

@@ -1,6 +1,6 @@
 /**
- * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new one as soon
- * as its files have changed. Main thread.
+ * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new
+ * one as soon as its files have changed. Main thread.
  */
 import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import type { NodeSettings } from "./config.ts";

@@ -1,4 +1,6 @@
-/** Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread. */
+/**
+ * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
+ */
 import { at } from "../core/assert.ts";
 import type { ConnectionFigures, NodeFigures, ShardFigures, ThreadFigures } from "../core/reports/node-figures.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
@@ -8,7 +10,7 @@ import { diskSpace, openDescriptorCount } from "../env/system-figures.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 
-/** What the ports know. */
+/** The addresses and the certificate of the open ports. */
 export interface PortState {
   readonly addresses: NodeFigures["addresses"];
   readonly certificate: CertificateStatus | null;

@@ -1,12 +1,12 @@
 /**
- * Divides the cores and memory of a node among its shards. Their number is certain only after the data directory has been read,
- * so the plan can be computed again from the same input.
+ * Divides the cores and memory of a node among its shards. Their number is certain only after the data directory has
+ * been read, so the plan can be computed again from the same input.
  *
- * Memory: about a third is for parts that cannot be limited (the runtime, filters and indexes of tables). The rest is left to the
- * page cache, through which mapped tables are read.
+ * Memory: about a third is for parts that cannot be limited (the runtime, filters and indexes of tables). The rest is
+ * left to the page cache, through which mapped tables are read.
  */
 
-/** As parts of the planned memory. */
+/** These are shares of the planned memory. */
 const MEMTABLES_SHARE = 1 / 8;
 const LOG_TAILS_SHARE = 1 / 64;
 const ROWS_SHARE = 1 / 32;
@@ -23,7 +23,7 @@ const MEMTABLE_BYTES_MAX = 2 * GIB;
 const BLOCK_CACHE_BYTES_MAX = 64 * GIB;
 const ROW_CACHE_BYTES_MAX = GIB;
 const LOG_TAIL_BYTES_MAX = GIB;
-/** Planned memtables may have this size even if little log is to be replayed, because they must hold the longest value. */
+/** A planned memtable may have this size even with a low replayBytes, because it must hold the longest value. */
 const MEMTABLE_BYTES_USUAL = 64 * 1024 * 1024;
 
 export interface MemoryPlan {
@@ -61,7 +61,7 @@ export interface ThreadPlan {
   readonly compactors: number;
 }
 
-/** For a single node: one for each worker, as far as the planned memory gives memtables of this size. */
+/** A single node gets one shard for each worker, as far as the planned memory allows memtables of this size. */
 export function defaultShards(request: ResourceRequest, memtableBytesMin: number): number {
   let shards = Math.max(1, Math.min(SHARDS_DEFAULT_MAX, request.workers ?? request.cores - 1));
   while (shards > 1 && (planResources(request, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin)
@@ -70,7 +70,7 @@ export function defaultShards(request: ResourceRequest, memtableBytesMin: number
 }
 
 export function planResources(request: ResourceRequest, shards: number): ThreadPlan & Partial<MemoryPlan> {
-  // Also on two cores: without a worker writes are a little faster, but all readers wait for every sync.
+  // Two cores get a worker too. Without one writes are a little faster, but all readers wait for every sync.
   const workers = request.workers ?? Math.min(shards, request.cores - 1);
   const threads = { shards, workers, compactors: request.compactors ?? defaultCompactors(request.cores) };
   return request.memory === null ? threads : { ...threads, ...planMemory(request.memory, threads) };

@@ -1,6 +1,6 @@
 /**
- * The composition root of a server: locks the data directory, opens its shards, joins the cluster (node-core.ts), and then opens
- * the ports for clients (node-ports.ts). Main thread.
+ * The composition root of a server: locks the data directory, opens its shards, joins the cluster (node-core.ts), and
+ * then opens the ports for clients (node-ports.ts). Main thread.
  */
 import type { Identity } from "../cluster/members/identity.ts";
 import type { NodeSettings } from "./config.ts";
@@ -27,9 +27,9 @@ export interface RunningNode {
 }
 
 /**
- * Resolves once clients are served. Throws the EnvelopeError that prevents the start: DIRECTORY_IN_USE, FOREIGN_DIRECTORY,
- * NEWER_FORMAT, MISSING_FILE, CORRUPTION, IO, DISKFULL, CONFIG for an address in use, the reason why it cannot join, or NO_MEMBER
- * if it was removed during its absence.
+ * Resolves once clients are served. Throws the EnvelopeError that prevents the start: DIRECTORY_IN_USE,
+ * FOREIGN_DIRECTORY, NEWER_FORMAT, MISSING_FILE, CORRUPTION, IO, DISKFULL, CONFIG for an address in use, the reason why
+ * it cannot join, or NO_MEMBER if it was removed during its absence.
  */
 export async function startNode(given: NodeSettings, outside: Environment): Promise<RunningNode> {
   const logs = new NodeLogs(outside.log, given);

@@ -4,7 +4,7 @@ import { Identity } from "../cluster/members/identity.ts";
 import type { Disk } from "../env/disk.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
 
-/** The settings with the shards and members of their directory, if it has been used. Throws CORRUPTION, NEWER_FORMAT, IO. */
+/** Takes the shards and members from the directory, if it has been used. Throws CORRUPTION, NEWER_FORMAT, IO. */
 export function withStoredShape(settings: NodeSettings, disk: Disk): NodeSettings {
   if (!disk.exists(`${settings.data}/${IDENTITY_FILE}`)) return settings;
   const { shardCount, members } = Identity.open(disk, settings.data);

@@ -3,7 +3,7 @@ import type { Figures } from "./shard-rows.ts";
 
 const WILDCARDS = ["0.0.0.0", "[::]"];
 
-/** By the last figures that arrived. `page` is the address of the console that got them. */
+/** Finds the addresses in the last figures that arrived. `page` is the address of the console that got them. */
 export function otherConsoles({ node, nodes }: Figures, page: URL): { name: string; url: string }[] {
   const own = nodes.find(({ name }) => name === node)?.report?.addresses.http;
   return nodes.flatMap(({ name, report }) => {

@@ -6,7 +6,7 @@ import { intervalOf, isSilent } from "./overview.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
 
 const SKEW_MS_MAX = 250;
-/** Of a write to the log with its sync, on average. */
+/** The limit for the mean time of a write to the log with its sync. */
 const SYNC_MS_MAX = 25;
 const SYNC_SAMPLES_MIN = 3;
 const OPEN_FILES_MIN = 4096;

@@ -5,7 +5,7 @@ export function sumOf<Item>(items: readonly Item[], of: (item: Item) => number):
   return items.reduce((sum, item) => sum + of(item), 0);
 }
 
-/** What was counted between two reports, per second. */
+/** The growth of a histogram between two reports, per second. */
 export function perSecond(now: Latencies, before: Latencies | undefined, seconds: number): Latencies {
   const rate = (count: number, earlier = 0): number => Math.max(0, count - earlier) / seconds;
   return {
@@ -15,7 +15,7 @@ export function perSecond(now: Latencies, before: Latencies | undefined, seconds
   };
 }
 
-/** Of all histograms together, interpolated within a bucket as Prometheus does. Null if they are empty. */
+/** The quantile of all histograms together, interpolated within a bucket as in Prometheus. Null if they are empty. */
 export function quantileMs(histograms: readonly Latencies[], share: number): number | null {
   let rank = share * sumOf(histograms, ({ counts }) => sumOf(counts, (count) => count));
   if (rank === 0) return null;

@@ -1,6 +1,7 @@
 /**
- * What `top` and the console show: the state of a cluster, and its rates between two reports. Each node's rates are taken by its
- * own uptime. A node that has restarted or missed a report has none, so counters that begin anew cause no spike.
+ * The state of a cluster and its rates between two reports, for `top` and the console. Each node's rates are based on
+ * its own uptime. A node that has restarted or missed a report has no rates, so counters that begin anew cause no
+ * spike.
  */
 import type { MemberReport, NodeFigures, OperationFigures } from "../core/reports/node-figures.ts";
 import { perSecond, quantileMs, sumOf } from "./latencies.ts";

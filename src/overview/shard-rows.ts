@@ -12,7 +12,7 @@ export interface ReplicaRow {
   readonly appliedIndex: number | null;
   /** From 0 to 1. */
   readonly memtableFill: number | null;
-  /** In the active memtable, tables and value files. */
+  /** The size of the active memtable, the tables and the value files. */
   readonly bytes: number | null;
   readonly debtBytes: number | null;
   readonly tablesPerLevel: readonly number[];
@@ -25,9 +25,9 @@ export interface ShardRow {
   readonly term: number;
   readonly writable: boolean;
   readonly commitIndex: number;
-  /** Of the replica that is furthest behind. */
+  /** The lag of the replica that is furthest behind. */
   readonly lagEntries: number | null;
-  /** Of the largest replica. */
+  /** The size of the largest replica. */
   readonly bytes: number | null;
   readonly replicas: readonly ReplicaRow[];
 }
@@ -36,7 +36,7 @@ export function figuresOf(figures: Figures | null, node: string): NodeFigures | 
   return figures?.nodes.find(({ name }) => name === node)?.report ?? null;
 }
 
-/** Of the known values. */
+/** The largest of the known values. */
 export function largest(values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null);
   return known.length === 0 ? null : Math.max(...known);

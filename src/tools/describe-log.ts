@@ -1,6 +1,6 @@
 /**
- * Describes the files of the log for `inspect`: segment, hint, hard state. Each function visits the valid parts and throws
- * CORRUPTION at the first damage. A segment is read group by group. Any thread.
+ * Describes the files of the log for `inspect`: segment, hint, hard state. Each function visits the valid parts and
+ * throws CORRUPTION at the first damage. A segment is read group by group. Any thread.
  */
 import { type FilePart, escapeBytes, type PartVisitor } from "../core/reports/file-report.ts";
 import { corruption } from "../core/errors.ts";

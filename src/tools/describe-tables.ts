@@ -1,6 +1,6 @@
 /**
- * Describes tables and manifests for `inspect`. Each function visits the valid parts and throws CORRUPTION at the first damage. A
- * table is read block by block. Any thread.
+ * Describes tables and manifests for `inspect`. Each function visits the valid parts and throws CORRUPTION at the first
+ * damage. A table is read block by block. Any thread.
  */
 import { readU32 } from "../core/bytes/bytes.ts";
 import { companionKindOf, owningBucket } from "../core/companions.ts";

@@ -1,6 +1,6 @@
 /**
- * Describes one file of a data directory. The type is recognized by content, then by name, and the owner of the format describes
- * the parts. Reads only. Composition: it knows every format. Any thread.
+ * Describes one file of a data directory. The type is recognized by content, then by name, and the owner of the format
+ * describes the parts. Reads only. Composition: it knows every format. Any thread.
  */
 import { decodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -49,8 +49,8 @@ const KINDS: readonly FileKind[] = [
 ];
 
 /**
- * Visits the valid parts of a file. Returns place and reason of the first damage. Throws INVALID_ARGUMENT if it is no file of
- * this database, MISSING_FILE, and IO or NEWER_FORMAT if it cannot be read.
+ * Visits the valid parts of a file. Returns place and reason of the first damage. Throws INVALID_ARGUMENT if it is no
+ * file of this database, MISSING_FILE, and IO or NEWER_FORMAT if it cannot be read.
  */
 export function inspectFile(disk: Disk, path: string, options: InspectOptions, visit: PartVisitor): Damage {
   return withFile(disk, path, (file) => {

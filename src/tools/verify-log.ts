@@ -1,9 +1,9 @@
 /**
- * Verifies the log of a shard that is not in use: every byte that counts. Unlike a start it continues after damage, so that one
- * run reports all of it. It changes nothing. Memory: one group, twelve bytes an entry, one hint.
+ * Verifies the log of a shard that is not in use: every byte that counts. Unlike a start it continues after damage, so
+ * that one run reports all of it. It changes nothing. Memory: one group, twelve bytes an entry, one hint.
  *
- * A break in a segment is damage if a group, a segment header or a hint proves that its place was durable. Otherwise it is a torn
- * tail, which a start drops. At the end `resolveChain`, which a start uses, judges the rest.
+ * A break in a segment is damage if a group, a segment header or a hint proves that its place was durable. Otherwise it
+ * is a torn tail, which a start drops. At the end `resolveChain`, which a start uses, judges the rest.
  */
 import { at } from "../core/assert.ts";
 import { concatBytes, equalBytes } from "../core/bytes/bytes.ts";

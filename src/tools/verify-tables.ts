@@ -1,6 +1,6 @@
 /**
- * Verifies manifest and tables of a shard that is not in use. Unlike a start it continues after damage and reads every block. It
- * changes nothing. Memory: the header region of one table, one block.
+ * Verifies manifest and tables of a shard that is not in use. Unlike a start it continues after damage and reads every
+ * block. It changes nothing. Memory: the header region of one table, one block.
  */
 import { at } from "../core/assert.ts";
 import { compareBytes } from "../core/bytes/bytes.ts";

@@ -1,7 +1,7 @@
 /**
- * Verifies the values outside the tables of a shard that is not in use: the files in the manifest exist and are the intended
- * ones, every pointer of a live table leads to its value, and tables point to as many bytes of each file as the manifest records.
- * Memory: one block, one value.
+ * Verifies the values outside the tables of a shard that is not in use: the files in the manifest exist and are the
+ * intended ones, every pointer of a live table leads to its value, and tables point to as many bytes of each file as
+ * the manifest records. Memory: one block, one value.
  */
 import { corruption } from "../core/errors.ts";
 import type { ValueFileId } from "../core/ids.ts";

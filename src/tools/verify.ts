@@ -1,7 +1,7 @@
 /**
- * Verifies a data directory, or that of one shard, which no process uses: all checksums, orders, and references between files. It
- * continues after each finding, so that one run shows all damage, and changes nothing. The caller locks the directory.
- * Composition: each part checks its own files, and this file checks them together. Any thread.
+ * Verifies a data directory, or that of one shard, which no process uses: all checksums, orders, and references between
+ * files. It continues after each finding, so that one run shows all damage, and changes nothing. The caller locks the
+ * directory. Composition: each part checks its own files, and this file checks them together. Any thread.
  */
 import { decodeIdentity, IDENTITY_FILE, type NodeIdentity } from "../cluster/members/identity-format.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -41,8 +41,8 @@ export function isShardDirectory(disk: Disk, directory: string): boolean {
 }
 
 /**
- * `isShallow`: only headers, footers and manifests. Throws INVALID_ARGUMENT if the directory has no data of this database,
- * MISSING_FILE if it does not exist, IO if it cannot be listed.
+ * `isShallow`: only headers, footers and manifests. Throws INVALID_ARGUMENT if the directory has no data of this
+ * database, MISSING_FILE if it does not exist, IO if it cannot be listed.
  */
 export function verifyDirectory(
   disk: Disk,
@@ -176,7 +176,7 @@ function verifyHardState(check: Check, directory: string, owner: LogIdentity | n
   return identity;
 }
 
-/** Reports a record of damage that the shard has found itself. The check of the file tells whether it is still damaged. */
+/** Reports damage that the shard has found itself. The check of the file shows whether it is still damaged. */
 function noteQuarantine(check: Check, directory: string, name: string, identity: LogIdentity): void {
   const path = `${directory}/${name}`;
   const damagedName = quarantinedName(name);

@@ -1,4 +1,4 @@
-/** What the subcommands of `backup`, and `restore`, do and print. Each returns its exit code. */
+/** Runs `restore` and the subcommands of `backup`, and prints their results. Each function returns its exit code. */
 import { EnvelopeError } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import { ProgressLine } from "../progress.ts";
@@ -150,7 +150,7 @@ export async function runVerify(flags: CommonFlags & { backup?: string }): Promi
   return ok ? 0 : 1;
 }
 
-/** Also `backup remove`, which names a backup. */
+/** Runs `backup prune`, and `backup remove`, which names a backup. */
 export async function runPrune(flags: CommonFlags & Retention & { backup?: string; dryRun: boolean }): Promise<number> {
   using task = taskOf("prune", flags);
   const named = flags.backup === undefined ? [] : await task.repository.chosenIds(flags.backup);

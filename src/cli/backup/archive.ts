@@ -1,9 +1,10 @@
 /**
- * Archives the log for restores to a point in time. A segment holds what the commands between two pinned moments have written, over
- * all shards: versions with their times, not the commands, whose results depend on the number of shards and on their locks and
- * sessions. All writes of a transaction have one stamp, so no time divides one.
+ * Archives the log for restores to a point in time. A segment holds what the commands between two pinned moments have
+ * written, over all shards: versions with their times, not the commands, whose results depend on the number of shards
+ * and on their locks and sessions. All writes of a transaction have one stamp, so no time divides one.
  *
- * The shards keep every version since the pin of the last segment. That pin is released only after the next segment is stored.
+ * The shards keep every version since the pin of the last segment. That pin is released only after the next segment is
+ * stored.
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -1,14 +1,14 @@
 /**
- * The names and manifests in a location. A manifest is written after all files that it names, so it is what makes a backup or a
- * segment exist.
+ * The names and manifests in a location. A manifest is written after all files that it names, so it is what makes a
+ * backup or a segment exist.
  *
  *   backups/<id>.json                        manifest of a backup
  *   files/<SHA-256>.zst                      rows (core/reports/backup-row-format.ts), shared by all backups
  *   log/<database>-<from>-<to>.json          manifest of a segment: the writes with stamps after `from`, up to `to`
  *   log/<database>-<from>-<to>.<SHA-256>.zst its rows
  *
- * A manifest is one line, {"format":1,"sha256":"…","content":{…}}, with the checksum of the content's text. Stamps are 16
- * hexadecimal digits, so they compare as text.
+ * A manifest is one line, {"format":1,"sha256":"…","content":{…}}, with the checksum of the content's text. Stamps are
+ * 16 hexadecimal digits, so they compare as text.
  */
 import { z } from "zod";
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
@@ -17,7 +17,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 const FORMAT = 1;
 export const Folder = { backups: "backups", files: "files", log: "log", locks: "locks" } as const;
 export const BACKUP_NAME = /^backups\/(\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4})\.json$/;
-/** Also matches what an interrupted write has left. */
+/** This also matches the file that an interrupted write has left. */
 export const SHARED_NAME = /^files\/[0-9a-f]{64}\.zst/;
 const LOG_NAME = /^log\/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})\./;
 
@@ -28,7 +28,7 @@ const FILE = z.object({ sha256: SHA256, bytes: COUNT });
 
 /** Consecutive keys of one shard: the rows of `base`, with those of `patch` in their place. */
 const PART = z.object({
-  /** Of the resulting rows. */
+  /** The checksum of the rows after the patch has been applied. */
   sha256: SHA256,
   /** CRC-32 of the first and the last key, by which the next backup finds the part. */
   ends: z.tuple([COUNT, COUNT]),
@@ -84,7 +84,7 @@ export function segmentName({ database, from, to }: Span, extension = "json"): s
   return `${Folder.log}/${database}-${from}-${to}.${extension}`;
 }
 
-/** Of a segment's file, or without a span of a backup's. */
+/** The name of a file: with a span it belongs to a segment, and without one to a backup. */
 export function fileName({ sha256 }: StoredFile, span?: Span): string {
   return span === undefined ? `${Folder.files}/${sha256}.zst` : segmentName(span, `${sha256}.zst`);
 }

@@ -1,6 +1,7 @@
 /**
- * Divides sorted rows into parts, and computes the patch between two states of a part. The keys decide where a part ends
- * (content-defined chunking, as in LBFS: Muthitacharoen et al., 2001), so a change affects only the part in which it lies.
+ * Divides sorted rows into parts, and computes the patch between two states of a part. The keys decide where a part
+ * ends (content-defined chunking, as in LBFS: Muthitacharoen et al., 2001), so a change affects only the part in which
+ * it lies.
  */
 import { encodeRow, type Row } from "../../core/reports/backup-row-format.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";

@@ -1,4 +1,4 @@
-/** A moment that is pinned in the log of every shard, and the rows as of it. Any node and any later leader can serve it. */
+/** A moment that is pinned in the log of every shard. Any node, and any later leader, can read the rows as of it. */
 import { type Reply, replyText } from "../resp/reply.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
 import { plainBytes } from "../../core/bytes/bytes.ts";

@@ -72,7 +72,8 @@ export class RestorePoint {
       segment,
       rows: await repository.rows(file, segment),
     }));
-    // Of each key and segment the newest version up to the time counts. If that is older than the backup, the backup has it too.
+    // For each key, a segment contributes its newest version up to the restore time. If that version is older than the
+    // backup, the backup has it too.
     let last: { readonly segment: Segment; readonly key: Uint8Array } | null = null;
     for await (const { segment, rows } of files) {
       yield rows.filter((row) => {

@@ -1,6 +1,7 @@
 /**
- * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing is changed
- * before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings. Users come last.
+ * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing
+ * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings.
+ * Users come last.
  */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";

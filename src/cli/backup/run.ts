@@ -1,4 +1,4 @@
-/** One run of a backup, an archive or a restore: its connection, its figures, and its reports to the terminal and the cluster. */
+/** One run of a backup, an archive or a restore. It reports its figures to the terminal and to the cluster. */
 import { replyText } from "../resp/reply.ts";
 import type { Target } from "../../client/target.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
@@ -10,7 +10,7 @@ import { checkInterrupt, outcomeOf, type RetryOptions } from "../resp/retries.ts
 
 const REPORT_MS = 5_000;
 
-/** What every subcommand works with. */
+/** The location, the progress line and the retry options, which every subcommand needs. */
 export interface Task extends RetryOptions {
   readonly repository: Repository;
   readonly progress: ProgressLine;

@@ -52,7 +52,8 @@ export async function hasKeys(link: ClusterLink, name: string): Promise<boolean>
 }
 
 /**
- * A named bucket is created again with its fixed settings. The others follow after the load, which they could hinder.
+ * A named bucket is created again with its fixed settings. Changeable settings, such as a quota, could hinder the load,
+ * so they are applied after it.
  */
 export async function makeEmpty(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
   if (NUMBERED_BUCKETS.includes(name)) return resetNumbered(link, name);

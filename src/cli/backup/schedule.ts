@@ -14,8 +14,8 @@ const SLEEP_MS_MAX = 10_000;
 export type Schedule = (afterMs: number) => number;
 
 /**
- * Runs now, and then by the schedule, never two at once. A failure of the first run is thrown, because it is probably a mistake in
- * the command. Later ones are printed, and the run is tried again within a minute.
+ * Runs now, and then by the schedule, never two at once. A failure of the first run is thrown, because it is probably a
+ * mistake in the command. Later ones are printed, and the run is tried again within a minute.
  */
 export async function repeat(
   schedule: Schedule | null,

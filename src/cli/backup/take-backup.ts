@@ -98,7 +98,10 @@ async function writeFiles(run: Run, pin: Pin, { id, names, isFull }: BackupReque
   return { id, database, stamp: pin.stamp, shards: link.shardCount, isWhole, catalog, buckets };
 }
 
-/** The previous backup is the estimate. Without one, or if the database has outgrown it, a second connection counts the keys. */
+/**
+ * The previous backup is the estimate. Without one, or if the database has outgrown it, a second connection counts the
+ * keys.
+ */
 function estimateKeys(run: Run, buckets: readonly SavedBucket[], previous: Backup | null): Disposable {
   const previousKeys = previous?.buckets.reduce((sum, { keys }) => sum + keys, 0) ?? 0;
   run.expectedKeys = previousKeys || run.link.roughKeyCount;

@@ -1,10 +1,11 @@
 /**
- * The load generator: closed-loop connections on raw sockets. Each sends a batch of `pipeline` requests, waits for all replies,
- * and sends the next. A latency is the time from passing the batch to the socket to the arrival of the reply. Requests are
- * templates in which only the digits of the key change, and replies are counted but not created, so that an operation costs far
- * less here than in the server.
+ * The load generator: closed-loop connections on raw sockets. Each sends a batch of `pipeline` requests, waits for all
+ * replies, and sends the next. A latency is the time from passing the batch to the socket to the arrival of the reply.
+ * Requests are templates in which only the digits of the key change, and replies are counted but not created, so that
+ * an operation costs far less here than in the server.
  *
- * After a lost connection its unanswered requests count as errors (CONNECTION), and it is opened again at the next target.
+ * After a lost connection its unanswered requests count as errors (CONNECTION), and it is opened again at the next
+ * target.
  */
 import type { Histogram } from "../../../lib/vendor/histogram.js";
 import { utf8 } from "../../core/bytes/bytes.ts";

@@ -1,13 +1,13 @@
 /**
- * `bench compare`, `engine` and `micro`: separate programs under `bench/`. They belong to the source repository but not to the
- * package, so they are found by their paths and never imported.
+ * `bench compare`, `engine` and `micro`: separate programs under `bench/`. They belong to the source repository but not
+ * to the package, so they are found by their paths and never imported.
  */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { EnvelopeError } from "../../core/errors.ts";
 import { stopSignals, whenAborted } from "../stop-signals.ts";
 
-/** Returns the program's exit code. A signal to this process stops the program too. Throws CONFIG if it does not exist. */
+/** Returns the program's exit code. A signal to this process stops it too. Throws CONFIG if it does not exist. */
 export async function runBenchProgram(name: string, args: readonly string[]): Promise<number> {
   const entry = fileURLToPath(new URL(`../../../bench/${name}/main.ts`, import.meta.url));
   if (!existsSync(entry)) {

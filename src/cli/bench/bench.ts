@@ -1,6 +1,6 @@
 /**
- * `bench`: puts a load on running servers and measures wall-clock time from the first request to the last reply, the distribution
- * of latencies, and the processor time per operation of the servers and of this process.
+ * `bench`: puts a load on running servers and measures wall-clock time from the first request to the last reply, the
+ * distribution of latencies, and the processor time per operation of the servers and of this process.
  */
 import { build, type Histogram } from "../../../lib/vendor/histogram.js";
 import { RealClock } from "../../env/real-clock.ts";

@@ -1,6 +1,7 @@
 /**
- * Selects the next key. `zipfian` is the generator of Gray et al., "Quickly Generating Billion-Record Synthetic Databases"
- * (SIGMOD 1994), as in YCSB (theta 0.99). A hash distributes the ranks over the key space, so that hot keys are not adjacent.
+ * Selects the next key. `zipfian` is the generator of Gray et al., "Quickly Generating Billion-Record Synthetic
+ * Databases" (SIGMOD 1994), as in YCSB (theta 0.99). A hash distributes the ranks over the key space, so that hot keys
+ * are not adjacent.
  */
 import type { Random } from "../../core/random.ts";
 

@@ -51,10 +51,7 @@ function targetsOf(others: readonly NodePlace[]): readonly Target[] {
   return parseTargets(others.map(({ client }) => client).join(), loginFromEnvironment(process.env));
 }
 
-/**
- * Resolves with true when the others work as a cluster without this node, and with false when it has become one of
- * them.
- */
+/** Resolves with true if the others work as a cluster without this node, and with false once it is a member. */
 export async function isLeftOut(node: RunningNode, others: readonly NodePlace[], stop: AbortSignal): Promise<boolean> {
   const addresses = others.map(({ http }) => http);
   for (let count = 0; node.status().problem !== undefined && !stop.aborted; await Bun.sleep(POLL_MS)) {

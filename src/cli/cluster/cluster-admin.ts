@@ -1,6 +1,6 @@
 /**
- * `cluster status`, `add`, `remove`, `transfer` and `replicas`: the members of a running cluster, through any of its nodes.
- * The changes return when they have been decided; `status` shows their progress.
+ * `cluster status`, `add`, `remove`, `transfer` and `replicas`: the members of a running cluster, through any of its
+ * nodes. The changes return when they have been decided; `status` shows their progress.
  */
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
 import { visibleJson } from "../../core/text/visible-text.ts";
@@ -107,7 +107,7 @@ export async function changeCluster(targets: readonly Target[], change: readonly
   return 0;
 }
 
-/** The protocol has only the word ERR for these refusals, so the list of members shows whether the name is the reason. */
+/** The protocol says only ERR for these refusals. The list of members shows whether the name is the reason. */
 async function namedRefusal(
   client: RespClient,
   [action, ...rest]: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The subcommands of `cluster`: those for a running cluster (cluster-admin.ts), and those for directories of stopped nodes
- * (cluster-directories.ts).
+ * The subcommands of `cluster`: those for a running cluster (cluster-admin.ts), and those for directories of stopped
+ * nodes (cluster-directories.ts).
  */
 import type { Command } from "commander";
 import { EnvelopeError } from "../../core/errors.ts";

@@ -64,8 +64,8 @@ function placeSettings(place: NodePlace, all: readonly NodePlace[]): Record<stri
 }
 
 /**
- * The settings that `cluster` would give the member, and the user's. `data` is the directory of all members. Throws
- * CONFIG.
+ * Adds the user's settings to those that `cluster` would give the member. The user's `data` is the directory of all
+ * members. Throws CONFIG.
  */
 export function memberFlags(member: LocalMember, given: GivenSettings["flags"]): GivenSettings["flags"] {
   const { port, nodes, basePort } = member;

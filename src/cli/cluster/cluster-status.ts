@@ -34,7 +34,7 @@ async function askStatus(httpAddress: string, authority: string | null): Promise
   }
 }
 
-/** The leader of each shard by its own report, of the highest term; ordered by shard. With an authority (PEM) over TLS. */
+/** For each shard in order, the node that claims to lead it in the highest term. An authority (PEM) means TLS. */
 export async function shardLeaders(
   httpAddresses: readonly string[],
   authority: string | null,

@@ -1,9 +1,9 @@
 /**
- * `cluster`: several nodes on this machine, each in its own process, so that one can be killed like a failing machine. It starts
- * them, shows their addresses and leaders, reports changes, and stops them together.
+ * `cluster`: several nodes on this machine, each in its own process, so that one can be killed like a failing machine.
+ * It starts them, shows their addresses and leaders, reports changes, and stops them together.
  *
- * This process holds the only pipe to each child's standard input. Closing it asks the child to stop, and it closes whenever this
- * process ends, so no child outlives it. Dead nodes are reported and not restarted.
+ * This process holds the only pipe to each child's standard input. Closing it asks the child to stop, and it closes
+ * whenever this process ends, so no child outlives it. Dead nodes are reported and not restarted.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -70,9 +70,9 @@ export async function runCluster(options: ClusterOptions): Promise<number> {
 }
 
 /**
- * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest compiler, and with
- * an earlier start of the next one, the first seconds are one and a half times as fast and later ones are no slower.
- * Variables in this command's environment override these.
+ * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's slowest
+ * compiler, and with an earlier start of the next one, the first seconds are one and a half times as fast and later
+ * ones are no slower. Variables in this command's environment override these.
  */
 const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0", BUN_JSC_jitPolicyScale: "0.4" };
 
@@ -119,7 +119,7 @@ class NodeProcess {
     return signalCode === null ? `exit code ${exitCode}` : `signal ${signalCode}`;
   }
 
-  /** Resolves when the node serves clients. Throws UNAVAILABLE with its last output if it ends before, or takes too long. */
+  /** Resolves when the node serves clients. Throws UNAVAILABLE if it takes too long, or ends before that. */
   async ready(): Promise<void> {
     const { id } = this.place;
     const timeout = Bun.sleep(READY_MS_MAX).then(() => "timeout" as const);
@@ -258,7 +258,7 @@ async function* streamLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<
   if (rest !== "") yield rest;
 }
 
-/** The readable form of a log line; null if it is below a warning and `verbose` is false. Other lines are always shown. */
+/** Makes a log line readable. Null if it is below a warning and `verbose` is false. Other lines are all shown. */
 export function formatChildLine(node: string, line: string, verbose: boolean): string | null {
   if (line.trim() === "") return null;
   const entry = parseLogLine(line);

@@ -1,12 +1,15 @@
 /**
- * The rows of an export. Both forms hold any bytes exactly, and contain no character that a terminal or spreadsheet acts on.
+ * The rows of an export. Both forms hold any bytes exactly, and contain no character that a terminal or spreadsheet
+ * acts on.
  *
- *   JSON lines   {"key":"a","value":"1","expiresAtMs":1893456000000}     bytes that are not text: keyBase64, valueBase64
+ *   JSON lines   {"key":"a","value":"1","expiresAtMs":1893456000000}
+ *                Bytes that are not text are in keyBase64 and valueBase64.
  *   CSV          key,value,expiresAt,encoding
  *                "a","1",2030-01-01T00:00:00.000Z,text
  *
  * The encoding of a CSV row is `text` (cells are literal), `escaped` (key-entry.ts) or `base64` (the value; the key is
- * escaped). In the last two, an apostrophe at the start of a cell is not data: it keeps a spreadsheet from seeing a formula.
+ * escaped). In the last two, an apostrophe at the start of a cell is not data: it keeps a spreadsheet from seeing a
+ * formula.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";

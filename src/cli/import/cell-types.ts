@@ -98,7 +98,7 @@ export class CellReader {
     this.#note(`warning: column ${column} ${what}`);
   }
 
-  /** For a text that is no number with the given options: the options with which it is one. Null if there are none. */
+  /** Suggests the options that would make this text a number. Null if there are none. */
   #commaAdvice(text: string): string | null {
     if (!text.includes(",")) return null;
     const readings = [

@@ -1,6 +1,7 @@
 /**
- * What the importer (import.ts) needs of its input: the keys, the place to continue from, and the words of its reports.
- * There are two kinds: a file of records (records-task.ts), and a source whose entries have keys (sources/keys-task.ts).
+ * The interface between the importer (import.ts) and its input, and the file in which the progress is kept. An input
+ * provides keys, the place to continue from, and the words of the reports. There are two kinds: a file of records
+ * (records-task.ts), and a source whose entries have keys (sources/keys-task.ts).
  */
 import type { KeyEntry } from "../export/key-entry.ts";
 import type { Destination } from "../load/key-link.ts";

@@ -1,6 +1,6 @@
 /**
- * Streams a file, a pipe or standard input, decompressed, never all of it in memory. Gzip and zstd are recognized by their first
- * bytes. Other formats are refused with their name.
+ * Streams a file, a pipe or standard input, decompressed, never all of it in memory. Gzip and zstd are recognized by
+ * their first bytes. Other formats are refused with their name.
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";

@@ -1,6 +1,6 @@
 /**
- * The records of an input in any format: JSON lines, a JSON array, indented objects, or a table with a header. The format follows
- * from `--format`, the first characters, or the file's name.
+ * The records of an input in any format: JSON lines, a JSON array, indented objects, or a table with a header. The
+ * format follows from `--format`, the first characters, or the file's name.
  */
 
 import { CSV_HEADER } from "../export/export-format.ts";

@@ -1,6 +1,7 @@
 /**
- * JSON values that are not on one line each: the elements of an array, or consecutive indented objects. A value is found by its
- * brackets and quotes; whether it is valid JSON is checked later, record by record. Line breaks within a value are removed.
+ * JSON values that are not on one line each: the elements of an array, or consecutive indented objects. A value is
+ * found by its brackets and quotes; whether it is valid JSON is checked later, record by record. Line breaks within a
+ * value are removed.
  */
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import {

@@ -12,7 +12,7 @@ export interface ImportInput {
   readonly file: string;
   readonly format: InputFormat | null;
   readonly encoding: string | null;
-  /** Between the cells of a table: one character. */
+  /** The character between the cells of a table. */
   readonly separator: string | null;
   /** See cell-types.ts; null: text. */
   readonly types: string | null;

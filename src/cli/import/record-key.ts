@@ -1,7 +1,7 @@
 /**
- * Determines the key of a JSON record. A key template is the path of a field (`id`, `address.city`, `tags[0]`, `["any.name"]`),
- * or text with such paths in braces (`city:{country}:{id}`). A number keeps its digits, and invalid UTF-8 is refused,
- * so that different fields give different keys. The remaining cases get a warning (key-collisions.ts).
+ * Determines the key of a JSON record. A key template is the path of a field (`id`, `address.city`, `tags[0]`,
+ * `["any.name"]`), or text with such paths in braces (`city:{country}:{id}`). A number keeps its digits, and invalid
+ * UTF-8 is refused, so that different fields give different keys. `CollisionCheck` warns of the remaining cases.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { isRawNumber, parseExact } from "../../core/text/exact-json.ts";
@@ -141,8 +141,9 @@ function stepOf(name: string): string {
   return /^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 }
 
-// Detects when records with different key fields may get the same key: `{a}:{b}` gives x:y:z for two different pairs, and 1 and
-// "1" are the same text. It judges by the form of the fields, because remembering all keys would take unbounded memory.
+// Detects when records with different key fields may get the same key: `{a}:{b}` gives x:y:z for two different pairs,
+// and 1 and "1" are the same text. It judges by the form of the fields, because remembering all keys would take
+// unbounded memory.
 
 /** Text that JSON can also have without quotes. */
 const LITERAL = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;

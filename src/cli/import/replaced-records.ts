@@ -1,7 +1,4 @@
-/**
- * Counts the records of one input whose key an earlier record had. It remembers a 64-bit hash of each key, in 64 MiB at
- * most.
- */
+/** Counts the records whose key an earlier record had. It keeps a 64-bit hash of each key, in at most 64 MiB. */
 
 const SLOTS_MIN = 2 ** 10;
 const SLOTS_MAX = 2 ** 23;

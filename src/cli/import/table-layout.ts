@@ -1,6 +1,7 @@
 /**
- * Finds the separator and the header of a table. The header is the first row that contains the columns named in the options, so
- * titles above it and the `sep=;` of spreadsheets are skipped. The separator is the one with which there is such a row.
+ * Finds the separator and the header of a table. The header is the first row that contains the columns named in the
+ * options, so titles above it and the `sep=;` of spreadsheets are skipped. The separator is the one with which there is
+ * such a row.
  */
 
 import { parseAtOnce } from "../../../lib/vendor/csv.js";

@@ -1,6 +1,6 @@
 /**
- * Tables with a header row (CSV, TSV): each row becomes a JSON object with the names of the header. Line ends become LF, even
- * inside cells, so that the result does not depend on the program that saved the table.
+ * Tables with a header row (CSV, TSV): each row becomes a JSON object with the names of the header. Line ends become
+ * LF, even inside cells, so that the result does not depend on the program that saved the table.
  */
 import { isUtf8 } from "node:buffer";
 import { pipeline, Readable } from "node:stream";
@@ -182,7 +182,7 @@ function quoteFinding(cells: readonly string[], raw: string, line: number, layou
   const lines = raw.replace(/\n$/, "").split("\n");
   const isShort = cells.length < columns.length && cells.some((cell) => cell.includes(separator));
   const joined = lines.length > 1 ? `lines ${line} to ${line + lines.length - 1} into one row` : "cells";
-  // The parser keeps both marks of a cell that goes on after its closing one.
+  // The parser keeps both marks of a cell that continues after its closing mark.
   const broken = cells.find((cell) => cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`));
   if (broken !== undefined) {
     if (broken.includes('\\"'))
@@ -192,7 +192,7 @@ function quoteFinding(cells: readonly string[], raw: string, line: number, layou
     }
   }
   if (lines.length === 1 && !isShort) return null;
-  // What remains is valid CSV. It is suspect if its lines would be complete rows without the quoting.
+  // The row is valid CSV. It is suspect if its lines would be complete rows without the quoting.
   const filled = lines.filter((one) => one.trim() !== "");
   const rowCount = filled.filter((one) => separatorsIn(one, layout) === columns.length - 1).length;
   const hidden = cells.reduce((sum, cell) => sum + separatorsIn(cell, layout), 0);

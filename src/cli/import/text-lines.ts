@@ -1,6 +1,7 @@
 /**
- * Splits JSON lines and tables into lines, which end with LF, CRLF, CR or the input. A line that is too long is dropped, except
- * for an unpaired quote: the parser of tables needs it to find the end of a cell that spans several lines.
+ * Splits JSON lines and tables into lines, which end with LF, CRLF, CR or the input. A line that is too long is
+ * dropped, except for an unpaired quote: the parser of tables needs it to find the end of a cell that spans several
+ * lines.
  */
 import {
   type InputRecord,

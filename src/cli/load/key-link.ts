@@ -129,7 +129,7 @@ function throwRefusal(cause: unknown): never {
   throw cause.code === "FORBIDDEN" ? refusal(`NOPERM ${cause.message}`) : cause;
 }
 
-// Compares keys with what a server has stored, for `--verify`: the value byte for byte, and the expiry within a second.
+// `--verify` compares each key with the stored one: the value byte for byte, and the expiry within a second.
 
 const EXPIRY_SLACK_MS = 1_000;
 const NO_EXPIRY = -1;

@@ -1,6 +1,6 @@
 /**
- * The common part of the prompt, the one-shot command and piped commands: runs a line and returns the text of its reply. It
- * remembers the bucket of the last USE or SELECT for reconnections, and learns names for completion.
+ * The common part of the prompt, the one-shot command and piped commands: runs a line and returns the text of its
+ * reply. It remembers the bucket of the last USE or SELECT for reconnections, and learns names for completion.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { text as textOf } from "../../core/bytes/bytes.ts";

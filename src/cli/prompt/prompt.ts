@@ -1,6 +1,6 @@
 /**
- * `cli`: runs typed commands. On a terminal a prompt with history and completion; with `-c` one command; from a pipe one command
- * per line, as bytes. Replies are formatted on a terminal and raw elsewhere, unless set otherwise.
+ * `cli`: runs typed commands. On a terminal a prompt with history and completion; with `-c` one command; from a pipe
+ * one command per line, as bytes. Replies are formatted on a terminal and raw elsewhere, unless set otherwise.
  */
 import { appendFileSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -174,8 +174,8 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return line.at(-1) === CR ? line.subarray(0, -1) : line;
 }
 
-// The terminal's input for readline. Readline treats U+2028 and U+2029 as line ends, so the rest of a pasted value would run as a
-// separate command. Two noncharacters of Unicode replace them on the way through readline.
+// The terminal's input for readline. Readline treats U+2028 and U+2029 as line ends, so the rest of a pasted value
+// would run as a separate command. Two noncharacters of Unicode replace them on the way through readline.
 
 const STAND_INS: readonly (readonly [separator: string, standIn: string])[] = [
   ["\u2028", "\ufdd0"],

@@ -26,7 +26,7 @@ export class ClusterLink implements Disposable {
   /** The first one is tried first. */
   readonly targets: Target[];
   shardCount = 0;
-  /** Of all buckets; overwritten versions count too. */
+  /** An estimate of the keys in all buckets. Overwritten versions count too. */
   roughKeyCount = 0;
   readonly #retries: RetryOptions;
   readonly #client: RespClient;
@@ -104,7 +104,7 @@ export class ClusterLink implements Disposable {
   }
 }
 
-/** Sends each command after the one before has succeeded, and returns the last reply. A failure ends the connection. */
+/** Sends each command after the previous one succeeded, and returns the last reply. A failure ends the connection. */
 async function sendAll(connection: ServerConnection, commands: readonly Request[]): Promise<Reply> {
   try {
     let reply: Reply = { kind: "null" };

@@ -1,7 +1,7 @@
 /**
- * Counts complete replies in a RESP stream without creating them, for load generators: an object per reply would cost more than
- * the server. Counts nulls separately, and passes on errors with their first word. A reply is complete when no value of an open
- * aggregate is missing.
+ * Counts complete replies in a RESP stream without creating them, for load generators: an object per reply would cost
+ * more than the server. Counts nulls separately, and passes on errors with their first word. A reply is complete when
+ * no value of an open aggregate is missing.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 

@@ -1,13 +1,13 @@
 /**
- * Parses a byte stream, divided at any place, into replies. The work is linear in the bytes: an incomplete aggregate stays on a
- * stack and is never parsed again from its start.
+ * Parses a byte stream, divided at any place, into replies. The work is linear in the bytes: an incomplete aggregate
+ * stays on a stack and is never parsed again from its start.
  *
  *   +text  -error  :integer  ,double  (bignumber  #t/#f  _            one line
  *   $length payload    !length error    =length fmt:payload           blob; $-1 and *-1 are null
  *   *count  ~count  >count  %count (pairs)  |count (attributes: read and dropped)
  *
- * Bytes that are not RESP throw EnvelopeError PROTOCOL: framing is lost and the connection must be closed.
- * Runs on Bun, Node and Deno.
+ * Bytes that are not RESP throw EnvelopeError PROTOCOL: framing is lost and the connection must be closed. Runs on Bun,
+ * Node and Deno.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { errorReply, type Reply } from "./reply.ts";

@@ -1,6 +1,6 @@
 /**
- * A reply of the server in RESP2 or RESP3, as a closed union. Both protocols use the same variants, so that code which prints or
- * compares replies handles only one form. Runs on Bun, Node and Deno.
+ * A reply of the server in RESP2 or RESP3, as a closed union. Both protocols use the same variants, so that code which
+ * prints or compares replies handles only one form. Runs on Bun, Node and Deno.
  */
 
 export type Reply =
@@ -20,7 +20,9 @@ export type Reply =
   /** Sent without a request; never an answer. */
   | { readonly kind: "push"; readonly items: readonly Reply[] };
 
-/** `code` is the first word when it is in capitals ("ERR", "TRYAGAIN"), otherwise "ERR". `message` is what follows it. */
+/**
+ * `code` is the first word when it is in capitals ("ERR", "TRYAGAIN"), otherwise "ERR". `message` is what follows it.
+ */
 export interface ErrorReply {
   readonly kind: "error";
   readonly code: string;

@@ -10,8 +10,8 @@ const HEAD = "audit.head";
 const TRIES = 3;
 
 /**
- * `directory`: a node's data directory. `expected`: an earlier end of the chain, as "<sequence>:<hash>". Returns the exit code: 1
- * if the chain is broken. Throws MISSING_FILE and INVALID_ARGUMENT.
+ * `directory`: a node's data directory. `expected`: an earlier end of the chain, as "<sequence>:<hash>". Returns the
+ * exit code: 1 if the chain is broken. Throws MISSING_FILE and INVALID_ARGUMENT.
  */
 export function runAuditVerify(directory: string, expected?: string): number {
   const noted = expected === undefined ? [] : [notedHead(expected)];

@@ -1,6 +1,6 @@
 /**
- * A small certificate authority for development and tests: ECDSA on P-256, X.509 version 3. Any other authority can be used
- * instead: docs/guide/security.md lists what certificates must contain.
+ * A small certificate authority for development and tests: ECDSA on P-256, X.509 version 3. Any other authority can be
+ * used instead: docs/guide/security.md lists what certificates must contain.
  */
 import type { JsonGeneralNames } from "../../../lib/vendor/x509.js";
 

@@ -1,6 +1,6 @@
 /**
- * `certs`: creates a certificate authority for development and tests, and certificates for nodes and clients. Existing files are
- * never overwritten. An existing authority signs the new certificates, so nodes can be added later.
+ * `certs`: creates a certificate authority for development and tests, and certificates for nodes and clients. Existing
+ * files are never overwritten. An existing authority signs the new certificates, so nodes can be added later.
  *
  *   DIR/ca.pem  ca-key.pem        the authority
  *   DIR/n1.pem  n1-key.pem …      nodes, and clients: the certificate and its key

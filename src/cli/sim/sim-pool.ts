@@ -1,6 +1,6 @@
 /**
- * The threads of a campaign. Each executes one run at a time, independently of the others, so the result of a seed does not
- * depend on their number. A run that does not end counts as a failure of its seed, and its thread is replaced.
+ * The threads of a campaign. Each executes one run at a time, independently of the others, so the result of a seed does
+ * not depend on their number. A run that does not end counts as a failure of its seed, and its thread is replaced.
  */
 import { Worker } from "node:worker_threads";
 import { threadFile } from "../../env/threads/thread-file.ts";

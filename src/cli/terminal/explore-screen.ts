@@ -1,4 +1,4 @@
-/** The screen of `explore`: a stack of places, from the list of buckets over levels of prefixes to one value. It only reads. */
+/** The screen of `explore`: a stack of places, from the buckets through prefixes to one value. It only reads. */
 import { bytes } from "../../client/codec.ts";
 import type { Database, Versioned } from "../../client/database.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

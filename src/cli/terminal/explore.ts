@@ -1,4 +1,4 @@
-/** `explore`: the key space of a bucket by prefix. A screen on a terminal; otherwise one level or one value, as text or JSON. */
+/** `explore` shows the keys of a bucket by prefix. Without a terminal it prints one level or value as text or JSON. */
 import { bytes } from "../../client/codec.ts";
 import type { Bucket, Database } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";

@@ -1,6 +1,7 @@
 /**
- * One level of a bucket's key space: the keys below a prefix, grouped up to the next separator, like a directory. Keys of a group
- * are neighbours in a scan. After a limit the scan skips the rest of the group, so a huge group does not hide the following ones.
+ * One level of a bucket's key space: the keys below a prefix, grouped up to the next separator, like a directory. Keys
+ * of a group are neighbours in a scan. After a limit the scan skips the rest of the group, so a huge group does not
+ * hide the following ones.
  */
 import type { Bucket, Entry } from "../../client/database.ts";
 
@@ -22,7 +23,7 @@ export interface KeyGroup {
   readonly kind: "prefix" | "key";
   readonly name: Uint8Array;
   keys: number;
-  /** Of keys and values. */
+  /** The size of the keys and their values. */
   bytes: number;
   /** False: there are at least this many keys and bytes. */
   isComplete: boolean;

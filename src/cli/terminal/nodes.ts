@@ -14,7 +14,7 @@ export function connectForReports(targets: readonly Target[]): Promise<RespClien
   return RespClient.connect({ targets, replyTimeoutMs: REPLY_TIMEOUT_MS });
 }
 
-/** For commands whose reply is one JSON document. */
+/** Sends a command whose reply is one JSON document, and parses it. */
 export async function askJson<Document>(client: RespClient, ...command: string[]): Promise<Document> {
   try {
     return JSON.parse(replyText(await answer(client, command)) ?? "");

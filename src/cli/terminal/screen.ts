@@ -1,4 +1,4 @@
-/** What a full-screen view shows, as lines of styled text, and the list with a cursor that all views have. No I/O. */
+/** The content of a full-screen view as lines of styled text, and the list with a cursor that all views use. No I/O. */
 
 interface Span {
   /** Without control characters. */
@@ -30,7 +30,7 @@ export interface Screen {
 
 export interface Column<Row> {
   readonly title: string;
-  /** Of the first column, which takes the free room: its least width. */
+  /** The first column takes the free room, so this is its least width. */
   readonly width: number;
   readonly text: (row: Row) => string;
   /** Sorts the largest first. Without it the column is sorted by its text. */

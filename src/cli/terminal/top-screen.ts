@@ -1,4 +1,7 @@
-/** The screen of `top`: a summary, and one of four lists. A node or a shard opens into its replicas, a bucket into its hottest keys. */
+/**
+ * The screen of `top`: a summary, and one of four lists. A node or a shard opens into its replicas, a bucket into its
+ * hottest keys.
+ */
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { showCount, showMs, showRate } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";

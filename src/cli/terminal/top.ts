@@ -1,4 +1,6 @@
-/** `top`: asks one node for the figures of all, at an interval. A screen on a terminal; otherwise text or JSON lines. */
+/**
+ * `top`: asks one node for the figures of all, at an interval. A screen on a terminal; otherwise text or JSON lines.
+ */
 import type { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";

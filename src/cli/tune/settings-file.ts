@@ -1,6 +1,7 @@
 /**
- * Writes the tuner's verdicts into a TOML file. Each goes to the top, as a comment and, if the value changes, a setting. The line
- * that it replaces stays as a comment. The file is replaced in one step, and only if the new text differs in exactly these settings.
+ * Writes the tuner's verdicts into a TOML file. Each goes to the top, as a comment and, if the value changes, a
+ * setting. The line that it replaces stays as a comment. The file is replaced in one step, and only if the new text
+ * differs in exactly these settings.
  */
 import {
   chmodSync,

@@ -15,7 +15,7 @@ import type { Sample } from "./verdict.ts";
 
 const DATA_BYTES_MAX = 32_000_000;
 const ANY_PORT = "127.0.0.1:0";
-/** A trial takes only these from the user's settings. So it never has their data, addresses, cluster, users or certificates. */
+/** A trial inherits only these settings, so it never has the user's data, addresses, cluster, users or certificates. */
 const INHERITED = [
   ...(["shards", "workers", "compactors", "ringBytes", "requestsInflightMax", "keyBytesMax", "valueBytesMax"] as const),
   ...(["durability", "logIo", "segmentBytes", "replayBytes", "memtableBytes", "memtableArenas"] as const),
@@ -31,7 +31,10 @@ export interface Bench {
   readonly stop: AbortSignal;
 }
 
-/** Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop` ends the node. */
+/**
+ * Takes `ms`, or more after a slow start. Throws UNAVAILABLE if the node does not start, an operation fails, or `stop`
+ * ends the node.
+ */
 export async function runTrial({ directory, mix, stop }: Bench, settings: NodeSettings, ms: number): Promise<Sample> {
   const endMs = performance.now() + ms;
   const data = mkdtempSync(join(directory, "node-"));

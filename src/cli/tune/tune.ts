@@ -1,6 +1,7 @@
 /**
- * `tune`: tries one setting after the other, each with the best values of the earlier ones. The values of a setting take turns in
- * several rounds, so that a drift of the machine affects all alike. The user's data directory is only read.
+ * `tune`: tries one setting after the other, each with the best values of the earlier ones. The values of a setting
+ * take turns in several rounds, so that a drift of the machine affects all alike. The user's data directory is only
+ * read.
  */
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";

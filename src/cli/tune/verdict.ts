@@ -1,6 +1,6 @@
 /**
- * Decides between the values of one setting, and draws them. A value replaces the current one only if it was faster in every
- * round. However noisy the machine is, an equally fast value does so in five rounds once in 32 times.
+ * Decides between the values of one setting, and draws them. A value replaces the current one only if it was faster in
+ * every round. However noisy the machine is, an equally fast value does so in five rounds once in 32 times.
  */
 import { textTable } from "../text-table.ts";
 

@@ -1,4 +1,4 @@
-/** Slow operations and events of all nodes. New entries wait behind a button, so that the list does not move while it is read. */
+/** Slow operations and events of all nodes. New entries wait behind a button, so that the list does not jump. */
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type ClusterReport, type NodeEvent, type SlowOperation, STAGES } from "../../core/reports/node-figures.ts";
@@ -22,7 +22,7 @@ interface Entry {
 interface JournalProps<Item> {
   readonly path: string;
   readonly columns: readonly Column<Item>[];
-  /** What the filter searches. */
+  /** The words in which the filter searches. */
   readonly wordsOf: (item: Item) => readonly unknown[];
   readonly empty: ComponentChildren;
 }

@@ -74,7 +74,9 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
   );
 }
 
-/** The text of a field that is sent after a pause. The echo of what was sent must not undo what has been typed since. */
+/**
+ * The text of a field that is sent after a pause. The echo of what was sent must not undo what has been typed since.
+ */
 function useTyped(value: string, send: (text: string) => void): readonly [string, (text: string) => void] {
   const [typed, setTyped] = useState(value);
   const { current: latest } = useRef({ value, send });

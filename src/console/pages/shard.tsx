@@ -1,4 +1,4 @@
-/** One shard: its replicas, and on one of them the way of a write through rings, log, memtable and the levels of tables. */
+/** One shard: its replicas, and the path of a write through the rings, log, memtable and tables of one of them. */
 import type { VNode } from "preact";
 import { useMemo, useRef } from "preact/hooks";
 import type { RingFigures, ShardFigures, StorageFigure } from "../../core/reports/node-figures.ts";
@@ -166,7 +166,10 @@ function Rings({ rings }: { readonly rings: RingFigures | null }): VNode {
   );
 }
 
-/** One block for each table. A new table drops into its level; a compaction replaces the blocks of the levels that it changes. */
+/**
+ * One block for each table. A new table drops into its level; a compaction replaces the blocks of the levels that it
+ * changes.
+ */
 function Levels({ levels, storage }: ShardFigures): VNode {
   const rows = Array.from(
     { length: Math.max(LEVELS_MIN, levels.length) },

@@ -1,4 +1,4 @@
-/** Issues and revokes tokens. The cluster stores only its signing keys and the revocations, so there is no list of tokens. */
+/** Issues and revokes tokens. There is no list of them, because the cluster stores only keys and revocations. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showCount } from "../../core/text/quantities.ts";

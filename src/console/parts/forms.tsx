@@ -103,7 +103,7 @@ interface FormProps extends Parent {
   /** The text of the button that submits. */
   readonly action: string;
   readonly tone?: Tone;
-  /** What it throws is shown in the form. */
+  /** The form shows the error that this throws. */
   readonly submit: (form: FormData) => Promise<unknown>;
 }
 

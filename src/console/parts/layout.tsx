@@ -1,4 +1,4 @@
-/** The small parts from which pages are made. Their sizes do not depend on the figures in them, so updates move nothing. */
+/** The small parts of pages. Their sizes do not depend on the figures in them, so updates move nothing. */
 import type { ComponentChildren, VNode } from "preact";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
 import { ApiError } from "../api.ts";
@@ -107,7 +107,7 @@ export function Bar({ share }: { readonly share: number }): VNode {
 
 const TIME = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
-/** In the browser's time zone. */
+/** Shows a time in the browser's time zone. */
 export function Time({ ms }: { readonly ms: number }): VNode {
   const iso = new Date(ms).toJSON();
   return iso === null ? (

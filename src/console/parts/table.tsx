@@ -1,4 +1,7 @@
-/** A table with fixed columns. Where it does not fit, it scrolls sideways inside its card, also by keyboard. On a phone each row is a block. */
+/**
+ * A table with fixed columns. Where it does not fit, it scrolls sideways inside its card, also by keyboard. On a phone
+ * each row is a block.
+ */
 import type { ComponentChildren, VNode } from "preact";
 import { Empty } from "./layout.tsx";
 

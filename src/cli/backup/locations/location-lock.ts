@@ -1,11 +1,12 @@
 /**
- * Keeps a prune from removing files that a running backup needs, and two archives of a database from running at once. A process
- * writes its lock and then lists the others, so of two rivals at least one sees the other. A lock is an empty file, which even a
- * full disk takes:
+ * Keeps a prune from removing files that a running backup needs, and two archives of a database from running at once. A
+ * process writes its lock and then lists the others, so of two rivals at least one sees the other. A lock is an empty
+ * file, which even a full disk takes:
  *
  *   locks/<kind>.<host>.<process>.<random>
  *
- * A rival removes a lock whose process has ended or which was not renewed. So a holder calls `confirm` before it relies on it.
+ * A rival removes a lock whose process has ended or which was not renewed. So a holder calls `confirm` before it relies
+ * on it.
  */
 import { hostname } from "node:os";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";

@@ -7,12 +7,12 @@ const LISTING_PAUSES_MS = [0, 250, 1_000, 2_000];
 export interface ListedFile {
   readonly name: string;
   readonly bytes: number;
-  /** By the clock of the location. */
+  /** The time of the last write, by the clock of the location. */
   readonly modifiedMs: number;
 }
 
 export interface Location {
-  /** For messages; `${shown}/${name}` is a file. */
+  /** The name of the location in messages; `${shown}/${name}` is a file. */
   readonly shown: string;
   /** Whether reading is cheap enough to check every file that a new backup reuses. */
   readonly isLocal: boolean;
@@ -26,10 +26,7 @@ export interface Location {
   remove(name: string): Promise<void>;
 }
 
-/**
- * Writes a file that later runs find only by a listing. Throws IO, and removes the file, if the listing does not show
- * it.
- */
+/** Writes a file that later runs find by listing. If the listing lacks it, removes the file and throws IO. */
 export async function writeListed(location: Location, name: string, bytes: Uint8Array): Promise<void> {
   await location.write(name, bytes);
   for (const pauseMs of LISTING_PAUSES_MS) {

@@ -106,7 +106,7 @@ function signed(settings: S3Settings, request: S3Request): { url: string; header
   };
 }
 
-/** As RFC 3986 demands, which reserves five more characters than `encodeURIComponent`. */
+/** Escapes as RFC 3986 demands, which reserves five more characters than `encodeURIComponent`. */
 function escaped(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
 }

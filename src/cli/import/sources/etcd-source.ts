@@ -1,6 +1,6 @@
 /**
- * Reads the keys of etcd 3.4 or later through its JSON gateway, all at one revision. A key with a lease expires when the lease
- * would without renewal. A position is the cluster's id, the revision and the next key.
+ * Reads the keys of etcd 3.4 or later through its JSON gateway, all at one revision. A key with a lease expires when
+ * the lease would without renewal. A position is the cluster's id, the revision and the next key.
  */
 import { z } from "zod";
 import { concatBytes } from "../../../core/bytes/bytes.ts";

@@ -1,6 +1,6 @@
 /**
- * Reads what `export` writes: JSON lines, CSV, or SET commands in RESP. A position is the number of records and their CRC-32, so
- * that a resumed import notices another input.
+ * Reads what `export` writes: JSON lines, CSV, or SET commands in RESP. A position is the number of records and their
+ * CRC-32, so that a resumed import notices another input.
  */
 import { resolve } from "node:path";
 import { type Reply, replyText } from "../../resp/reply.ts";

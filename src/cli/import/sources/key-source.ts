@@ -1,4 +1,4 @@
-/** What `import` needs of a source of keys: another database, or an export. */
+/** The interface between `import` and a source of keys: another database, or an export. */
 import type { TargetTls } from "../../../client/target.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
 
@@ -17,7 +17,7 @@ export interface KeyBatch {
 }
 
 export interface KeySource {
-  /** For messages and the checkpoint; it has no password. */
+  /** The name in messages and in the checkpoint. It contains no password. */
   readonly name: string;
   /** Why a position of an earlier run is no longer valid; null if it is. */
   whyStale(position: string): Promise<string | null>;
@@ -31,7 +31,7 @@ export interface KeySource {
 export interface SourceOptions {
   /** Only keys that begin with this are needed. */
   readonly prefix: Uint8Array;
-  /** For addresses with TLS. */
+  /** The certificates for an address with TLS. */
   readonly tls: TargetTls;
   /** A named database of LMDB; null: the main one. */
   readonly database: string | null;

@@ -1,4 +1,6 @@
-/** `import SOURCE`: copies the entries of another database or an export. A position is that of the source after a batch. */
+/**
+ * `import SOURCE`: copies the entries of another database or an export. A position is that of the source after a batch.
+ */
 import { statSync } from "node:fs";
 import { z } from "zod";
 import { utf8 } from "../../../core/bytes/bytes.ts";

@@ -51,7 +51,7 @@ export interface Manifest {
   readonly tables: readonly Table[];
 }
 
-/** By key, and the newest version of a key first. */
+/** Orders by key, with the newest version of a key first. */
 export function compareVersions(a: Version, b: Version): number {
   return compareBytes(a.key, b.key) || b.sequence - a.sequence;
 }

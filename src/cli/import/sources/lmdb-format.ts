@@ -53,7 +53,7 @@ export interface Leaf {
   /** The named database that the key stands for, if any. */
   readonly database: Tree | null;
   readonly valueCount: number;
-  /** Of the first value. */
+  /** The length of the first value. */
   readonly byteCount: number;
   value(): Uint8Array;
 }
