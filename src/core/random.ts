@@ -58,6 +58,26 @@ export class Random {
   chance(probability: number): boolean {
     return this.fraction() < probability;
   }
+
+  /** One item of a list that is not empty. */
+  pick<Item>(items: readonly Item[]): Item {
+    return items[this.below(items.length)]!;
+  }
+
+  /** As `pick`, but undefined for an empty list. It consumes one number in either case. */
+  pickIfAny<Item>(items: readonly Item[]): Item | undefined {
+    return items[this.below(Math.max(1, items.length))];
+  }
+
+  /** One item, with a probability in proportion to its weight. */
+  weighted<Item>(choices: readonly (readonly [weight: number, item: Item])[]): Item {
+    let rest = this.fraction() * choices.reduce((sum, [weight]) => sum + weight, 0);
+    for (const [weight, item] of choices) {
+      rest -= weight;
+      if (rest < 0) return item;
+    }
+    return choices.at(-1)![1];
+  }
 }
 
 function rotateLeft(value: number, bits: number): number {

@@ -11,21 +11,21 @@
  *
  *   - the invariants of Raft's Figure 3 (raft-rules.ts), and the durability of every disk (node-log.ts)
  *   - replicas that have applied the same entries have the same state (state-watch.ts)
- *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (watch.ts)
+ *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (node-checker.ts)
  *   - no operation is answered twice, only planned disk faults throw, and no event loop runs for ever
  *
  * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
  */
 
-import { Bank } from "./bank/bank.ts";
+import { hasCommitRecords, openBank } from "./bank/bank.ts";
 import { Audience } from "./faults/audience.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
-import { Loader } from "./clients/loader.ts";
-import { Misfortunes } from "./faults/misfortunes.ts";
+import { load } from "./clients/loader.ts";
+import { Misfortunes, type Stage } from "./faults/misfortunes.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
@@ -110,7 +110,6 @@ class ClusterSim {
   readonly #misfortunes: Misfortunes;
   readonly #nodes: SimNode[];
   readonly #clients: readonly SimClient[];
-  readonly #bank: Bank;
   readonly #nemesis: Nemesis;
   readonly #watch: NodeChecker;
   readonly #audience: Audience;
@@ -121,41 +120,39 @@ class ClusterSim {
   readonly #violations: string[] = [];
   /** Time of the next check whether the cluster is at rest. */
   #lookAtMs = 0;
-  /** Violations that observers have found and that are not collected yet. */
-  readonly #watched: string[][];
+  /** Each holds the violations that it has found and that are not collected yet. */
+  readonly #observers: { readonly violations: string[] }[];
 
   constructor(seed: number, weather: Weather, shortening: Shortening, listener: ((line: string) => void) | null) {
     this.#seed = seed;
     this.#scheduler = new Scheduler(seed);
     this.#trace = new Trace(this.#scheduler, listener);
     const { random } = this.#scheduler;
-    const season = seasonOf(weather, random.fraction());
+    const season = seasonOf(weather, random);
     this.#troubledMs = Math.min(SEASONS[season].troubledMs, shortening.troubledMsMax);
     this.#shape = shapeOf(random, season);
     const wire = new Wire(this.#scheduler, wireOf(random, season));
     const syncDelayMs = syncDelayOf(random, season);
     this.#season = season;
-    const newNode = (name: string): SimNode =>
-      new SimNode(name, this.#scheduler, wire, this.#trace, this.#rules, this.#shape, syncDelayMs);
-    this.#nodes = this.#shape.memberNames.map(newNode);
+    const world = {
+      scheduler: this.#scheduler,
+      wire,
+      trace: this.#trace,
+      rules: this.#rules,
+      shape: this.#shape,
+      syncDelayMs,
+    };
+    this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
-    this.#watched = [this.#rules.violations, this.#watch.violations, this.#states.violations];
     for (const node of this.#nodes) node.start();
     const usedCount = SEASONS[season].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(season, usedNodes, shortening.clientsMax);
-    this.#bank = new Bank(this.#scheduler, this.#nodes, tellerCountOf(seed, season), SEASONS[season].thinkMsMax);
-    this.#watched.push(this.#bank.violations);
-    this.#misfortunes = new Misfortunes(seed, shortening);
     this.#tasks = this.#newTasks(season);
-    this.#watched.push(this.#tasks.violations);
     this.#audience = new Audience(seed, season, this.#scheduler, this.#nodes, this.#rules.writes.watched);
-    this.#watched.push(this.#audience.violations);
-    this.#nemesis = this.#newNemesis(season, wire, (name) => {
-      const node = newNode(name);
-      this.#nodes.push(node);
-      return node;
-    });
+    this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#audience, ...this.#clients];
+    this.#misfortunes = new Misfortunes(seed, shortening);
+    this.#nemesis = this.#newNemesis(season, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
@@ -164,24 +161,21 @@ class ClusterSim {
    */
   #newTasks(season: Season): Tasks {
     const tasks = new Tasks(this.#scheduler, this.#nodes);
+    openBank(tasks, this.#scheduler, tellerCountOf(this.#seed, season), SEASONS[season].thinkMsMax);
     if (season === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
     else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
-    if (this.#seed % 5 === 1) tasks.start([new Loader(tasks).load()]);
+    if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
     return tasks;
   }
 
-  #newNemesis(season: Season, wire: Wire, recruit: (name: string) => SimNode): Nemesis {
-    const stage = {
-      scheduler: this.#scheduler,
-      wire,
-      trace: this.#trace,
-      nodes: this.#nodes,
-      misfortunes: this.#misfortunes,
-      electionMs: this.#shape.electionMs,
-    };
-    const nemesis = new Nemesis(this.#seed, stage, season, recruit);
+  #newNemesis(season: Season, stage: Stage): Nemesis {
+    const nemesis = new Nemesis(this.#seed, stage, season, (name) => {
+      const node = new SimNode(name, stage);
+      this.#nodes.push(node);
+      return node;
+    });
     if (season === "members") this.#watch.hunt = new Schism(stage, nemesis);
-    if (season === "full") this.#watched.push(new FullDisks(stage, nemesis).violations);
+    if (season === "full") this.#observers.push(new FullDisks(stage, nemesis));
     if (isHunted(season)) this.#watch.hunt = new Hunt(stage, nemesis, season === "ballots");
     return nemesis;
   }
@@ -189,12 +183,12 @@ class ClusterSim {
   #newClients(season: Season, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
     const { random } = this.#scheduler;
     const ofWorkload = workloadOf(random, season, this.#shape.shardCount);
-    const created = new Set<string>();
+    const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
     return Array.from({ length: Math.min(countMax, random.between(3, 6)) }, (_, i) => {
       const options = clientOf(random, season);
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
-      return new SimClient(`c${i}`, this.#scheduler, nodes, this.#history, workload, created, options);
+      return new SimClient(`c${i}`, world, workload, options);
     });
   }
 
@@ -203,7 +197,6 @@ class ClusterSim {
       this.#tasks.isClosing = true;
       this.#nemesis.end();
       this.#audience.isClosing = true;
-      this.#bank.stop();
       for (const client of this.#clients) client.stop();
     });
     this.#advance(this.#troubledMs, () => false);
@@ -213,7 +206,8 @@ class ClusterSim {
     this.#violations.push(...wrong);
     this.#violations.push(...this.#rules.writes.judge(this.#history.keys()));
     this.#violations.push(...this.#rules.writes.findLost(this.#history.keys()));
-    if (this.#season === "clocks" && this.#violations.length === 0) this.#judgeLifetimes();
+    if (this.#season === "clocks" && this.#violations.length === 0)
+      this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, this.#advance.bind(this)));
     return {
       seed: this.#seed,
       violations: this.#violations,
@@ -232,19 +226,10 @@ class ClusterSim {
     };
   }
 
-  #judgeLifetimes(): void {
-    const pass = (ms: number, done: () => boolean): void => this.#advance(ms, done);
-    this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, pass));
-  }
-
   /** Collects the violations of all observers, which end the run. */
   #gatherViolations(): void {
-    for (const violations of this.#watched) {
+    for (const { violations } of this.#observers) {
       if (violations.length > 0) this.#violations.push(...violations.splice(0));
-    }
-    for (const client of this.#clients) {
-      if (client.broken !== null) this.#violations.push(client.broken);
-      client.broken = null;
     }
   }
 
@@ -290,9 +275,9 @@ class ClusterSim {
     const restMs = this.#scheduler.nowMs - beganMs;
     if (!this.#isAtRest()) {
       const idle = this.#clients.map((client) => client.isIdle);
-      this.#violations.push(
-        `the cluster did not come to rest: ${JSON.stringify({ idle, bank: this.#bank.isIdle, nodes: this.#statuses() })}`,
-      );
+      const nodes = this.#staying.map((node) => node.coordinator?.status.shards() ?? null);
+      const state = { idle, tasks: this.#tasks.isIdle, locks: this.#staying.some(hasCommitRecords), nodes };
+      this.#violations.push(`the cluster did not come to rest: ${JSON.stringify(state)}`);
       return 0;
     }
     this.#awaitWatches(patienceMs);
@@ -312,16 +297,12 @@ class ClusterSim {
   #isAtRest(): boolean {
     if (!this.#tasks.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle)) return false;
-    return isAtRest(this.#nodes, this.#shape, this.#season === "members") && this.#bank.isIdle;
+    return isAtRest(this.#nodes, this.#shape, this.#season === "members") && !this.#staying.some(hasCommitRecords);
   }
 
   /** The nodes without permanent damage. */
   get #staying(): readonly SimNode[] {
     return this.#nodes.filter((node) => !node.isRetired);
-  }
-
-  #statuses() {
-    return this.#staying.map((node) => node.coordinator?.status.shards() ?? null);
   }
 
   #awaitWatches(patienceMs: number): void {

@@ -36,7 +36,7 @@ const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
 export const CLOCK_DRIFT_MAX = 0.05;
 /** Codes that a node may report for damaged files. */
-const DAMAGE_CODES: readonly string[] = ["CORRUPTION", "MISSING_FILE", "FOREIGN_DIRECTORY", "NEWER_FORMAT"];
+export const DAMAGE_CODES: readonly string[] = ["CORRUPTION", "MISSING_FILE", "FOREIGN_DIRECTORY", "NEWER_FORMAT"];
 const PEER_PORT = 9101;
 const CAPACITY_BYTES = 1 << 30;
 const KIB = 1024;
@@ -55,6 +55,16 @@ const SETTINGS_COUNT = 3;
 /** A node that was not accepted restarts after this time. */
 const JOIN_MS = 2500;
 
+/** The part of a run that all its nodes share. */
+export interface NodeWorld {
+  readonly scheduler: Scheduler;
+  readonly wire: Wire;
+  readonly trace: Trace;
+  readonly rules: RaftRules;
+  readonly shape: SimClusterShape;
+  readonly syncDelayMs: Range;
+}
+
 interface Life {
   readonly process: SimProcess;
   readonly clock: SimClock;
@@ -68,11 +78,7 @@ interface Life {
 export class SimNode {
   readonly name: string;
   readonly disk: SimDisk;
-  readonly #scheduler: Scheduler;
-  readonly #wire: Wire;
-  readonly #trace: Trace;
-  readonly #shape: SimClusterShape;
-  readonly #rules: RaftRules;
+  readonly #world: NodeWorld;
   readonly #clockRate: number;
   readonly #logs = new Map<number, NodeLog>();
   #wallOffsetMs: number;
@@ -90,22 +96,11 @@ export class SimNode {
   /** The process has died: `crash` or `kill` must be called. */
   onDeath: () => void = () => undefined;
 
-  constructor(
-    name: string,
-    scheduler: Scheduler,
-    wire: Wire,
-    trace: Trace,
-    rules: RaftRules,
-    shape: SimClusterShape,
-    syncDelayMs: Range,
-  ) {
+  constructor(name: string, world: NodeWorld) {
+    const { scheduler, shape, syncDelayMs } = world;
     const { random } = scheduler;
     this.name = name;
-    this.#scheduler = scheduler;
-    this.#wire = wire;
-    this.#trace = trace;
-    this.#rules = rules;
-    this.#shape = shape;
+    this.#world = world;
     const isExact = shape.hasExactClocks === true;
     this.#clockRate = isExact ? 1 : 1 - CLOCK_DRIFT_MAX + 2 * CLOCK_DRIFT_MAX * random.fraction();
     this.#wallOffsetMs = isExact ? 0 : random.between(-500, 500);
@@ -116,6 +111,11 @@ export class SimNode {
 
   get isUp(): boolean {
     return this.#life !== null;
+  }
+
+  /** Whether it considers itself the leader of shard 0. */
+  get isLeader(): boolean {
+    return this.coordinator?.status.shards()[0]?.role === "leader";
   }
 
   get lifeCount(): number {
@@ -142,7 +142,7 @@ export class SimNode {
 
   /** The voters of each shard by its log, whether the node is running or not. */
   get votersKnown(): readonly (readonly string[])[] {
-    return Array.from({ length: this.#shape.shardCount }, (_, shard) => this.logOf(shard).voters);
+    return Array.from({ length: this.#world.shape.shardCount }, (_, shard) => this.logOf(shard).voters);
   }
 
   get memberAdmin(): MemberAdmin | null {
@@ -153,7 +153,7 @@ export class SimNode {
   start(): void {
     const process = new SimProcess(this.name);
     this.#lifeCount += 1;
-    this.#trace.note(`${this.name} starts`);
+    this.#world.trace.note(`${this.name} starts`);
     this.disk.mount(process);
     try {
       this.#life = this.#begin(process);
@@ -163,7 +163,7 @@ export class SimNode {
       process.end();
       this.#end();
       if (!this.excuses(thrown)) throw thrown;
-      this.#trace.note(`${this.name} died while starting: ${String(thrown)}`);
+      this.#world.trace.note(`${this.name} died while starting: ${String(thrown)}`);
       this.onDeath();
     }
   }
@@ -180,9 +180,9 @@ export class SimNode {
   logOf(shard: number): NodeLog {
     const known = this.#logs.get(shard);
     if (known !== undefined) return known;
-    const { memberNames } = this.#shape;
+    const { memberNames } = this.#world.shape;
     const first = memberNames.includes(this.name) ? memberNames : [];
-    const log = new NodeLog(this.#rules, shard, this.name, first);
+    const log = new NodeLog(this.#world.rules, shard, this.name, first);
     this.#logs.set(shard, log);
     return log;
   }
@@ -193,11 +193,11 @@ export class SimNode {
   }
 
   #begin(process: SimProcess): Life {
-    const { memberNames, shardCount } = this.#shape;
-    const clock = new SimClock(this.#scheduler, process, this.#clockRate, this.#wallOffsetMs);
-    const network = this.#wire.attach(this.name, process);
-    const seed = this.#scheduler.random.u32();
-    const env: Environment = { disk: this.disk, network, clock, log: this.#trace.logger(this.name), seed };
+    const { memberNames, shardCount } = this.#world.shape;
+    const clock = new SimClock(this.#world.scheduler, process, this.#clockRate, this.#wallOffsetMs);
+    const network = this.#world.wire.attach(this.name, process);
+    const seed = this.#world.scheduler.random.u32();
+    const env: Environment = { disk: this.disk, network, clock, log: this.#world.trace.logger(this.name), seed };
     this.disk.makeDirectory(DIRECTORY);
     this.disk.lock(DIRECTORY);
     const identity = Identity.claim(this.disk, {
@@ -216,24 +216,16 @@ export class SimNode {
 
   /** Restarts the process if it is not accepted for long: the member that it asks may be gone. */
   #join(life: Life): void {
-    const { electionMs, requestTimeoutMs, replicationFactor } = this.#shape;
+    const { electionMs, requestTimeoutMs, replicationFactor } = this.#world.shape;
     const { nodeName: name, incarnation } = life.identity;
-    const { valueBytesMax } = LIMITS;
-    const request = {
-      name,
-      incarnation,
-      peerAddress: addressOf(name),
-      rack: "",
-      valueBytesMax,
-      electionMs,
-      replicationFactor,
-    };
+    const settings = { valueBytesMax: LIMITS.valueBytesMax, electionMs, replicationFactor };
+    const request = { name, incarnation, peerAddress: addressOf(name), rack: "", ...settings };
     const options = { seed: addressOf(this.seedName()), answerMs: 2 * requestTimeoutMs, giveUpMs: JOIN_MS };
     new Joiner(life.env, request, options, (outcome) => {
       if (this.#life !== life) return;
       if (outcome instanceof EnvelopeError) return this.onFailure(`not let in: ${outcome.message}`);
       // As a separate event, because the connection must not catch exceptions of the disk.
-      this.#scheduler.schedule(0, life.process, () => {
+      this.#world.scheduler.schedule(0, life.process, () => {
         life.identity.becomeMember(outcome);
         this.#takePart(life);
       });
@@ -241,7 +233,7 @@ export class SimNode {
   }
 
   #takePart(life: Life): void {
-    const { memberNames, shardCount, ...settings } = this.#shape;
+    const { memberNames, shardCount, ...settings } = this.#world.shape;
     const { env, identity, shards } = life;
     const hasPeers = identity.members.members.length > 1;
     const openShard = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
@@ -255,25 +247,21 @@ export class SimNode {
     };
     const names = memberNames.includes(this.name) ? memberNames : [this.name];
     const peers = names.map((name) => ({ name, address: addressOf(name) }));
-    const node = new ClusterNode(
-      env,
-      {
-        ...settings,
-        ...LIMITS,
-        valueBytesMax: this.#valueBytesMaxOf(identity),
-        uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
-        clusterName: CLUSTER,
-        durability: SYNC,
-        syncsAllPins: true,
-        peerAddress: addressOf(this.name),
-        peers,
-        rack: "",
-      },
-      identity,
-      openShard,
-    );
+    const options = {
+      ...settings,
+      ...LIMITS,
+      valueBytesMax: this.#valueBytesMaxOf(identity),
+      uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / shardCount),
+      clusterName: CLUSTER,
+      durability: SYNC,
+      syncsAllPins: true,
+      peerAddress: addressOf(this.name),
+      peers,
+      rack: "",
+    };
+    const node = new ClusterNode(env, options, identity, openShard);
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
-    node.onForgotten(() => this.#scheduler.schedule(0, null, () => this.#forgotten(life)));
+    node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     life.node = node;
     node.start();
   }
@@ -286,27 +274,27 @@ export class SimNode {
   /** The cluster has removed this member, so the node has nothing more to do. */
   #forgotten(life: Life): void {
     if (this.#life !== life) return;
-    this.#trace.note(`${this.name} has left the cluster`);
+    this.#world.trace.note(`${this.name} has left the cluster`);
     this.retire();
   }
 
   /** Power cut: unsynced data survives according to `survival`. */
   crash(survival: Survival): void {
-    this.#trace.note(`${this.name} loses power, sectors survive by ${survival.sector}`);
+    this.#world.trace.note(`${this.name} loses power, sectors survive by ${survival.sector}`);
     this.#end();
     this.disk.crash(survival);
   }
 
   /** The process dies, the machine does not. */
   kill(): void {
-    this.#trace.note(`${this.name} is killed`);
+    this.#world.trace.note(`${this.name} is killed`);
     this.#end();
     this.disk.kill();
   }
 
   /** The machine restarts with an empty disk. */
   wipe(): void {
-    this.#trace.note(`${this.name} loses its disk`);
+    this.#world.trace.note(`${this.name} loses its disk`);
     this.#end();
     this.disk.replace();
     this.#logs.clear();
@@ -315,7 +303,7 @@ export class SimNode {
 
   /** Its files have been damaged. */
   damaged(what: string): void {
-    this.#trace.note(`${this.name}: ${what}`);
+    this.#world.trace.note(`${this.name}: ${what}`);
     this.#isDamaged = true;
   }
 
@@ -330,7 +318,7 @@ export class SimNode {
     const life = this.#life;
     const node = life?.node ?? null;
     if (life === null || node === null) return gone();
-    this.#trace.note(`${this.name} is told to stop`);
+    this.#world.trace.note(`${this.name} is told to stop`);
     node.stop();
     const look = (): void => {
       if (this.#life !== life) return;
@@ -342,24 +330,26 @@ export class SimNode {
   }
 
   pause(ms: number): void {
-    this.#trace.note(`${this.name} is stopped for ${ms} ms`);
-    this.#life?.process.pauseUntil(this.#scheduler.nowMs + ms);
+    this.#world.trace.note(`${this.name} is stopped for ${ms} ms`);
+    this.#life?.process.pauseUntil(this.#world.scheduler.nowMs + ms);
   }
 
   /** Suspends its machine: clocks continue, timers do not. */
   suspend(ms: number): void {
-    this.#trace.note(`${this.name} is suspended for ${ms} ms`);
+    this.#world.trace.note(`${this.name} is suspended for ${ms} ms`);
     this.#life?.clock.suspend(ms);
   }
 
   /** Pauses it in the middle of an event, at the n-th reading of a clock from now (from 1). */
   stall(readingsAhead: number, ms: number): void {
-    this.#trace.note(`${this.name} is stopped for ${ms} ms, having looked at a clock ${readingsAhead} times more`);
+    this.#world.trace.note(
+      `${this.name} is stopped for ${ms} ms, having looked at a clock ${readingsAhead} times more`,
+    );
     this.#life?.clock.planStall(readingsAhead, ms);
   }
 
   jumpClock(ms: number): void {
-    this.#trace.note(`the clock of ${this.name} jumps by ${ms} ms`);
+    this.#world.trace.note(`the clock of ${this.name} jumps by ${ms} ms`);
     this.#wallOffsetMs += ms;
     this.#life?.clock.jump(ms);
   }
@@ -367,7 +357,7 @@ export class SimNode {
   #end(): void {
     this.#life?.process.end();
     this.#life = null;
-    this.#wire.detach(this.name);
+    this.#world.wire.detach(this.name);
   }
 
   /**

@@ -68,14 +68,6 @@ export function openSimShard(
   const link = new DirectLink(opened);
   const state = new SharedState(memory.state);
   const memtables = new MemtableSet(state, memory.arenas);
-  return {
-    shard: opened,
-    port: {
-      link: new WatchedLink(link, log),
-      state,
-      memtables,
-      rowCacheBytes: 8 * KIB,
-      steps: link,
-    },
-  };
+  const port = { link: new WatchedLink(link, log), state, memtables, rowCacheBytes: 8 * KIB, steps: link };
+  return { shard: opened, port };
 }

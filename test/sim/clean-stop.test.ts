@@ -63,7 +63,9 @@ function cluster(seed: number) {
   const wire = new Wire(scheduler, WIRE);
   const rules = new RaftRules();
   const syncMs = { min: 1, max: 2 };
-  const nodes = NAMES.map((name) => new SimNode(name, scheduler, wire, trace, rules, SHAPE, syncMs));
+  const nodes = NAMES.map(
+    (name) => new SimNode(name, { scheduler, wire, trace, rules, shape: SHAPE, syncDelayMs: syncMs }),
+  );
   for (const node of nodes) node.start();
   return { scheduler, nodes };
 }

@@ -12,10 +12,14 @@ interface Transfer {
 }
 
 export class Books {
-  readonly violations: string[] = [];
+  readonly violations: string[];
   readonly #transfers: Transfer[] = [];
   readonly #takenRounds = new Set<number>();
   #event = 0;
+
+  constructor(violations: string[]) {
+    this.violations = violations;
+  }
 
   /** Numbers the present instant. */
   now(): number {

@@ -1,24 +1,38 @@
 /** The operations of a teller. Each is a generator that yields a request to its node and gets the result. */
 import type { LockedWork } from "../../cluster/commit/job.ts";
-import { ReadResults } from "../../cluster/commit/read-results.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Ordering, Waiter } from "../../cluster/api/request.ts";
-import type { Moment, Moments } from "../../cluster/moments/moments.ts";
-import { Write, type WriteOptions } from "../../cluster/api/write.ts";
+import type { Moment } from "../../cluster/moments/moments.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
 import type { Stamp } from "../../core/stamp.ts";
-import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
-import { OK, type Result } from "../../record/result.ts";
-import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import { CommandType, type Once } from "../../record/command-format.ts";
+import { errorAmong, OK, type Result } from "../../record/result.ts";
+import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Books } from "./books.ts";
 import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
+import {
+  readAtOnce,
+  reading,
+  readStamped,
+  transact,
+  transactBulk,
+  unchanged,
+  write,
+  type WriteOperation,
+  writing,
+  atNode,
+} from "../clients/requests.ts";
+import { type Task, takeMoment } from "../clients/tasks.ts";
+import { gather } from "../../core/waiting.ts";
 
 const ACCOUNT_COUNT = 8;
 /** Nothing else uses these buckets. Accounts alternate between them. */
 const BUCKETS = ["14", "15"] as const;
+const ACCOUNTS = Array.from({ length: ACCOUNT_COUNT }, (_, i) => ({
+  bucket: BUCKETS[i % 2]!,
+  key: utf8(`account/${i}`),
+}));
 /** Together more than one command may write, so that they are staged. */
 const REPORT_COUNT = 4;
 const REPORT_BYTES = 5000;
@@ -37,9 +51,6 @@ const BACKUP_PAGE_BYTES = 16 * 1024;
 const ONCE_TRIES = 4;
 const SESSION_MS = 600_000;
 
-type Request = (coordinator: Coordinator, ordering: Ordering, waiter: Waiter) => void;
-export type Errand<Outcome = void> = Generator<Request, Outcome, Result>;
-
 export interface Desk {
   readonly books: Books;
   readonly random: Random;
@@ -48,7 +59,7 @@ export interface Desk {
   once: Once | null;
 }
 
-export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
+export const ERRANDS: readonly ((desk: Desk) => Task<unknown>)[] = [
   transfer,
   transfer,
   transferOnce,
@@ -68,63 +79,55 @@ export const ERRANDS: readonly ((desk: Desk) => Errand<unknown>)[] = [
   report,
 ];
 
-function* transfer(desk: Desk): Errand {
+function* transfer(desk: Desk): Task {
   const { id, operations } = newTransfer(desk);
-  noteOutcome(desk, id, yield transact({ conditions: [], operations }));
+  noteOutcome(desk, id, yield transact(BUCKETS[0], { conditions: [], operations }));
 }
 
 /** Repeats a transfer whose outcome is unknown. */
-function* transferOnce(desk: Desk): Errand {
+function* transferOnce(desk: Desk): Task {
   if (desk.once === null) {
-    const opened = yield (coordinator, _, waiter) => coordinator.clients.openSession("", SESSION_MS, waiter, 0);
+    const opened = yield (coordinator, waiter) => coordinator.clients.openSession("", SESSION_MS, waiter, 0);
     if (opened.kind !== "integer") return;
     desk.once = { session: Number(opened.value), sequence: 0 };
   }
   desk.once = { session: desk.once.session, sequence: desk.once.sequence + 1 };
   const { id, operations } = newTransfer(desk);
   for (let tries = 0; tries < ONCE_TRIES; tries++) {
-    const result = yield transact({ conditions: [], operations }, { once: desk.once, isVersioned: false });
+    const result = yield transact(BUCKETS[0], { conditions: [], operations }, { once: desk.once, isVersioned: false });
     if (result.kind !== "error") return desk.books.acknowledged(id);
   }
 }
 
-function* transferIfUnchanged(desk: Desk): Errand {
+function* transferIfUnchanged(desk: Desk): Task {
   const { id, operations: appends } = newTransfer(desk);
   const conditions: Condition[] = [];
   const operations: TransactionOperation[] = [];
   for (const { bucket, key, value } of appends) {
-    const found = yield (coordinator, ordering, waiter) => {
-      const ref = coordinator.buckets.ref(bucket);
-      coordinator.keysOf(ref).readStamped(ordering, ref, rangeOf(key), false, waiter, 0);
-    };
+    const found = yield readStamped(bucket, key);
     if (found.kind === "error") return;
-    conditions.push(
-      found.kind === "stamped"
-        ? { kind: "stamp", bucket, key, high: found.stampHigh, low: found.stampLow }
-        : { kind: "absent", bucket, key },
-    );
-    operations.push(write(CommandType.put, { bucket, key }, textOf(found) + text(value)));
+    conditions.push({ ...unchanged(key, found), bucket });
+    operations.push(writingTo({ bucket, key }, CommandType.put, textOf(found) + text(value)));
   }
-  noteOutcome(desk, id, yield transact({ conditions, operations }));
+  noteOutcome(desk, id, yield transact(BUCKETS[0], { conditions, operations }));
 }
 
-function* transferLocked(desk: Desk): Errand {
+function* transferLocked(desk: Desk): Task {
   const { id, operations } = newTransfer(desk);
   const work: LockedWork = {
     keys: operations.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
     run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
   };
-  noteOutcome(desk, id, yield (coordinator, ordering, waiter) => coordinator.transactLocked(ordering, work, waiter, 0));
+  noteOutcome(desk, id, yield (node, waiter, tag, ordering) => node.transactLocked(ordering, work, waiter, tag));
 }
 
 /** Reads all accounts in an interactive transaction, by key or as a range, and then makes a transfer in it. */
-function* transferInteractively(desk: Desk): Errand {
+function* transferInteractively(desk: Desk): Task {
   const { books, random } = desk;
   const { id, operations } = newTransfer(desk);
-  const places = Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account));
-  const reads = places.map((place) => ({ kind: "read", ...place, metadataOnly: false }) as const);
+  const reads = ACCOUNTS.map(readingOf);
   const askedAt = books.now();
-  const result = yield ({ interactive }, _, waiter) => {
+  const result = yield ({ interactive }, waiter) => {
     const transaction = interactive.begin({ timeoutMs: MOMENT_MS, owner: "", mayLock: () => true });
     const journals: string[] = [];
     transaction.start(() => undefined);
@@ -143,23 +146,13 @@ function* transferInteractively(desk: Desk): Errand {
 }
 
 /** Pipelines up to two transfers and an audit, which must show them. */
-function* transferByScripts(desk: Desk): Errand {
+function* transferByScripts(desk: Desk): Task {
   const transfers = Array.from({ length: desk.random.below(3) }, () => newTransfer(desk));
-  const accounts = Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account));
   const call = (source: string, args: string[]) => ({ source, bucket: BUCKETS[0], keys: ["account/0"], args });
   const askedAt = desk.books.now();
-  const answer = yield pipeline([
-    ...transfers.map(({ operations }) =>
-      call(
-        TRANSFER_SCRIPT,
-        operations.flatMap(({ bucket, key, value }) => [bucket, text(key), text(value)]),
-      ),
-    ),
-    call(
-      AUDIT_SCRIPT,
-      accounts.flatMap(({ bucket, key }) => [bucket, text(key)]),
-    ),
-  ]);
+  const postings = transfers.map(({ operations }) => operations.flatMap((one) => [...namesOf(one), text(one.value)]));
+  const calls = postings.map((args) => call(TRANSFER_SCRIPT, args));
+  const answer = yield pipeline([...calls, call(AUDIT_SCRIPT, ACCOUNTS.flatMap(namesOf))]);
   if (answer.kind !== "results") return;
   for (const [i, { id }] of transfers.entries()) noteOutcome(desk, id, answer.results[i]!);
   const audited = answer.results.at(-1)!;
@@ -172,7 +165,7 @@ function* transferByScripts(desk: Desk): Errand {
   if (isMissed) desk.books.violations.push("a script does not see the one before it in its pipeline");
 }
 
-function* takeRoundByScript({ books, random, nowMs }: Desk): Errand {
+function* takeRoundByScript({ books, random, nowMs }: Desk): Task {
   const round = Math.floor(nowMs() / ROUND_MS);
   const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
   const answer = yield pipeline([
@@ -183,66 +176,53 @@ function* takeRoundByScript({ books, random, nowMs }: Desk): Errand {
 }
 
 /** A write outside of any transaction. */
-function* postAlone(desk: Desk): Errand {
+function* postAlone(desk: Desk): Task {
   const account = desk.random.below(ACCOUNT_COUNT);
   const id = desk.books.begin([account]);
-  const { bucket, key } = placeOf(account);
-  const posting = new Write().set(CommandType.append, rangeOf(key), rangeOf(utf8(`${id}:0;`)));
-  noteOutcome(
-    desk,
-    id,
-    yield (coordinator, ordering, waiter) => {
-      const ref = coordinator.buckets.ref(bucket);
-      coordinator.keysOf(ref).write(ordering, ref, posting, waiter, 0);
-    },
-  );
+  const posting = writingTo(ACCOUNTS[account]!, CommandType.append, `${id}:0;`);
+  noteOutcome(desk, id, yield write(posting.bucket, posting));
 }
 
-function* readAccount({ books, random }: Desk): Errand {
+function* readAccount({ books, random }: Desk): Task {
   const account = random.below(ACCOUNT_COUNT);
-  const { bucket, key } = placeOf(account);
+  const { bucket, key } = ACCOUNTS[account]!;
   const askedAt = books.now();
-  const found = yield (coordinator, ordering, waiter) => {
-    coordinator.clients.setReadMode(ordering, random.chance(0.5) ? "follower" : "linearizable", 0);
-    const ref = coordinator.buckets.ref(bucket);
-    coordinator.keysOf(ref).read(ordering, ref, rangeOf(key), false, waiter, 0);
-    coordinator.clients.executeReads();
-  };
+  const found = yield atNode(() => readAtOnce(bucket, key, random.chance(0.5) ? "follower" : "linearizable", false));
   if (found.kind !== "error") books.checkAccount(account, textOf(found), askedAt);
 }
 
 /** Reads all accounts in one transaction. False if that has failed. */
-export function* audit({ books }: Desk): Errand<boolean> {
+export function* audit({ books }: Desk): Task<boolean> {
   const askedAt = books.now();
-  const journals = yield* readAll(Array.from({ length: ACCOUNT_COUNT }, (_, account) => placeOf(account)));
+  const journals = yield* readAll(ACCOUNTS);
   if (journals !== null) books.checkTotal(journals, askedAt, "a transaction");
   return journals !== null;
 }
 
 /** Takes a moment, and scans all accounts as of it through another node. */
-function* scanMoment({ books }: Desk): Errand {
+function* scanMoment({ books }: Desk): Task {
   const askedAt = books.now();
   const stamp = (yield* takeMoment({ leaseMs: MOMENT_MS }))?.stamp;
   if (stamp === undefined) return;
   const journals = new Map<string, string>();
-  const scanned = yield ({ moments, status: { shardCount } }, _, waiter) => {
-    const pages = new ReadResults(BUCKETS.length * shardCount, 0, (all) =>
-      waiter.resolve(0, all.find(({ kind }) => kind === "error") ?? OK),
-    );
-    const resolve = (tag: number, page: Result): void => {
-      if (page.kind === "entries") for (const { key, value } of page.entries) journals.set(text(key), text(value));
-      pages.resolve(tag, page);
+  const scanned = yield ({ moments, status: { shardCount } }, waiter) => {
+    const scan = (i: number, done: (page: Result) => void): void => {
+      const resolve = (_: number, page: Result): void => {
+        if (page.kind === "entries") for (const { key, value } of page.entries) journals.set(text(key), text(value));
+        done(page);
+      };
+      moments
+        .at(stamp)
+        .scan({ name: BUCKETS[Math.floor(i / shardCount)]! }, i % shardCount, ALL_ACCOUNTS, { resolve }, 0);
     };
-    for (const [i, name] of BUCKETS.entries())
-      for (let shard = 0; shard < shardCount; shard++)
-        moments.at(stamp).scan({ name }, shard, ALL_ACCOUNTS, { resolve }, i * shardCount + shard);
+    gather(BUCKETS.length * shardCount, scan, (pages) => waiter.resolve(0, errorAmong(pages) ?? OK));
   };
   if (scanned.kind === "error") return;
   books.checkTotal(accountsIn(journals), askedAt, "a snapshot");
 }
 
 /** Takes a whole backup of the accounts and then an incremental one. Each must restore a total of zero. */
-function* backUp({ books }: Desk): Errand {
+function* backUp({ books }: Desk): Task {
   const journals = new Map<string, string>();
   const pins: Moment[] = [];
   for (const how of ["a backup", "an incremental backup"]) {
@@ -257,17 +237,17 @@ function* backUp({ books }: Desk): Errand {
     for (const { key, value } of rows.toReversed()) journals.set(text(key), text(value ?? EMPTY_BYTES));
     books.checkTotal(accountsIn(journals), askedAt, how);
   }
-  for (const pin of pins) yield ({ moments }, _, waiter) => moments.release(pin, (result) => waiter.resolve(0, result));
+  for (const pin of pins) yield ({ moments }, waiter) => moments.release(pin, (result) => waiter.resolve(0, result));
 }
 
-/** Of both buckets; null after an error. */
-function* backupRows(stamp: Stamp, since: Stamp | null): Errand<Row[] | null> {
+/** Reads the rows of both buckets; null after an error. */
+function* backupRows(stamp: Stamp, since: Stamp | null): Task<Row[] | null> {
   const rows: Row[] = [];
   let shardCount = 1;
   for (const name of BUCKETS) {
     for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
       const read = { type: "backup", stamp, since, place, bytesMax: BACKUP_PAGE_BYTES } as const;
-      const result: Result = yield (coordinator, _, waiter) => {
+      const result: Result = yield (coordinator, waiter) => {
         shardCount = coordinator.status.shardCount;
         coordinator.backups.read(shard, { ...read, bucket: coordinator.buckets.ref(name).id }, (page) =>
           waiter.resolve(0, page),
@@ -282,56 +262,40 @@ function* backupRows(stamp: Stamp, since: Stamp | null): Errand<Row[] | null> {
   return rows;
 }
 
-function* takeMoment(terms: Parameters<Moments["take"]>[0]): Errand<Moment | null> {
-  const taken: Moment[] = [];
-  yield ({ moments }, _, waiter) =>
-    moments.take(terms, (moment) => {
-      if (!("kind" in moment)) taken.push(moment);
-      waiter.resolve(0, OK);
-    });
-  return taken[0] ?? null;
-}
-
 function accountsIn(journals: ReadonlyMap<string, string>): string[] {
-  return Array.from({ length: ACCOUNT_COUNT }, (_, account) => journals.get(text(placeOf(account).key)) ?? "");
+  return ACCOUNTS.map(({ key }) => journals.get(text(key)) ?? "");
 }
 
 /** Writes one of two keys if neither exists, by conditions on the keys or on their range. */
-function* takeRound({ books, random, nowMs }: Desk): Errand {
+function* takeRound({ books, random, nowMs }: Desk): Task {
   const round = Math.floor(nowMs() / ROUND_MS);
   const keys = [utf8(`round/${round}/a`), utf8(`round/${round}/b`)];
-  const operations = [write(CommandType.put, { bucket: BUCKETS[0], key: keys[random.below(2)]! }, String(books.now()))];
+  const operations = [writingTo({ bucket: BUCKETS[0], key: random.pick(keys) }, CommandType.put, String(books.now()))];
   const ranges = [{ low: utf8(`round/${round}/`), high: utf8(`round/${round}/z`), count: 0 }];
   const conditions = keys.map((key) => ({ kind: "absent", key }) as const);
   const result = yield transact(
+    BUCKETS[0],
     random.chance(0.5) ? { conditions, operations } : { conditions: [], ranges, operations },
   );
   if (result.kind === "results") books.tookRound(round);
 }
 
 /** Writes several long values that are equal, like MSET, or reads them, like MGET. */
-function* report({ books, random }: Desk): Errand {
+function* report({ books, random }: Desk): Task {
   const places = Array.from({ length: REPORT_COUNT }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`report/${i}`) }));
   if (random.chance(0.3)) {
     const value = String(books.now()).padEnd(REPORT_BYTES, ".");
-    const operations = places.map((place) => write(CommandType.put, place, value));
-    const bulk = { count: REPORT_COUNT, operationAt: (place: number) => operations[place]! };
-    if (random.chance(0.5)) yield transact({ conditions: [], operations, isBulk: true });
-    else
-      yield (coordinator, ordering, waiter) => {
-        const ref = coordinator.buckets.ref(BUCKETS[0]);
-        coordinator.keysOf(ref).transactBulk(ordering, ref, bulk, waiter, 0);
-      };
+    const operations = places.map((place) => writingTo(place, CommandType.put, value));
+    if (random.chance(0.5)) yield transact(BUCKETS[0], { conditions: [], operations, isBulk: true });
+    else yield transactBulk(BUCKETS[0], operations);
   } else if (new Set(yield* readAll(places)).size > 1)
     books.violations.push("values that were written together differ");
 }
 
-function* readAll(places: readonly Place[]): Errand<readonly string[] | null> {
-  const operations = places.map((place) => ({ kind: "read", ...place, metadataOnly: false }) as const);
-  const found = yield transact({ conditions: [], operations, isBulk: true });
-  return found.kind === "results" && found.results.every(({ kind }) => kind !== "error")
-    ? found.results.map(textOf)
-    : null;
+function* readAll(places: readonly Place[]): Task<readonly string[] | null> {
+  const found = yield transact(BUCKETS[0], { conditions: [], operations: places.map(readingOf), isBulk: true });
+  if (found.kind !== "results" || found.results.some(({ kind }) => kind === "error")) return null;
+  return found.results.map(textOf);
 }
 
 interface Place {
@@ -339,10 +303,11 @@ interface Place {
   readonly key: Uint8Array;
 }
 
-type Writing = Extract<TransactionOperation, { kind: "write" }> & Place;
+type Writing = WriteOperation & Place;
 
-function placeOf(account: number): Place {
-  return { bucket: BUCKETS[account % BUCKETS.length]!, key: utf8(`account/${account}`) };
+/** The arguments by which a script finds a key. */
+function namesOf({ bucket, key }: Place): string[] {
+  return [bucket, text(key)];
 }
 
 function newTransfer({ books, random }: Desk): { readonly id: number; readonly operations: readonly Writing[] } {
@@ -350,13 +315,9 @@ function newTransfer({ books, random }: Desk): { readonly id: number; readonly o
   const to = (from + random.between(1, ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
   const id = books.begin([from, to]);
   const amount = random.between(1, 99);
-  return {
-    id,
-    operations: [
-      write(CommandType.append, placeOf(from), `${id}:${-amount};`),
-      write(CommandType.append, placeOf(to), `${id}:${amount};`),
-    ],
-  };
+  const debit = writingTo(ACCOUNTS[from]!, CommandType.append, `${id}:${-amount};`);
+  const credit = writingTo(ACCOUNTS[to]!, CommandType.append, `${id}:${amount};`);
+  return { id, operations: [debit, credit] };
 }
 
 function noteOutcome({ books }: Desk, id: number, result: Result): void {
@@ -365,15 +326,12 @@ function noteOutcome({ books }: Desk, id: number, result: Result): void {
   else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);
 }
 
-function write(type: CommandType, place: Place, value: string): Writing {
-  return { kind: "write", type, modifiers: 0, ...place, value: utf8(value), expiryMs: 0 };
+function writingTo({ bucket, key }: Place, type: CommandType, value: string): Writing {
+  return { ...writing(type, key, utf8(value)), bucket };
 }
 
-function transact(transaction: Transaction, options?: WriteOptions): Request {
-  return (coordinator, ordering, waiter) => {
-    const ref = coordinator.buckets.ref(BUCKETS[0]);
-    coordinator.keysOf(ref).transact(ordering, ref, transaction, waiter, 0, options);
-  };
+function readingOf({ bucket, key }: Place): TransactionOperation {
+  return { ...reading(key), bucket };
 }
 
 function textOf(result: Result): string {

@@ -3,7 +3,6 @@
  * that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
@@ -12,6 +11,7 @@ import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
+import type { Request } from "../clients/requests.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `
@@ -44,6 +44,7 @@ const SETTINGS = {
   scriptStallMs: 50,
 };
 const NO_CHANNELS = { publish: () => 0, receiverCount: () => 0 };
+const CALLER = { isGone: false, login: { principal: ANYBODY, refused: () => false }, share: { worked() {} } };
 const COMMANDS = commandTable();
 const scriptsOf = new WeakMap<Coordinator, Scripts>();
 
@@ -64,34 +65,17 @@ export function startScripts(coordinator: Coordinator, scheduler: Scheduler, pro
     soon: (run) => scheduler.schedule(0, process, run),
   };
   const log = { debug() {}, info() {}, warn() {}, error() {} };
-  scriptsOf.set(
-    coordinator,
-    new Scripts({
-      coordinator,
-      clock,
-      log,
-      maxMemoryBytes: 0,
-      cursors: new ScanCursors(),
-      commands: COMMANDS,
-      channels: NO_CHANNELS,
-      settings: SETTINGS,
-    }),
-  );
+  const fixed = { maxMemoryBytes: 0, commands: COMMANDS, channels: NO_CHANNELS, settings: SETTINGS };
+  scriptsOf.set(coordinator, new Scripts({ ...fixed, coordinator, clock, log, cursors: new ScanCursors() }));
 }
 
 /** Sends the calls as one pipeline. Result: for each an error, or `bytes` with its encoded reply. */
-export function pipeline(
-  calls: readonly ScriptCall[],
-): (coordinator: Coordinator, ordering: unknown, waiter: Waiter) => void {
-  return (coordinator, _, waiter) => {
+export function pipeline(calls: readonly ScriptCall[]): Request {
+  return (coordinator, waiter) => {
     const scripts = scriptsOf.get(coordinator)!;
-    const caller = {
-      isGone: false,
-      login: { principal: ANYBODY, refused: () => false },
-      share: { worked: () => undefined },
-    };
+    const caller = { ...CALLER };
     const results: Result[] = [];
-    for (const [place, { source, bucket, keys, args }] of calls.entries()) {
+    for (const [place, { source, ...call }] of calls.entries()) {
       const script = scripts.cache.add(source);
       assert(typeof script !== "string", "the scripts of tellers compile");
       const finish = (result: Result): void => {
@@ -99,17 +83,8 @@ export function pipeline(
         if (results.push(result.kind === "results" ? result.results[0]! : result) === calls.length)
           waiter.resolve(0, { kind: "results", results });
       };
-      const step = {
-        kind: "script",
-        sha: script.sha,
-        script,
-        bucket,
-        keys,
-        args,
-        isReadOnly: false,
-        version: 2,
-      } as const;
-      scripts.submit({ caller, bucket, steps: [step], conditions: [], byteCount: 0, finish });
+      const step = { kind: "script", sha: script.sha, script, ...call, isReadOnly: false, version: 2 } as const;
+      scripts.submit({ caller, bucket: call.bucket, steps: [step], conditions: [], byteCount: 0, finish });
     }
   };
 }

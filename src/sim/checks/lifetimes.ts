@@ -3,12 +3,11 @@
  * and whatever their clocks show. While the first key lives, the clock of a node is set wrong; while the second one lives, it is
  * set right again. Keys may end early only after a clock was set forward.
  */
-import { Write } from "../../cluster/api/write.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
-import { type ByteRange, CommandType } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
 import type { SimNode } from "../sim-node.ts";
+import { atNode, readAtOnce, type Request, submit, write, writing } from "../clients/requests.ts";
 
 const LIFE_MS = 5000;
 /**
@@ -31,17 +30,18 @@ export type Pass = (ms: number, done: () => boolean) => void;
 /** The failures; empty if there are none. */
 export function judgeLifetimes(nodes: readonly SimNode[], random: Random, pass: Pass): readonly string[] {
   pass(SETTLING_MS, () => false);
-  const victim = any(nodes, random);
-  const wrongMs = WRONG_MS[random.below(WRONG_MS.length)] ?? 0;
+  const victim = random.pick(nodes);
+  const wrongMs = random.pick(WRONG_MS);
   return [wrongMs, -wrongMs].flatMap((jumpMs) => {
-    const [writer, reader] = [any(nodes, random), any(nodes, random)];
-    const key = `life-${jumpMs}`;
-    const written = put(writer, key, pass);
+    const [writer, reader] = [random.pick(nodes), random.pick(nodes)];
+    const key = utf8(`life-${jumpMs}`);
+    const get = readAtOnce("0", key, "linearizable", true);
+    const written = asked(writer, pass, put(key));
     victim.jumpClock(jumpMs);
     pass(LIFE_MS - BOUND_MS, () => false);
-    const early = get(reader, key, pass);
+    const early = asked(reader, pass, get);
     pass(2 * BOUND_MS, () => false);
-    const late = get(reader, key, pass);
+    const late = asked(reader, pass, get);
     const isInTime = early === "version" || (early === "nil" && jumpMs > 0);
     // The network may lose all answers. Then the key itself proves that a put was executed.
     const isWritten = written === "ok" || (written === "UNKNOWN_OUTCOME" && early === "version");
@@ -51,55 +51,26 @@ export function judgeLifetimes(nodes: readonly SimNode[], random: Random, pass: 
   });
 }
 
-function any(nodes: readonly SimNode[], random: Random): SimNode {
-  const node = nodes[random.below(nodes.length)];
-  if (node === undefined) throw new Error("nobody is left");
-  return node;
-}
-
-function put(node: SimNode, key: string, pass: Pass): string {
-  return asked(node, pass, (coordinator, resolve) => {
-    const bucket = coordinator.buckets.ref("0");
-    const range = whole(key);
-    const expiryMs = coordinator.keysOf(bucket).timeOf(bucket, range) + LIFE_MS;
-    const ordering = coordinator.clients.newOrdering();
-    coordinator
-      .keysOf(bucket)
-      .write(ordering, bucket, new Write().set(CommandType.put, range, range, 0, expiryMs), { resolve }, 0);
+function put(key: Uint8Array): Request {
+  return atNode((node) => {
+    const bucket = node.buckets.ref("0");
+    const expiryMs = node.keysOf(bucket).timeOf(bucket, rangeOf(key)) + LIFE_MS;
+    return write("0", writing(CommandType.put, key, key, expiryMs));
   });
 }
-
-function get(node: SimNode, key: string, pass: Pass): string {
-  return asked(node, pass, (coordinator, resolve) => {
-    const ref = coordinator.buckets.ref("0");
-    coordinator.keysOf(ref).read(coordinator.clients.newOrdering(), ref, whole(key), true, { resolve }, 0);
-    coordinator.clients.executeReads();
-  });
-}
-
-type Coordinator = NonNullable<SimNode["coordinator"]>;
 
 /** The kind of the answer, or the error's code. */
-function asked(
-  node: SimNode,
-  pass: Pass,
-  ask: (coordinator: Coordinator, resolve: (tag: number, result: Result) => void) => void,
-): string {
+function asked(node: SimNode, pass: Pass, request: Request): string {
   let answer = "no answer";
   for (let i = 0; i < ASKED_MAX && AGAIN.includes(answer); i++) {
     const { coordinator } = node;
     if (coordinator === null) return "down";
     let isAnswered = false;
-    ask(coordinator, (_, result) => {
+    submit(request, coordinator, (result) => {
       isAnswered = true;
       answer = result.kind === "error" ? result.code : result.kind;
     });
     pass(ANSWER_MS, () => isAnswered);
   }
   return answer;
-}
-
-function whole(text: string): ByteRange {
-  const bytes = utf8(text);
-  return { bytes, start: 0, end: bytes.length };
 }

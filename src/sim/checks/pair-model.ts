@@ -4,9 +4,10 @@
  * not see its own changes, its answer fits no order.
  */
 import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES, utf8, viewOf } from "../../core/bytes/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
-import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { incrementing, reading, writing } from "../clients/requests.ts";
 
 export type PairInput =
   /** The gain of the first key, on condition that the pair exists or not. */
@@ -40,18 +41,23 @@ export function isPairInput(input: { readonly kind: string }): input is PairInpu
 export function pairTransaction(pair: string, input: PairInput): Transaction {
   const first = keyOf(pair, "gains");
   const second = keyOf(pair, "loses");
-  const read = (key: Uint8Array): TransactionOperation => ({ kind: "read", key, metadataOnly: false });
   switch (input.kind) {
     case "move": {
       const conditions = input.guard === null ? [] : [{ kind: input.guard, key: first } as const];
-      const operations = [increment(first, input.by), increment(second, -input.by), read(first), read(second)];
+      const operations = [
+        incrementing(first, input.by),
+        incrementing(second, -input.by),
+        reading(first),
+        reading(second),
+      ];
       return { conditions, operations };
     }
     case "look":
-      return { conditions: [], operations: [read(first), read(second)] };
+      return { conditions: [], operations: [reading(first), reading(second)] };
     case "clear": {
       const other = keyOf(pair, "gone");
-      const operations = [write(CommandType.rename, first, other), read(first), remove(other), remove(second)];
+      const removals = [other, second].map((key) => writing(CommandType.delete, key));
+      const operations = [writing(CommandType.rename, first, other), reading(first), ...removals];
       return { conditions: [], operations };
     }
     default:
@@ -62,18 +68,4 @@ export function pairTransaction(pair: string, input: PairInput): Transaction {
 /** The keys of half of the pairs share a shard by their tag. */
 function keyOf(pair: string, role: string): Uint8Array {
   return utf8(pair.startsWith("pk0") ? `{${pair}}${role}` : `${pair}.${role}`);
-}
-
-function increment(key: Uint8Array, by: bigint): TransactionOperation {
-  const value = new Uint8Array(8);
-  viewOf(value).setBigInt64(0, by, true);
-  return write(CommandType.increment, key, value);
-}
-
-function remove(key: Uint8Array): TransactionOperation {
-  return write(CommandType.delete, key, EMPTY_BYTES);
-}
-
-function write(type: CommandType, key: Uint8Array, value: Uint8Array): TransactionOperation {
-  return { kind: "write", type, modifiers: 0, key, value, expiryMs: 0 };
 }

@@ -11,15 +11,14 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Moment, PastView } from "../../cluster/moments/moments.ts";
 import { worstOf } from "../../cluster/moments/pin-commands.ts";
-import { Write } from "../../cluster/api/write.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
-import type { Random } from "../../core/random.ts";
 import { firstStampAt, laterStamp, type Stamp, stampNumber } from "../../core/stamp.ts";
 import { gather } from "../../core/waiting.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { CommandType } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
-import type { Task, Tasks } from "./tasks.ts";
+import { takeMoment, type Task, type Tasks } from "./tasks.ts";
+import { write, writing } from "./requests.ts";
 
 const PLAIN = { name: "12" };
 const KEPT = { name: "13" };
@@ -45,13 +44,11 @@ interface Seen {
 
 export class Chronicle {
   readonly #tasks: Tasks;
-  readonly #random: Random;
   #doneCount = 0;
   readonly #seen: Seen[] = [];
 
   constructor(tasks: Tasks) {
     this.#tasks = tasks;
-    this.#random = tasks.random;
   }
 
   tasks(): readonly Task[] {
@@ -61,12 +58,8 @@ export class Chronicle {
   *#write(): Task {
     while (!this.#tasks.isClosing) {
       const { bucket, key } = KEYS[this.#doneCount % KEYS.length]!;
-      const bit = rangeOf(encodeBit(Math.floor(this.#doneCount / KEYS.length), 1));
-      const write = new Write().set(CommandType.setBit, rangeOf(key), bit);
-      const result = yield (node, waiter) => {
-        const ref = node.buckets.ref(bucket.name);
-        node.keysOf(ref).write(node.clients.newOrdering(), ref, write, waiter, 0);
-      };
+      const bit = encodeBit(Math.floor(this.#doneCount / KEYS.length), 1);
+      const result = yield write(bucket.name, writing(CommandType.setBit, key, bit));
       if (result.kind !== "error") this.#doneCount += 1;
     }
   }
@@ -82,14 +75,14 @@ export class Chronicle {
       isLast = mayEnd;
       first ??= seen;
       this.#seen.push(seen);
-      const dice = this.#random.below(10);
-      if (dice === 0) yield* this.#scanAgain(this.#random.chance(0.5) ? seen : first);
+      const dice = this.#tasks.random.below(10);
+      if (dice === 0) yield* this.#scanAgain(this.#tasks.random.chance(0.5) ? seen : first);
       if (seen !== first)
         yield (node, waiter) => {
           node.moments.release(seen.moment);
           waiter.resolve(0, OK);
         };
-      if (dice === 1) yield* this.#readHistory(this.#seen[this.#random.below(this.#seen.length)]!);
+      if (dice === 1) yield* this.#readHistory(this.#tasks.random.pick(this.#seen));
       if (dice === 2) yield* this.#readVersions();
       if (dice > 7) yield* this.#readPresentTwice(seen.moment.stamp);
     }
@@ -97,16 +90,10 @@ export class Chronicle {
   }
 
   *#take(): Task<Seen | null> {
-    const isDurable = this.#random.chance(0.5);
+    const isDurable = this.#tasks.random.chance(0.5);
     const leastCount = this.#doneCount;
-    const taken: Moment[] = [];
-    yield (node, waiter) =>
-      node.moments.take({ leaseMs: isDurable ? LONG_MS : 3_000, isDurable }, (answer) => {
-        if (!("kind" in answer)) taken.push(answer);
-        waiter.resolve(0, OK);
-      });
-    const [moment] = taken;
-    if (moment === undefined) return null;
+    const moment = yield* takeMoment({ leaseMs: isDurable ? LONG_MS : 3_000, isDurable });
+    if (moment === null) return null;
     const mostCount = this.#doneCount + 1;
     const counts = yield* this.#get([...KEYS.keys()], (node) => node.moments.at(moment.stamp), isDurable);
     if (counts === null) return null;
@@ -145,7 +132,7 @@ export class Chronicle {
   *#readPresentTwice(notBefore: Stamp): Task {
     let stamp: Stamp | null = null;
     const view = (node: Coordinator): PastView => {
-      stamp ??= laterStamp(notBefore, firstStampAt(node.wallMs() + this.#random.below(100)));
+      stamp ??= laterStamp(notBefore, firstStampAt(node.wallMs() + this.#tasks.random.below(100)));
       return node.moments.history(stamp);
     };
     const before = yield* this.#get(KEPT_PLACES, view, true);
@@ -155,7 +142,7 @@ export class Chronicle {
   }
 
   *#readVersions(): Task {
-    const { key } = KEYS[KEPT_PLACES[this.#random.below(KEPT_PLACES.length)]!]!;
+    const { key } = KEYS[this.#tasks.random.pick(KEPT_PLACES)]!;
     const result = yield (node, waiter) =>
       node.moments.versions(KEPT, key, { before: null, entriesMax: 100 }, waiter, 0);
     this.#mustBeKept(result);

@@ -4,36 +4,19 @@
  * end of its session. All answers to its attempts, including late ones, must tell the same outcome. A session is sometimes closed
  * while commands are open.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Ordering, Waiter } from "../../cluster/api/request.ts";
-import { Write } from "../../cluster/api/write.ts";
 import type { Result } from "../../record/result.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
-import {
-  commandOf,
-  isDefinite,
-  isError,
-  keyRangeOf,
-  onceOutcomeOf,
-  type Outcome,
-  type WriteInput,
-} from "./client-commands.ts";
+import { isDefinite, isError, onceOutcomeOf, type Outcome, requestOf, type WriteInput } from "./client-commands.ts";
 import type { Call } from "../checks/history.ts";
-import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
 import { describeResult } from "../checks/key-model.ts";
 import type { Range, Scheduler } from "../world/scheduler.ts";
+import type { Request } from "./requests.ts";
 
 const SEND_AGAIN_MS: Range = { min: 0, max: 60 };
 /** Chance that commands are sent again through another node. */
 const OTHER_NODE_CHANCE = 0.5;
 /** Chance that a session is closed when its client sends something. */
 const CLOSE_CHANCE = 0.01;
-
-/** The part of a client's connection that a session uses. */
-export interface SessionConnection {
-  readonly coordinator: Coordinator;
-  readonly ordering: Ordering;
-}
 
 /** Receives the outcome of a request. */
 export interface Expectation {
@@ -46,15 +29,15 @@ export interface Expectation {
 }
 
 /** The part of a client that a session uses. */
-export interface SessionHost<C extends SessionConnection> extends Waiter {
+export interface SessionHost<Connection> {
   /** A connection to a running node; `anew`: to a newly chosen one. Null if the chosen node is down. */
-  connect(anew: boolean): C | null;
-  send(connection: C, expectation: Expectation, submit: (tag: number) => void): void;
+  connect(anew: boolean): Connection | null;
+  send(connection: Connection, expectation: Expectation, request: Request): void;
   /** Records what is known of a call. */
   note(call: Call, outcome: Outcome, result: Result): void;
   /** The call will be sent again. */
   sentAgain(call: Call): void;
-  complain(what: string): void;
+  readonly violations: string[];
 }
 
 /** A command of the session. */
@@ -70,10 +53,10 @@ interface Command {
   output: string | null;
 }
 
-export class ClientSession<C extends SessionConnection> {
+export class ClientSession<Connection> {
   readonly #scheduler: Scheduler;
   readonly #ttlMs: number;
-  readonly #host: SessionHost<C>;
+  readonly #host: SessionHost<Connection>;
   /** Null if no session is open. */
   #number: number | null = null;
   #isOpening = false;
@@ -85,7 +68,7 @@ export class ClientSession<C extends SessionConnection> {
   #isDue = false;
 
   /** `ttlMs`: lifetime of its sessions after each use; 0: it opens none. */
-  constructor(scheduler: Scheduler, ttlMs: number, host: SessionHost<C>) {
+  constructor(scheduler: Scheduler, ttlMs: number, host: SessionHost<Connection>) {
     this.#scheduler = scheduler;
     this.#ttlMs = ttlMs;
     this.#host = host;
@@ -97,14 +80,14 @@ export class ClientSession<C extends SessionConnection> {
   }
 
   /** Opens a session if there is none; sometimes closes it. */
-  visit(connection: C): void {
+  visit(connection: Connection): void {
     if (this.#ttlMs === 0 || this.#isOpening) return;
     if (this.#number === null) this.#open(connection);
     else if (this.#scheduler.random.chance(CLOSE_CHANCE)) this.#close(connection, this.#number);
   }
 
   /** Sends a write as a command of the session. False if no session is open, or if it has too many unanswered commands. */
-  write(connection: C, call: Call, input: WriteInput, expiryMs: number): boolean {
+  write(connection: Connection, call: Call, input: WriteInput, expiryMs: number): boolean {
     const session = this.#number;
     const sequence = this.#lastSequence + 1;
     const [oldest = sequence] = this.#unanswered;
@@ -115,7 +98,7 @@ export class ClientSession<C extends SessionConnection> {
     return true;
   }
 
-  #open(connection: C): void {
+  #open(connection: Connection): void {
     this.#isOpening = true;
     const answered = (result: Result): void => {
       this.#isOpening = false;
@@ -127,20 +110,18 @@ export class ClientSession<C extends SessionConnection> {
     const abandoned = (): void => {
       this.#isOpening = false;
     };
-    this.#host.send(connection, { answered, abandoned }, (tag) =>
-      connection.coordinator.clients.openSession("", this.#ttlMs, this.#host, tag),
-    );
+    const open: Request = (node, waiter, tag) => node.clients.openSession("", this.#ttlMs, waiter, tag);
+    this.#host.send(connection, { answered, abandoned }, open);
   }
 
-  #close(connection: C, number: number): void {
+  #close(connection: Connection, number: number): void {
     this.#number = null;
-    this.#host.send(connection, { answered: () => undefined }, (tag) =>
-      connection.coordinator.clients.closeSession(number, this.#host, tag),
-    );
+    const close: Request = (node, waiter, tag) => node.clients.closeSession(number, waiter, tag);
+    this.#host.send(connection, { answered: () => undefined }, close);
   }
 
   /** Sends one attempt. */
-  #send(connection: C, command: Command): void {
+  #send(connection: Connection, command: Command): void {
     const { session, sequence, call, input, expiryMs } = command;
     command.attemptCount += 1;
     const isFirst = command.attemptCount === 1;
@@ -154,18 +135,8 @@ export class ClientSession<C extends SessionConnection> {
     };
     const abandoned = (): void => this.#sendAgain(command);
     const late = (result: Result): void => this.#hear(command, result);
-    this.#host.send(connection, { answered, abandoned, late }, (tag) => {
-      const { coordinator, ordering } = connection;
-      const bucket = coordinator.buckets.ref(call.bucket);
-      const options = { once: { session, sequence }, isVersioned: false };
-      if (isPairInput(input))
-        return coordinator
-          .keysOf(bucket)
-          .transact(ordering, bucket, pairTransaction(call.key, input), this.#host, tag, options);
-      const [type, modifiers, value] = commandOf(input);
-      const write = new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs).with(options);
-      coordinator.keysOf(bucket).write(ordering, bucket, write, this.#host, tag);
-    });
+    const options = { once: { session, sequence }, isVersioned: false };
+    this.#host.send(connection, { answered, abandoned, late }, requestOf(call, input, expiryMs, options));
   }
 
   #hear(command: Command, result: Result): void {
@@ -174,7 +145,7 @@ export class ClientSession<C extends SessionConnection> {
     command.output ??= output;
     if (command.output === output) return;
     const which = `command ${command.sequence} of session ${command.session} on ${command.call.key}`;
-    this.#host.complain(`${which} came to ${command.output}, and to ${output}`);
+    this.#host.violations.push(`${which} came to ${command.output}, and to ${output}`);
   }
 
   #sendAgain(command: Command): void {

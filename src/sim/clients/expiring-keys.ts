@@ -7,14 +7,14 @@
  * This holds only while all clocks agree, because reads are not logged.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
-import { Write } from "../../cluster/api/write.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
-import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
-import type { Request, Task, Tasks } from "./tasks.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import type { Task, Tasks } from "./tasks.ts";
+import { atNode, readAtOnce, reading, type Request, transact, transactBulk, write, writing } from "./requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = { name: "10" };
@@ -50,7 +50,7 @@ export class ExpiringKeys {
     while (!this.#tasks.isClosing) {
       const keys = Array.from({ length: KEY_COUNT }, () => utf8(`life/${this.#createdCount++}`));
       const lifeMs = random.between(LIFE_MS.min, LIFE_MS.max);
-      if ((yield transact((node) => writes(CommandType.put, keys, node.wallMs() + lifeMs))).kind === "error") continue;
+      if ((yield commit(lifeOf(CommandType.put, keys, lifeMs))).kind === "error") continue;
       this.#held[holder] = keys;
       while (!this.#tasks.isClosing && (yield* this.#extend(keys, lifeMs)));
     }
@@ -59,13 +59,13 @@ export class ExpiringKeys {
   /** False once a key has expired. */
   *#extend(keys: readonly Uint8Array[], lifeMs: number): Task<boolean> {
     const { random } = this.#tasks;
-    const ofAll = (node: Coordinator): Transaction => writes(CommandType.expire, keys, node.wallMs() + lifeMs);
+    const ofAll = lifeOf(CommandType.expire, keys, lifeMs);
     if (random.chance(0.4)) {
       for (const key of keys) if (!(yield* this.#ask([key], "EXPIRE", expire(key, lifeMs)))) return false;
       return true;
     }
     if (random.chance(0.2)) return yield* this.#ask(keys, "an interactive transaction", interact(ofAll));
-    return yield* this.#ask(keys, "a transaction", transact(ofAll));
+    return yield* this.#ask(keys, "a transaction", commit(ofAll));
   }
 
   *#read(): Task {
@@ -76,22 +76,16 @@ export class ExpiringKeys {
         yield (_, waiter) => waiter.resolve(0, OK);
         continue;
       }
-      const key = keys[random.below(KEY_COUNT)]!;
-      const operations = keys.map((one) => ({ kind: "read", key: one, metadataOnly: true }) as const);
-      const bulk = { count: KEY_COUNT, operationAt: (place: number) => operations[place]! };
+      const key = random.pick(keys);
+      const operations = keys.map((one) => reading(one, true));
       const readers: readonly (readonly [readonly Uint8Array[], string, Request])[] = [
-        [[key], "GET", get(key, "linearizable")],
-        [[key], "a follower", get(key, "follower")],
+        [[key], "GET", readAtOnce(BUCKET.name, key, "linearizable", true)],
+        [[key], "a follower", readAtOnce(BUCKET.name, key, "follower", true)],
         [[key], "a snapshot", getAtMoment(key)],
-        [keys, "MGET", transact(() => ({ conditions: [], operations }))],
-        [
-          keys,
-          "a long MGET",
-          (node, waiter) =>
-            node.keysOf(bucketOf(node)).transactBulk(node.clients.newOrdering(), bucketOf(node), bulk, waiter, 0),
-        ],
+        [keys, "MGET", transact(BUCKET.name, { conditions: [], operations })],
+        [keys, "a long MGET", transactBulk(BUCKET.name, operations)],
       ];
-      yield* this.#ask(...readers[random.below(readers.length)]!);
+      yield* this.#ask(...random.pick(readers));
     }
   }
 
@@ -125,7 +119,7 @@ export class ExpiringKeys {
   #watch(node: Coordinator, waiter: Waiter): void {
     const expired = new Set<string>();
     const query = { key: EMPTY_BYTES, isPrefix: true, since: null, withPrevious: false };
-    node.changes.watch(bucketOf(node), query, {
+    node.changes.watch(node.buckets.ref(BUCKET.name), query, {
       mayLeave: () => true,
       page: (changes) => {
         for (const { type, key } of changes) {
@@ -139,21 +133,16 @@ export class ExpiringKeys {
   }
 }
 
-function bucketOf(node: Coordinator): BucketRef {
-  return node.buckets.ref(BUCKET.name);
-}
-
-function writes(type: CommandType, keys: readonly Uint8Array[], expiryMs: number): Transaction {
-  const write = { kind: "write", type, modifiers: 0, value: EMPTY_BYTES, expiryMs } as const;
-  return { conditions: [], operations: keys.map((key): TransactionOperation => ({ ...write, key })) };
-}
-
-function transact(make: (node: Coordinator) => Transaction): Request {
-  return (node, waiter) => {
-    const transaction = make(node);
-    const options = transaction.operations[0]?.kind === "write" ? VERSIONED : undefined;
-    node.keysOf(bucketOf(node)).transact(node.clients.newOrdering(), bucketOf(node), transaction, waiter, 0, options);
+/** Makes a transaction that gives each key this lifetime from the node's present time. */
+function lifeOf(type: CommandType, keys: readonly Uint8Array[], lifeMs: number): (node: Coordinator) => Transaction {
+  return (node) => {
+    const expiryMs = node.wallMs() + lifeMs;
+    return { conditions: [], operations: keys.map((key) => writing(type, key, EMPTY_BYTES, expiryMs)) };
   };
+}
+
+function commit(make: (node: Coordinator) => Transaction): Request {
+  return atNode((node) => transact(BUCKET.name, make(node), VERSIONED));
 }
 
 /** The result is that of the operations if the transaction has committed. */
@@ -170,19 +159,9 @@ function interact(make: (node: Coordinator) => Transaction): Request {
 }
 
 function expire(key: Uint8Array, lifeMs: number): Request {
-  return (node, waiter) => {
-    const write = new Write().set(CommandType.expire, rangeOf(key), rangeOf(EMPTY_BYTES), 0, node.wallMs() + lifeMs);
-    node.keysOf(bucketOf(node)).write(node.clients.newOrdering(), bucketOf(node), write.with(VERSIONED), waiter, 0);
-  };
-}
-
-function get(key: Uint8Array, mode: "linearizable" | "follower"): Request {
-  return (node, waiter) => {
-    const ordering = node.clients.newOrdering();
-    node.clients.setReadMode(ordering, mode, 0);
-    node.keysOf(bucketOf(node)).read(ordering, bucketOf(node), rangeOf(key), true, waiter, 0);
-    node.clients.executeReads();
-  };
+  return atNode((node) =>
+    write(BUCKET.name, writing(CommandType.expire, key, EMPTY_BYTES, node.wallMs() + lifeMs), VERSIONED),
+  );
 }
 
 function getAtMoment(key: Uint8Array): Request {

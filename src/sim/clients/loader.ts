@@ -5,7 +5,8 @@
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
-import type { Request, Task, Tasks } from "./tasks.ts";
+import type { Task, Tasks } from "./tasks.ts";
+import { reading, type Request, transact, writing } from "./requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = "11";
@@ -13,35 +14,23 @@ const KEY_COUNT = 3;
 const TRIES_MAX = 6;
 const SESSION_MS = 600_000;
 
-export class Loader {
-  readonly #tasks: Tasks;
-
-  constructor(tasks: Tasks) {
-    this.#tasks = tasks;
-  }
-
-  *load(): Task {
-    const { random, violations } = this.#tasks;
-    for (let round = 0; !this.#tasks.isClosing; round++) {
-      const keys = Array.from({ length: random.between(1, KEY_COUNT) }, (_, i) => utf8(`load/${round}/${i}`));
-      const opened = yield (node, waiter) => node.clients.openSession("", SESSION_MS, waiter, 0);
-      if (opened.kind !== "integer") continue;
-      const session = Number(opened.value);
-      const attempt = batchOf(keys, "loaded", { session, sequence: 1 });
-      if (!(yield* acknowledged(() => attempt))) continue;
-      if (random.chance(0.7)) yield (node, waiter) => node.clients.closeSession(session, waiter, 0);
-      if (!(yield* acknowledged((tries) => batchOf(keys, `newer.${tries}`, undefined)))) continue;
-      // The copy that was held up.
-      yield attempt;
-      const reads = keys.map((key) => ({ kind: "read", key, metadataOnly: false }) as const);
-      const found = yield (node, waiter) => {
-        const ref = node.buckets.ref(BUCKET);
-        node.keysOf(ref).transact(node.clients.newOrdering(), ref, { conditions: [], operations: reads }, waiter, 0);
-      };
-      for (const one of found.kind === "results" ? found.results : []) {
-        if (one.kind === "nil" || (one.kind === "version" && !text(one.value).startsWith("newer")))
-          violations.push(`a late request of a tool has undone a newer write of load/${round}`);
-      }
+export function* load(tasks: Tasks): Task {
+  const { random, violations } = tasks;
+  for (let round = 0; !tasks.isClosing; round++) {
+    const keys = Array.from({ length: random.between(1, KEY_COUNT) }, (_, i) => utf8(`load/${round}/${i}`));
+    const opened = yield (node, waiter) => node.clients.openSession("", SESSION_MS, waiter, 0);
+    if (opened.kind !== "integer") continue;
+    const session = Number(opened.value);
+    const attempt = batchOf(keys, "loaded", { session, sequence: 1 });
+    if (!(yield* acknowledged(() => attempt))) continue;
+    if (random.chance(0.7)) yield (node, waiter) => node.clients.closeSession(session, waiter, 0);
+    if (!(yield* acknowledged((tries) => batchOf(keys, `newer.${tries}`, undefined)))) continue;
+    // The copy that was held up.
+    yield attempt;
+    const found = yield transact(BUCKET, { conditions: [], operations: keys.map((key) => reading(key)) });
+    for (const one of found.kind === "results" ? found.results : []) {
+      if (one.kind === "nil" || (one.kind === "version" && !text(one.value).startsWith("newer")))
+        violations.push(`a late request of a tool has undone a newer write of load/${round}`);
     }
   }
 }
@@ -52,10 +41,6 @@ function* acknowledged(request: (tries: number) => Request): Task<boolean> {
 }
 
 function batchOf(keys: readonly Uint8Array[], value: string, once: Once | undefined): Request {
-  const put = { kind: "write", type: CommandType.put, modifiers: 0, value: utf8(value), expiryMs: 0 } as const;
-  const transaction = { conditions: [], operations: keys.map((key) => ({ ...put, key })) };
-  return (node, waiter) => {
-    const ref = node.buckets.ref(BUCKET);
-    node.keysOf(ref).transact(node.clients.newOrdering(), ref, transaction, waiter, 0, { once, isVersioned: false });
-  };
+  const operations = keys.map((key) => writing(CommandType.put, key, utf8(value)));
+  return transact(BUCKET, { conditions: [], operations }, { once, isVersioned: false });
 }

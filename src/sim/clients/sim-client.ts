@@ -4,35 +4,33 @@
  * is gone, it abandons the connection with all its operations, whose outcomes stay unknown. Commands of a session are sent again
  * (client-session.ts).
  */
-import { Write } from "../../cluster/api/write.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
-import type { Result } from "../../record/result.ts";
+import { NIL, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Ordering } from "../../cluster/api/request.ts";
 import {
   chooseReadMode,
-  commandOf,
-  detached,
   expiryMsOf,
   isError,
   isRefused,
-  keyRangeOf,
   LEASE,
   LINEARIZABLE,
   OTHER_READS,
   type Outcome,
   outcomeOf,
   type ReadChoice,
-  swapTransaction,
+  requestOf,
 } from "./client-commands.ts";
 import { ClientSession, type Expectation, type SessionHost } from "./client-session.ts";
 import type { Call, History } from "../checks/history.ts";
 import { describeResult, type KeyInput, swapOutput } from "../checks/key-model.ts";
-import { isPairInput, pairTransaction } from "../checks/pair-model.ts";
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
 import { SINGLE_BUCKET, type PlannedCall, type Workload } from "./workload.ts";
+import { read, readPage, readStamped, type Request, transact, unchanged, writing } from "./requests.ts";
+import { ownedResult } from "../../cluster/commit/read-results.ts";
+import { CommandType } from "../../record/command-format.ts";
 
 const WATCH_MS = 50;
 const RETRY_MS = 20;
@@ -50,6 +48,15 @@ export interface ClientOptions {
   readonly leaseChance: number;
   /** Lifetime of its sessions after each use; 0: it opens none. */
   readonly sessionTtlMs: number;
+}
+
+/** The part of a run that all its clients share. */
+export interface ClientWorld {
+  readonly scheduler: Scheduler;
+  readonly nodes: readonly SimNode[];
+  readonly history: History;
+  /** The named buckets that certainly exist. */
+  readonly created: Set<string>;
 }
 
 /** An open request. */
@@ -94,17 +101,12 @@ export class SimClient implements SessionHost<Connection> {
   #stopped = false;
   /** Called for every bucket that is going to be emptied, with the node that does it. */
   onRenewal: (process: SimProcess) => void = () => undefined;
-  /** Set if a node violated a guarantee to this client. */
-  broken: string | null = null;
+  readonly violations: string[] = [];
 
-  /** `created`: the named buckets that certainly exist; shared by all clients. */
   constructor(
     name: string,
-    scheduler: Scheduler,
-    nodes: readonly SimNode[],
-    history: History,
+    { scheduler, nodes, history, created }: ClientWorld,
     workload: Workload,
-    created: Set<string>,
     options: ClientOptions,
   ) {
     this.#name = name;
@@ -143,12 +145,12 @@ export class SimClient implements SessionHost<Connection> {
 
   resolve(tag: number, result: Result): void {
     if (!this.#scheduler.isAhead) return this.#resolve(tag, result);
-    const kept = detached(result);
+    const kept = ownedResult(result);
     this.#scheduler.schedule(0, this.#scheduler.running, () => this.#resolve(tag, kept));
   }
 
   #resolve(tag: number, result: Result): void {
-    if (this.#resolved.has(tag)) this.complain(`an operation of ${this.#name} was answered twice`);
+    if (this.#resolved.has(tag)) this.violations.push(`an operation of ${this.#name} was answered twice`);
     this.#resolved.add(tag);
     this.#forsaken.get(tag)?.late?.(result);
     this.#forsaken.delete(tag);
@@ -169,7 +171,7 @@ export class SimClient implements SessionHost<Connection> {
       const connection = this.connect(this.#options.depthMax === 1);
       if (connection !== null) {
         this.#session.visit(connection);
-        for (const planned of this.#workload.burst(this.#random.between(1, room))) this.#grant(connection, planned);
+        for (const planned of this.#workload.burst(this.#random.between(1, room))) this.#perform(connection, planned);
       }
       if (this.#pending.size < this.#options.depthMax) this.#think();
     });
@@ -179,8 +181,7 @@ export class SimClient implements SessionHost<Connection> {
 
   connect(anew: boolean): Connection | null {
     if (this.#connection?.process.alive === true && !anew) return this.#connection;
-    const node = this.#pickNode();
-    const { process = null, coordinator = null } = node ?? {};
+    const { process, coordinator } = this.#pickNode();
     if (process === null || coordinator === null) return null;
     if (this.#connection?.process === process) return this.#connection;
     this.#leave();
@@ -192,11 +193,10 @@ export class SimClient implements SessionHost<Connection> {
   }
 
   /** Often one that considers itself the leader: it may be isolated and accept writes that will be lost. */
-  #pickNode(): SimNode | undefined {
-    const any = this.#nodes[this.#random.below(this.#nodes.length)];
+  #pickNode(): SimNode {
+    const any = this.#random.pick(this.#nodes);
     if (!this.#random.chance(this.#options.leaderChance)) return any;
-    const leaders = this.#nodes.filter((node) => node.coordinator?.status.shards()[0]?.role === "leader");
-    return leaders[this.#random.below(Math.max(1, leaders.length))] ?? any;
+    return this.#random.pickIfAny(this.#nodes.filter((node) => node.isLeader)) ?? any;
   }
 
   #leave(): void {
@@ -228,19 +228,14 @@ export class SimClient implements SessionHost<Connection> {
 
   // ---- operations
 
-  #grant(connection: Connection, planned: PlannedCall): void {
+  #perform(connection: Connection, planned: PlannedCall): void {
     const { bucket } = planned;
-    switch (planned.kind) {
-      case "operation":
-        return this.#operate(connection, bucket, planned.key, planned.input, null, () => undefined);
-      case "renew":
-        return this.#renew(connection, bucket);
-      case "create":
-        return this.#create(connection, bucket);
-    }
+    if (planned.kind === "operation") this.#operate(connection, bucket, planned.key, planned.input, null, () => {});
+    else if (planned.kind === "renew") this.#renew(connection, bucket);
+    else this.#create(connection, bucket);
   }
 
-  /** `readAs` null: usually in the mode of its connection. */
+  /** With `readAs` null, a read usually has the mode of its connection. Only reads are certain to call `done`. */
   #operate(
     connection: Connection,
     bucket: string,
@@ -254,42 +249,21 @@ export class SimClient implements SessionHost<Connection> {
     const call = this.#called(connection, bucket, key, input, choice);
     if (this.#created.has(bucket)) this.#inExisting.add(call);
     const expiryMs = expiryMsOf(input, this.#scheduler.nowMs, this.#random);
-    if (input.kind === "swap") return this.#swap(connection, call, input.value, done);
-    if (
-      input.kind !== "get" &&
-      input.kind !== "list" &&
-      input.kind !== "look" &&
-      this.#session.write(connection, call, input, expiryMs)
-    )
-      return;
-    const answered = (result: Result): void => {
-      const outcome = outcomeOf(result, input);
+    const finish = (outcome: Outcome, result: Result): void => {
       this.note(call, outcome, result);
       done(outcome);
     };
-    const abandoned = (): void => {
-      this.#history.forsaken(call);
-      done("unknown");
-    };
-    this.send(connection, { answered, abandoned }, (tag) => {
-      const { coordinator, ordering } = connection;
-      const ref = coordinator.buckets.ref(bucket);
-      if (input.kind === "list") {
-        const pattern = utf8(`${input.prefix}*`);
-        const page = { after: null, examineMax: PAGE_KEYS_MAX, pattern, mode: "keys" } as const;
-        return coordinator.keysOf(ref).page(ref, input.shard, page, this, tag);
-      }
-      if (input.kind === "get") {
-        coordinator.clients.setReadMode(ordering, choice.mode, choice.staleMs);
-        return coordinator.keysOf(ref).read(ordering, ref, keyRangeOf(call), false, this, tag);
-      }
-      if (isPairInput(input))
-        return coordinator.keysOf(ref).transact(ordering, ref, pairTransaction(key, input), this, tag);
-      const [type, modifiers, value] = commandOf(input);
-      coordinator
-        .keysOf(ref)
-        .write(ordering, ref, new Write().set(type, keyRangeOf(call), value, modifiers, expiryMs), this, tag);
-    });
+    const answered = (result: Result): void => finish(outcomeOf(result, input), result);
+    const ask = (request: Request): void =>
+      this.send(connection, { answered, abandoned: () => finish("unknown", NIL) }, request);
+    if (input.kind === "swap") return this.#swap(connection, call, input.value, finish);
+    if (input.kind === "get") return ask(read(bucket, utf8(key), choice.mode, choice.staleMs, false));
+    if (input.kind === "list") {
+      const page = { after: null, examineMax: PAGE_KEYS_MAX, pattern: utf8(`${input.prefix}*`), mode: "keys" } as const;
+      return ask(readPage(bucket, input.shard, page));
+    }
+    if (input.kind === "look" || !this.#session.write(connection, call, input, expiryMs))
+      ask(requestOf(call, input, expiryMs));
   }
 
   #called({ session }: Connection, bucket: string, key: string, input: KeyInput, { mode, staleMs }: ReadChoice): Call {
@@ -302,43 +276,25 @@ export class SimClient implements SessionHost<Connection> {
   }
 
   /** Reads, then writes a new value as a separate request. The whole counts as one operation at the place of the write. */
-  #swap(connection: Connection, call: Call, value: string, done: (outcome: Outcome) => void): void {
-    const { coordinator, ordering } = connection;
-    const ref = coordinator.buckets.ref(call.bucket);
-    const answered = (outcome: Outcome, result: Result): void => {
-      this.note(call, outcome, result);
-      done(outcome);
-    };
-    const abandoned = (): void => {
-      this.#history.forsaken(call);
-      done("unknown");
-    };
-    const write = (read: Result): void => {
-      const before = describeResult(read);
-      const written = (result: Result): void => {
-        if (result.kind !== "results") {
-          const isConflict = isError(result, "CONFLICT");
-          return answered(isConflict ? "notExecuted" : outcomeOf(result, call.input), result);
-        }
-        this.#history.returned(call, swapOutput(before));
-        done("returned");
+  #swap(connection: Connection, call: Call, value: string, finish: (outcome: Outcome, result: Result) => void): void {
+    const key = utf8(call.key);
+    const replace = (found: Result): void => {
+      const output = swapOutput(describeResult(found));
+      const answered = (result: Result): void => {
+        if (result.kind === "results") this.#history.returned(call, output);
+        else finish(isError(result, "CONFLICT") ? "notExecuted" : outcomeOf(result, call.input), result);
       };
-      const transaction = swapTransaction(call.key, value, read);
-      this.send(connection, { answered: written, abandoned }, (tag) =>
-        coordinator.keysOf(ref).transact(ordering, ref, transaction, this, tag),
-      );
+      const transaction = {
+        conditions: [unchanged(key, found)],
+        operations: [writing(CommandType.put, key, utf8(value))],
+      };
+      this.send(connection, { answered, abandoned: () => finish("unknown", NIL) }, transact(call.bucket, transaction));
     };
-    const read = (result: Result): void => {
-      if (result.kind === "stamped" || result.kind === "nil") return write(detached(result));
-      answered(isError(result, "NO_BUCKET") ? "noBucket" : "notExecuted", result);
+    const answered = (result: Result): void => {
+      if (result.kind === "stamped" || result.kind === "nil") replace(result);
+      else finish(isError(result, "NO_BUCKET") ? "noBucket" : "notExecuted", result);
     };
-    const unread = (): void => {
-      this.#history.notExecuted(call);
-      done("notExecuted");
-    };
-    this.send(connection, { answered: read, abandoned: unread }, (tag) =>
-      coordinator.keysOf(ref).readStamped(ordering, ref, keyRangeOf(call), false, this, tag),
-    );
+    this.send(connection, { answered, abandoned: () => finish("notExecuted", NIL) }, readStamped(call.bucket, key));
   }
 
   #renew(connection: Connection, bucket: string): void {
@@ -347,8 +303,8 @@ export class SimClient implements SessionHost<Connection> {
       if (result.kind === "ok") this.#history.renewed(renewal);
       else if (isRefused(result)) renewal.void = true;
     };
-    this.send(connection, { answered }, (tag) => {
-      connection.coordinator.buckets.renew(bucket, this, tag);
+    this.send(connection, { answered }, (node, waiter, tag) => {
+      node.buckets.renew(bucket, waiter, tag);
       this.onRenewal(connection.process);
     });
   }
@@ -358,10 +314,10 @@ export class SimClient implements SessionHost<Connection> {
       if (result.kind === "ok" || isError(result, "BUCKET_EXISTS")) this.#created.add(bucket);
     };
     const settings = bucket === SINGLE_BUCKET ? ({ placement: "single" } as const) : {};
-    this.send(connection, { answered }, (tag) => connection.coordinator.buckets.create(bucket, settings, this, tag));
+    this.send(connection, { answered }, (node, waiter, tag) => node.buckets.create(bucket, settings, waiter, tag));
   }
 
-  send(connection: Connection, expectation: Expectation, submit: (tag: number) => void): void {
+  send(connection: Connection, expectation: Expectation, request: Request): void {
     const tag = ++this.#lastTag;
     this.#pending.set(tag, { sentMs: this.#scheduler.nowMs, expectation });
     // Some requests arrive together, others separately.
@@ -369,12 +325,12 @@ export class SimClient implements SessionHost<Connection> {
     connection.arrivalMs = Math.max(connection.arrivalMs, this.#scheduler.nowMs + delayMs);
     this.#scheduler.schedule(connection.arrivalMs - this.#scheduler.nowMs, connection.process, () => {
       // Requests in flight to an abandoned node are lost.
-      if (this.#pending.has(tag)) submit(tag);
+      if (this.#pending.has(tag)) request(connection.coordinator, this, tag, connection.ordering);
     });
     this.#watch();
   }
 
-  // ---- what is known of calls
+  // ---- outcomes
 
   note(call: Call, outcome: Outcome, result: Result): void {
     if (outcome === "returned") this.#history.returned(call, describeResult(result));
@@ -382,15 +338,11 @@ export class SimClient implements SessionHost<Connection> {
     else if (outcome === "gone") this.#history.gone(call);
     else this.#history.notExecuted(call);
     if (outcome === "noBucket" && this.#inExisting.has(call)) {
-      this.complain(`${this.#name} was told that there is no bucket ${call.bucket}, which there is`);
+      this.violations.push(`${this.#name} was told that there is no bucket ${call.bucket}, which there is`);
     }
   }
 
   sentAgain(call: Call): void {
     this.#history.sentAgain(call);
-  }
-
-  complain(what: string): void {
-    this.broken ??= what;
   }
 }

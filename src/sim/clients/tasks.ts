@@ -1,22 +1,29 @@
 /** Runs clients that are written as generators. Each of their requests goes to a random node. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
+import type { Moment, Moments } from "../../cluster/moments/moments.ts";
 import type { Random } from "../../core/random.ts";
-import { errorResult, NIL, type Result } from "../../record/result.ts";
+import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
+import { type Request, submit } from "./requests.ts";
 
-const GIVE_UP_MS = 300;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the client has given up");
 
-export type Request = (node: Coordinator, waiter: Waiter) => void;
 /** Yields requests, and gets their results. */
 export type Task<Outcome = void> = Generator<Request, Outcome, Result>;
+
+/** The timing of a group of tasks. */
+export interface Pace {
+  readonly giveUpMs: number;
+  /** Returns the time until a request reaches its node. `node` is undefined if none is running. */
+  delayMs(node: SimNode | undefined, previous: Result): number;
+  /** Passes a result to its task. Its bytes are valid only during this call. */
+  deliver(result: Result, resume: (result: Result) => void): void;
+}
 
 export class Tasks {
   readonly violations: string[] = [];
   readonly random: Random;
-  /** The faults have ended, and the tasks should come to their ends. */
+  /** The faults have ended, and the tasks should finish. */
   isClosing = false;
   readonly #scheduler: Scheduler;
   readonly #nodes: readonly SimNode[];
@@ -32,29 +39,53 @@ export class Tasks {
     return this.#workingCount === 0;
   }
 
-  start(tasks: readonly Task[]): void {
+  start(tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
-    for (const task of tasks) this.#continue(task, NIL);
+    for (const task of tasks) this.#continue(task, pace, NIL);
   }
 
-  #continue(task: Task, result: Result): void {
-    const scheduler = this.#scheduler;
-    const step = task.next(result);
+  #continue(task: Task, pace: Pace, previous: Result): void {
+    const step = task.next(previous);
     if (step.done === true) {
       this.#workingCount -= 1;
       return;
     }
     let isOpen = true;
-    // The task continues during the answer, while the bytes of the result are valid.
-    const resolve = (_: number, outcome: Result): void => {
+    let isAnswered = false;
+    const end = (result: Result): void => {
       if (!isOpen) return;
       isOpen = false;
-      this.#continue(task, outcome);
+      pace.deliver(result, (delivered) => this.#continue(task, pace, delivered));
     };
-    const running = this.#nodes.filter((node) => node.coordinator !== null && !node.isRetired);
-    const { coordinator = null, process = null } = running[scheduler.random.below(Math.max(1, running.length))] ?? {};
-    const thinkMs = scheduler.random.fraction() * (result.kind === "error" ? 40 : 4);
-    if (coordinator !== null) scheduler.schedule(thinkMs, process, () => step.value(coordinator, { resolve }));
-    scheduler.schedule(this.isClosing ? 10 * GIVE_UP_MS : GIVE_UP_MS, null, () => resolve(0, NO_ANSWER));
+    const answered = (result: Result): void => {
+      if (isAnswered) this.violations.push("a request was answered twice");
+      isAnswered = true;
+      end(result);
+    };
+    const node = this.random.pickIfAny(this.#nodes.filter((one) => one.coordinator !== null && !one.isRetired));
+    const delayMs = pace.delayMs(node, previous);
+    if (node !== undefined)
+      this.#scheduler.schedule(delayMs, node.process, () => submit(step.value, node.coordinator!, answered));
+    this.#scheduler.schedule(this.isClosing ? 10 * pace.giveUpMs : pace.giveUpMs, null, () => end(NO_ANSWER));
   }
+}
+
+/** A task continues during the answer, and pauses longer after an error. */
+function briskPace(random: Random): Pace {
+  return {
+    giveUpMs: 300,
+    delayMs: (_, previous) => random.fraction() * (previous.kind === "error" ? 40 : 4),
+    deliver: (result, resume) => resume(result),
+  };
+}
+
+/** Null after an error. */
+export function* takeMoment(terms: Parameters<Moments["take"]>[0]): Task<Moment | null> {
+  const taken: Moment[] = [];
+  yield ({ moments }, waiter) =>
+    moments.take(terms, (moment) => {
+      if (!("kind" in moment)) taken.push(moment);
+      waiter.resolve(0, OK);
+    });
+  return taken[0] ?? null;
 }

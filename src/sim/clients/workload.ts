@@ -106,7 +106,7 @@ export class Workload {
     const keyCount = isMain ? this.#options.keyCount : OTHER_KEY_COUNT;
     const keys = [this.#random.below(keyCount), this.#random.below(keyCount)];
     return Array.from({ length: count }, () => {
-      const number = keys[this.#random.below(keys.length)] ?? 0;
+      const number = this.#random.pick(keys);
       const isCounter = isMain && number % 2 === 0;
       const { key, use } = this.#keys.take(bucket, number);
       return { kind: "operation", bucket, key, input: this.#chooseInput(isCounter ? 1n << BigInt(use) : null) };
@@ -116,13 +116,12 @@ export class Workload {
   #plannedExpiring(): PlannedCall {
     const { key } = this.#keys.take("expiring", this.#random.below(EXPIRING_KEY_COUNT));
     const dice = this.#random.below(10);
-    const planned = { kind: "operation", bucket: MAIN_BUCKET, key: `x${key}` } as const;
-    if (dice < 4) return { ...planned, input: { kind: "get" } };
-    if (dice === 4) return { ...planned, input: { kind: "delete" } };
+    if (dice < 4) return inMainBucket(`x${key}`, { kind: "get" });
+    if (dice === 4) return inMainBucket(`x${key}`, { kind: "delete" });
     const value = this.#newValue();
-    if (dice === 5) return { ...planned, input: { kind: "set", value } };
-    const expiry = EXPIRIES[this.#random.below(EXPIRIES.length)] ?? "soon";
-    return { ...planned, input: { kind: "setExpiring", value, expiry } };
+    if (dice === 5) return inMainBucket(`x${key}`, { kind: "set", value });
+    const expiry = this.#random.pick(EXPIRIES);
+    return inMainBucket(`x${key}`, { kind: "setExpiring", value, expiry });
   }
 
   #plannedSet(): PlannedCall {
@@ -130,26 +129,20 @@ export class Workload {
     const dice = this.#random.below(10);
     if (dice < 4) {
       const shard = this.#random.below(this.#options.shardCount);
-      return {
-        kind: "operation",
-        bucket: MAIN_BUCKET,
-        key: setName(prefix, shard),
-        input: { kind: "list", prefix, shard },
-      };
+      return inMainBucket(setName(prefix, shard), { kind: "list", prefix, shard });
     }
-    const member = prefix + (MEMBERS[this.#random.below(MEMBERS.length)] ?? "a");
+    const member = prefix + this.#random.pick(MEMBERS);
     const shard = this.#tokens.shardOf(MAIN_PLACE, utf8(member), 0, member.length);
     const input: KeyInput = dice < 8 ? { kind: "add", member, value: this.#newValue() } : { kind: "remove", member };
-    return { kind: "operation", bucket: MAIN_BUCKET, key: setName(prefix, shard), input };
+    return inMainBucket(setName(prefix, shard), input);
   }
 
   #plannedPair(): PlannedCall {
     const { key, use } = this.#keys.take("pairs", this.#random.below(PAIR_COUNT));
     const dice = this.#random.below(10);
-    const guard = GUARDS[this.#random.below(GUARDS.length)] ?? null;
-    const pair = { kind: "operation", bucket: MAIN_BUCKET, key: `p${key}` } as const;
-    if (dice < 3) return { ...pair, input: { kind: "look" } };
-    return { ...pair, input: dice === 3 ? { kind: "clear" } : { kind: "move", by: 1n << BigInt(use), guard } };
+    const guard = this.#random.pick(GUARDS);
+    if (dice < 3) return inMainBucket(`p${key}`, { kind: "look" });
+    return inMainBucket(`p${key}`, dice === 3 ? { kind: "clear" } : { kind: "move", by: 1n << BigInt(use), guard });
   }
 
   /** Several writes together, one for each of some registers. */
@@ -157,7 +150,7 @@ export class Workload {
     const registerCount = Math.max(1, Math.floor(this.#options.keyCount / 2));
     return Array.from({ length: Math.min(registerCount, this.#random.between(2, MANY_MAX)) }, (_, i) => {
       const { key } = this.#keys.take(MAIN_BUCKET, 2 * i + 1);
-      return { kind: "operation", bucket: MAIN_BUCKET, key, input: { kind: "set", value: this.#newValue() } };
+      return inMainBucket(key, { kind: "set", value: this.#newValue() });
     });
   }
 
@@ -168,7 +161,7 @@ export class Workload {
   #chooseBucket(): string {
     const { otherBuckets, otherBucketChance } = this.#options;
     if (otherBuckets.length === 0 || !this.#random.chance(otherBucketChance)) return MAIN_BUCKET;
-    return otherBuckets[this.#random.below(otherBuckets.length)] ?? MAIN_BUCKET;
+    return this.#random.pick(otherBuckets);
   }
 
   /** `bit`: for a counter; null for a register. */
@@ -183,6 +176,10 @@ export class Workload {
     const { paddingBytes, paddingChance } = this.#options;
     return { kind: "set", value: this.#random.chance(paddingChance) ? value.padEnd(paddingBytes, ".") : value };
   }
+}
+
+function inMainBucket(key: string, input: KeyInput): PlannedCall {
+  return { kind: "operation", bucket: MAIN_BUCKET, key, input };
 }
 
 /** The keys with a prefix in one shard, as an object of a history. */

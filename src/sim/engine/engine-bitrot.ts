@@ -38,9 +38,9 @@ function flipOneBit(sim: EngineSim): void {
   const { disk } = sim.host;
   const files = disk.files().filter((path) => path.startsWith(`${DIRECTORY}/`) && disk.byteCount(path) > 0);
   const kinds = [...new Set(files.map(kindOf))];
-  const kind = kinds[random.below(kinds.length)] ?? "";
+  const kind = random.pick(kinds);
   const ofKind = files.filter((path) => kindOf(path) === kind);
-  const path = ofKind[random.below(ofKind.length)] ?? "";
+  const path = random.pick(ofKind);
   const byteCount = disk.byteCount(path);
   const position = random.below(random.chance(0.5) ? Math.min(HEAD_BYTES, byteCount) : byteCount);
   const bit = random.below(8);

@@ -238,7 +238,7 @@ export function fence(id: number): CommandDraft {
 }
 
 export function catalogCommand(random: Random, scope: CommandScope): CommandDraft {
-  const name = BUCKET_NAMES[random.below(BUCKET_NAMES.length)] ?? "";
+  const name = random.pick(BUCKET_NAMES);
   const dice = random.below(8);
   // So short that many changes are refused.
   if (dice === 7) {
@@ -258,7 +258,7 @@ export function catalogCommand(random: Random, scope: CommandScope): CommandDraf
 }
 
 function memberCommand(random: Random): CommandDraft {
-  const name = MEMBER_NAMES[random.below(MEMBER_NAMES.length)] ?? "";
+  const name = random.pick(MEMBER_NAMES);
   const member = (type: CommandType, value: Uint8Array): CommandDraft =>
     draft(type, SYSTEM_BUCKET, name, textOf(value));
   const id = random.between(1, 6);
@@ -271,13 +271,13 @@ function memberCommand(random: Random): CommandDraft {
   }
   if (dice === 1) return member(CommandType.retireMember, encodeRetirement({ id, forced: random.chance(0.3) }));
   if (dice === 2) return draft(CommandType.forgetMember, SYSTEM_BUCKET, name, u32Text(id));
-  const incarnation = INCARNATIONS[random.below(INCARNATIONS.length)] ?? "";
+  const incarnation = random.pick(INCARNATIONS);
   const peerAddress = `host:${random.between(1, 2)}`;
   return member(CommandType.admitMember, encodeAdmission({ incarnation, peerAddress, rack: "" }));
 }
 
 function accessCommand(random: Random): CommandDraft {
-  const key = ACCESS_KEYS[random.below(ACCESS_KEYS.length)] ?? "";
+  const key = random.pick(ACCESS_KEYS);
   const revision = random.below(6);
   const dice = random.below(5);
   if (dice === 0) return draft(CommandType.removeAccess, SYSTEM_BUCKET, key, u32Text(revision));
@@ -295,7 +295,7 @@ function accessCommand(random: Random): CommandDraft {
 
 function randomValue(random: Random, bytesMax: number): string {
   const dice = random.below(10);
-  if (dice < 2) return NUMBER_TEXTS[random.below(NUMBER_TEXTS.length)] ?? "";
+  if (dice < 2) return random.pick(NUMBER_TEXTS);
   if (dice < 8) return `${random.u32().toString(36)}${"v".repeat(random.below(80))}`;
   if (dice === 8) return String.fromCharCode(random.below(256)).repeat(random.below(12));
   return `${random.u32()}`.repeat(bytesMax).slice(0, random.between(1, bytesMax));
@@ -336,5 +336,5 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 function oneOf(random: Random, choices: readonly number[]): number {
-  return choices[random.below(choices.length)] ?? 0;
+  return random.pick(choices);
 }

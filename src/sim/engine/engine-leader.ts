@@ -234,8 +234,8 @@ export class EngineLeader {
 /** Draws the next command of a simulated engine's log, of all kinds. */
 function randomCommand(random: Random, scope: CommandScope): CommandDraft {
   if (random.chance(0.02)) return catalogCommand(random, scope);
-  if (random.chance(0.012)) return fence(scope.buckets[random.below(scope.buckets.length)] ?? 1);
-  const bucket = scope.buckets[random.below(scope.buckets.length)] ?? 1;
+  if (random.chance(0.012)) return fence(random.pick(scope.buckets));
+  const bucket = random.pick(scope.buckets);
   if (random.chance(0.06)) return randomTransaction(random, scope, bucket);
   return randomKeyCommand(random, scope, bucket, randomKey(random));
 }

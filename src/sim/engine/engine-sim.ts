@@ -177,7 +177,7 @@ export class EngineSim {
       return this.sendRead({ type: "get", bucket, key, metadataOnly: random.chance(0.2) }, minIndex);
     }
     if (dice === 6) return this.sendRead({ type: "sample", bucket, random: random.u32() }, minIndex);
-    const pattern = random.chance(0.5) ? null : bytesOfText(PATTERNS[random.below(PATTERNS.length)] ?? "*");
+    const pattern = random.chance(0.5) ? null : bytesOfText(random.pick(PATTERNS));
     const after = random.chance(0.4) ? null : bytesOfText(randomKey(random));
     const mode = random.chance(0.6) ? "keys" : "count";
     const examineMax = random.between(1, 30);
@@ -187,7 +187,7 @@ export class EngineSim {
 
   randomBucket(): number {
     const { buckets } = this.leader;
-    return buckets[this.random.below(buckets.length)] ?? 1;
+    return this.random.pick(buckets);
   }
 
   randomEntryRead(): void {

@@ -30,7 +30,7 @@ const USE: readonly Step[] = [
   [1.5, stepReplica],
   [4, (sim) => sim.host.pass(sim.random.between(30, 120))],
   [0.5, (sim) => sim.host.pass(1500)],
-  [0.5, (sim) => sim.host.setClock(CLOCK_ERRORS_MS[sim.random.below(CLOCK_ERRORS_MS.length)] ?? 0)],
+  [0.5, (sim) => sim.host.setClock(sim.random.pick(CLOCK_ERRORS_MS))],
   [1, stopAndOpen],
 ];
 
@@ -65,7 +65,7 @@ const MISFORTUNES_OF: Readonly<Record<StepProfile, readonly Step[]>> = {
 
 /** Takes this many steps of a profile, each chosen by weight. */
 export function takeSteps(sim: EngineSim, profile: StepProfile, stepCount: number): void {
-  const intensity = INTENSITIES[sim.random.below(INTENSITIES.length)] ?? 1;
+  const intensity = sim.random.pick(INTENSITIES);
   const steps = [...USE, ...scaled(MISFORTUNES_OF[profile], intensity)];
   for (let left = stepCount; left > 0 && !sim.hasViolation; left--) {
     draw(sim, steps)(sim);
@@ -153,7 +153,7 @@ function plan(sim: EngineSim, fault: PlannedFault): void {
 }
 
 function planOfKind(sim: EngineSim, fault: PlannedFault): void {
-  const call = DISK_CALLS[sim.random.below(DISK_CALLS.length)] ?? "write";
+  const call = sim.random.pick(DISK_CALLS);
   sim.trace.note(`planned: ${fault.kind} at a ${call}`);
   sim.host.disk.planCall(call, sim.random.between(1, CALLS_OF_KIND_AHEAD_MAX), fault);
 }

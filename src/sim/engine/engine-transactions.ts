@@ -77,5 +77,5 @@ function draft(type: CommandType, bucket: number, key: string, value: string): C
 }
 
 function oneOf(random: Random, keys: readonly string[]): string {
-  return keys[random.below(keys.length)] ?? "";
+  return random.pick(keys);
 }

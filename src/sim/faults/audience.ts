@@ -1,13 +1,13 @@
 /** In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log has. */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { Write } from "../../cluster/api/write.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
-import { CommandType, MODIFIER_NX, rangeOf } from "../../record/command-format.ts";
+import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { Season } from "./season.ts";
 import type { SimNode } from "../sim-node.ts";
 import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
 import { SimWatcher } from "../changes/sim-watcher.ts";
+import { submit, write, writing } from "../clients/requests.ts";
 
 const PREFIXES = ["", "a", "b1"];
 const KEYS = ["a1", "a2", "a3", "b1", "b2", "c"];
@@ -48,11 +48,12 @@ export class Audience {
 
   #step(): void {
     const scheduler = this.#scheduler;
-    scheduler.schedule(1 + scheduler.random.below(STEP_MS_MAX), null, () => this.#step());
-    const { coordinator, process } = this.#anyOf(this.#nodes);
+    const { random } = scheduler;
+    scheduler.schedule(1 + random.below(STEP_MS_MAX), null, () => this.#step());
+    const { coordinator, process } = random.pick(this.#nodes);
     if (coordinator === null) return;
     const hasFeed = this.#log.feedShards.size === coordinator.status.shardCount;
-    if (hasFeed) for (const watcher of this.#watchers) watcher.step(this.#anyOf(this.#nodes), this.isClosing);
+    if (hasFeed) for (const watcher of this.#watchers) watcher.step(random.pick(this.#nodes), this.isClosing);
     if (this.isClosing) return;
     scheduler.schedule(0, process, () => {
       if (hasFeed) this.#write(coordinator);
@@ -62,17 +63,12 @@ export class Audience {
 
   #write(coordinator: Coordinator): void {
     const { random } = this.#scheduler;
-    const type = this.#anyOf(TYPES);
+    const type = random.pick(TYPES);
     const isPut = type === CommandType.put;
     const value = `w${++this.#writeCount}${isPut && random.chance(0.1) ? PADDING : ""}`;
     const expiryMs = isPut && random.chance(this.#expiryChance) ? coordinator.wallMs() + random.below(600) : 0;
     const modifiers = type === CommandType.conditionalPut ? MODIFIER_NX : 0;
-    const write = new Write().set(type, rangeOf(utf8(this.#anyOf(KEYS))), rangeOf(utf8(value)), modifiers, expiryMs);
-    const bucket = coordinator.buckets.ref(WATCHED_BUCKET.name);
-    coordinator.keysOf(bucket).write(coordinator.clients.newOrdering(), bucket, write, UNHEEDED, 0);
-  }
-
-  #anyOf<Item>(items: readonly Item[]): Item {
-    return items[this.#scheduler.random.below(items.length)]!;
+    const operation = { ...writing(type, utf8(random.pick(KEYS)), utf8(value), expiryMs), modifiers };
+    submit(write(WATCHED_BUCKET.name, operation), coordinator, UNHEEDED.resolve);
   }
 }

@@ -3,17 +3,14 @@
  * once. Writes may be refused. But as soon as all nodes run and are connected, every node must answer linearizable reads,
  * although there is no more space than before.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Waiter } from "../../cluster/api/request.ts";
 import type { Random } from "../../core/random.ts";
 import { gather } from "../../core/waiting.ts";
-import type { Result } from "../../record/result.ts";
-import { drawn } from "./misfortunes.ts";
+import { drawn, type Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { SEGMENT_BYTES } from "../sim-shard.ts";
-import type { Stage } from "./stage.ts";
+import { readPage, submit } from "../clients/requests.ts";
 
 /** Free space on a disk: from where a leader refuses writes down to where followers accept only urgent entries. */
 const ROOM_SEGMENTS: Range = { min: 1.25, max: 1.6 };
@@ -76,7 +73,7 @@ export class FullDisks {
   }
 
   #changeLeader(random: Random): void {
-    const leader = this.#stage.nodes.find((node) => node.coordinator?.status.shards()[0]?.role === "leader");
+    const leader = this.#stage.nodes.find((node) => node.isLeader);
     const dice = random.fraction();
     if (dice < 0.2) {
       for (const node of this.#stage.nodes) if (node.isUp) this.#nemesis.powerCut(node, drawn(random, DOWN_MS));
@@ -100,7 +97,7 @@ export class FullDisks {
       for (const { disk } of this.#stage.nodes) disk.giveRoom();
       this.#fillLater(random);
     };
-    const deadlineMs = this.#stage.scheduler.nowMs + PATIENCE_ELECTIONS * this.#stage.electionMs;
+    const deadlineMs = this.#stage.scheduler.nowMs + PATIENCE_ELECTIONS * this.#stage.shape.electionMs;
     gather(
       questions.length,
       (i, done) => this.#ask(questions[i]!.node, questions[i]!.shard, deadlineMs, done),
@@ -126,14 +123,11 @@ export class FullDisks {
       if (isAnswer) this.#later(0, answered);
       else again();
     };
-    const waiter: Waiter = { resolve: (_tag: number, result: Result) => finish(result.kind !== "error") };
-    this.#stage.scheduler.schedule(0, process, () => countKeys(coordinator, shard, waiter));
+    const count = readPage("0", shard, { after: null, examineMax: 1, pattern: null, mode: "count" });
+    this.#stage.scheduler.schedule(0, process, () =>
+      submit(count, coordinator, ({ kind }) => finish(kind !== "error")),
+    );
     // Its process may have ended by then.
-    this.#later(REPLY_ELECTIONS * this.#stage.electionMs, () => finish(false));
+    this.#later(REPLY_ELECTIONS * this.#stage.shape.electionMs, () => finish(false));
   }
-}
-
-function countKeys(coordinator: Coordinator, shard: number, waiter: Waiter): void {
-  const ref = coordinator.buckets.ref("0");
-  coordinator.keysOf(ref).page(ref, shard, { after: null, examineMax: 1, pattern: null, mode: "count" }, waiter, 0);
 }

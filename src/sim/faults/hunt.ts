@@ -4,11 +4,10 @@
  * that voter restarts during the same election.
  */
 import type { Random } from "../../core/random.ts";
-import { drawn } from "./misfortunes.ts";
+import { drawn, type Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Stage } from "./stage.ts";
 
 /** Chance that a leader is isolated before its first entry reaches another node, instead of at its first commit. */
 const AT_ONCE_CHANCE = 0.5;
@@ -77,8 +76,8 @@ export class Hunt {
       }
       return;
     }
-    const voter = this.#stage.nodes[random.below(this.#stage.nodes.length)];
-    if (voter !== undefined && random.chance(VOTER_LOST_CHANCE)) this.#loseVoter(voter, drawn(random, SHORT_DOWN_MS));
+    const voter = random.pick(this.#stage.nodes);
+    if (random.chance(VOTER_LOST_CHANCE)) this.#loseVoter(voter, drawn(random, SHORT_DOWN_MS));
   }
 
   /**

@@ -7,122 +7,106 @@ import { Random } from "../../core/random.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { Season } from "./season.ts";
 import type { Shortening } from "./shortening.ts";
+import type { NodeWorld, SimNode } from "../sim-node.ts";
 
-export type Misfortune = (typeof RATES)[keyof typeof RATES][number][0];
+/** The parts of a simulated run that every source of faults works with. */
+export interface Stage extends NodeWorld {
+  readonly nodes: readonly SimNode[];
+  readonly misfortunes: Misfortunes;
+}
 
-/** The frequency of each fault, relative to the sum. */
-const ORDINARY_RATES = [
-  ["powerCut", 10],
-  ["powerCutOfAll", 2],
-  ["kill", 4],
-  ["crashInsideDiskCall", 8],
-  ["tornWrite", 3],
-  ["diskError", 2],
-  ["failingSync", 2],
-  ["diskFull", 2],
-  ["slowDisk", 2],
-  ["partition", 6],
-  ["oneWayPartition", 6],
-  ["bridge", 3],
-  ["isolateLeader", 6],
-  ["slowLink", 3],
-  ["cutStreams", 3],
-  ["pause", 3],
-  ["freezeLeader", 3],
-  ["stallLeader", 3],
-  ["clockJump", 2],
-  ["clockLeap", 1],
-  ["wipe", 2],
-] as const;
+/** The frequency of each fault, relative to the sum of its table. */
+const ORDINARY_RATES = {
+  powerCut: 10,
+  powerCutOfAll: 2,
+  kill: 4,
+  crashInsideDiskCall: 8,
+  tornWrite: 3,
+  diskError: 2,
+  failingSync: 2,
+  diskFull: 2,
+  slowDisk: 2,
+  partition: 6,
+  oneWayPartition: 6,
+  bridge: 3,
+  isolateLeader: 6,
+  slowLink: 3,
+  cutStreams: 3,
+  pause: 3,
+  freezeLeader: 3,
+  stallLeader: 3,
+  clockJump: 2,
+  clockLeap: 1,
+  wipe: 2,
+};
 
-/** Leaders change while all nodes run: requests to a former leader are refused. */
-const RENEWALS_RATES = [
-  ["crashInsideDiskCall", 1],
-  ["slowDisk", 4],
-  ["muteLeader", 12],
-  ["pause", 2],
-] as const;
-
-/** Leaders change between nodes with very different clocks, and restart with another time. */
-const CLOCKS_RATES = [
-  ["clockJump", 4],
-  ["clockLeap", 12],
-  ["powerCut", 3],
-  ["powerCutOfAll", 2],
-  ["kill", 3],
-  ["isolateLeader", 6],
-  ["muteLeader", 4],
-  ["pause", 3],
-  ["freezeLeader", 4],
-] as const;
-
-/** Leaders that do not know of a newer one, or learn of it late, get reads. */
-const LEASES_RATES = [
-  ["stallLeader", 12],
-  ["freezeLeader", 10],
-  ["suspendLeader", 8],
-  ["slowLink", 6],
-  ["isolateLeader", 6],
-  ["muteLeader", 3],
-  ["oneWayPartition", 3],
-  ["powerCut", 2],
-  ["kill", 1],
-] as const;
-
-/** One node's files are damaged while nodes stop and restart. */
-const ROT_RATES = [
-  ["rot", 16],
-  ["powerCut", 6],
-  ["powerCutOfAll", 2],
-  ["kill", 4],
-  ["crashInsideDiskCall", 2],
-  ["partition", 3],
-  ["isolateLeader", 6],
-  ["muteLeader", 3],
-  ["pause", 2],
-] as const;
-
-/** Members of the cluster change while its leaders do. */
-const MEMBERS_RATES = [
-  ["join", 6],
-  ["leave", 6],
-  ["replace", 4],
-  ["powerCut", 6],
-  ["powerCutOfAll", 1],
-  ["kill", 3],
-  ["crashInsideDiskCall", 5],
-  ["failingSync", 1],
-  ["slowDisk", 2],
-  ["partition", 5],
-  ["oneWayPartition", 3],
-  ["isolateLeader", 8],
-  ["muteLeader", 4],
-  ["pause", 2],
-  ["freezeLeader", 3],
-] as const;
-
+/** The other seasons with random faults have the ordinary rates. */
 const RATES = {
-  ordinary: ORDINARY_RATES,
-  renewals: RENEWALS_RATES,
-  clocks: CLOCKS_RATES,
-  leases: LEASES_RATES,
-  rot: ROT_RATES,
-  members: MEMBERS_RATES,
-  expiries: ORDINARY_RATES.filter(([misfortune]) => misfortune !== "clockJump" && misfortune !== "clockLeap"),
-  // There every fault follows from an election (hunt.ts), or from full disks (full-disks.ts).
-  hunt: [],
-  ballots: [],
-  full: [],
-} as const;
+  // Leaders change while all nodes run: requests to a former leader are refused.
+  renewals: { crashInsideDiskCall: 1, slowDisk: 4, muteLeader: 12, pause: 2 },
+  // Leaders change between nodes with very different clocks, and restart with another time.
+  clocks: {
+    clockJump: 4,
+    clockLeap: 12,
+    powerCut: 3,
+    powerCutOfAll: 2,
+    kill: 3,
+    isolateLeader: 6,
+    muteLeader: 4,
+    pause: 3,
+    freezeLeader: 4,
+  },
+  // Leaders that do not know of a newer one, or learn of it late, get reads.
+  leases: {
+    stallLeader: 12,
+    freezeLeader: 10,
+    suspendLeader: 8,
+    slowLink: 6,
+    isolateLeader: 6,
+    muteLeader: 3,
+    oneWayPartition: 3,
+    powerCut: 2,
+    kill: 1,
+  },
+  // One node's files are damaged while nodes stop and restart.
+  rot: {
+    rot: 16,
+    powerCut: 6,
+    powerCutOfAll: 2,
+    kill: 4,
+    crashInsideDiskCall: 2,
+    partition: 3,
+    isolateLeader: 6,
+    muteLeader: 3,
+    pause: 2,
+  },
+  // Members of the cluster change while its leaders do.
+  members: {
+    join: 6,
+    leave: 6,
+    replace: 4,
+    powerCut: 6,
+    powerCutOfAll: 1,
+    kill: 3,
+    crashInsideDiskCall: 5,
+    failingSync: 1,
+    slowDisk: 2,
+    partition: 5,
+    oneWayPartition: 3,
+    isolateLeader: 8,
+    muteLeader: 4,
+    pause: 2,
+    freezeLeader: 3,
+  },
+  expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
+};
+
+type KeysOfEach<Table> = Table extends unknown ? keyof Table : never;
+export type Misfortune = KeysOfEach<(typeof RATES)[keyof typeof RATES]>;
 
 export function chooseMisfortune(random: Random, season: Season): Misfortune {
-  const rates: readonly (readonly [Misfortune, number])[] = RATES[season === "transfers" ? "ordinary" : season];
-  let dice = random.fraction() * rates.reduce((sum, [, rate]) => sum + rate, 0);
-  for (const [misfortune, rate] of rates) {
-    dice -= rate;
-    if (dice < 0) return misfortune;
-  }
-  return "powerCut";
+  const rates = season in RATES ? RATES[season as keyof typeof RATES] : ORDINARY_RATES;
+  return random.weighted(Object.entries(rates).map(([misfortune, rate]) => [rate, misfortune as Misfortune]));
 }
 
 export function drawn(random: Random, range: Range): number {

@@ -5,14 +5,12 @@
  *
  * A run damages one node at most, because acknowledged data of that node may be lost and the others must be a majority.
  */
-import { unreachable } from "../../core/assert.ts";
 import type { Random } from "../../core/random.ts";
-import { chanceOf, chooseMisfortune, drawn, type Misfortune } from "./misfortunes.ts";
+import { chanceOf, chooseMisfortune, drawn, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import type { Range, SimProcess } from "../world/scheduler.ts";
 import { isStruck, type Season, SEASONS } from "./season.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Stage } from "./stage.ts";
 import { Turnover } from "./turnover.ts";
 
 const EMPTYING_LOST_CHANCE = 0.1;
@@ -34,11 +32,16 @@ const FROZEN_APART_CHANCE = 0.5;
 const READINGS_AHEAD_MAX = 100;
 const CALLS_AHEAD_MAX = 60;
 const SYNCS_AHEAD_MAX = 10;
+const TEAR = { kind: "tear", code: null } as const;
+const IO_ERROR = { kind: "fail", code: "IO" } as const;
 const ROOM_BYTES_MAX = 100_000;
 const JUMP_MS_MAX = 3000;
 const LEAP_MS_MAX = 3_600_000;
 /** Chance that a node restarts directly after its files were damaged, so that it finds the damage at once. */
 const ROT_RESTART_CHANCE = 0.5;
+
+/** Stops a node for this time. */
+type Freeze = (node: SimNode, ms: number) => void;
 
 export class Nemesis {
   readonly #stage: Stage;
@@ -69,13 +72,10 @@ export class Nemesis {
     const misfortune = this.#stage.misfortunes.next();
     if (node === undefined || misfortune === null || !misfortune.random.chance(EMPTYING_LOST_CHANCE)) return;
     const { random } = misfortune;
-    const others = usedNodes.filter((one) => one !== node && one.isUp);
-    const behind = others[random.below(Math.max(1, others.length))];
+    const behind = random.pickIfAny(usedNodes.filter((one) => one !== node && one.isUp));
     if (behind !== undefined) this.#slow(behind, random);
     this.#stage.scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
-      if (this.isOver || node.process !== process) return;
-      node.kill();
-      this.#restartLater(node, random);
+      if (!this.isOver && node.process === process) this.#kill(node, random);
     });
   }
 
@@ -130,81 +130,52 @@ export class Nemesis {
 
   #strike(number: number, random: Random): void {
     const misfortune = chooseMisfortune(random, this.#season);
-    const up = this.#stage.nodes.filter((node) => node.isUp);
-    const victim = up[random.below(Math.max(1, up.length))];
+    const victim = random.pickIfAny(this.#running());
     if (victim === undefined) return;
     this.#stage.trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);
-    this.#bring(misfortune, victim, random);
+    this.#faults[misfortune](victim, random);
   }
 
-  #bring(misfortune: Misfortune, victim: SimNode, random: Random): void {
-    switch (misfortune) {
-      case "powerCut":
-        return this.#cut([victim], random);
-      case "powerCutOfAll":
-        return this.#cut(
-          this.#stage.nodes.filter((node) => node.isUp),
-          random,
-        );
-      case "kill":
-        victim.kill();
-        return this.#restartLater(victim, random);
-      case "crashInsideDiskCall":
-        return victim.disk.plan(random.between(1, CALLS_AHEAD_MAX), { kind: "crash" });
-      case "tornWrite":
-        return victim.disk.planCall("write", random.between(1, CALLS_AHEAD_MAX), { kind: "tear", code: null });
-      case "diskError":
-        return victim.disk.plan(random.between(1, CALLS_AHEAD_MAX), { kind: "fail", code: "IO" });
-      case "failingSync":
-        return victim.disk.planCall("sync", random.between(1, SYNCS_AHEAD_MAX), { kind: "fail", code: "IO" });
-      case "diskFull":
-        return this.#fill(victim, random);
-      case "slowDisk":
-        return this.#slow(victim, random);
-      case "partition":
-        return this.#split(
-          this.#stage.nodes.filter(() => random.chance(0.5)),
-          random,
-        );
-      case "isolateLeader":
-        return this.#split([this.#leader() ?? victim], random);
-      case "oneWayPartition":
-        return this.#deafen(victim, random);
-      case "bridge":
-        return this.#bridge(victim, random);
-      case "muteLeader":
-        return this.#mute(this.#leader() ?? victim, random);
-      case "slowLink":
-        return this.#slowLinks(victim, random);
-      case "cutStreams":
-        return this.#stage.wire.cutStreams(victim.name);
-      case "pause":
-        return victim.pause(drawn(random, PAUSE_MS));
-      case "freezeLeader":
-        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.pause(ms));
-      case "suspendLeader":
-        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.suspend(ms), 1);
-      case "stallLeader": {
-        const readingsAhead = random.between(1, READINGS_AHEAD_MAX);
-        return this.#freeze(this.#leader() ?? victim, random, (leader, ms) => leader.stall(readingsAhead, ms));
-      }
-      case "clockJump":
-        return victim.jumpClock(random.between(-JUMP_MS_MAX, JUMP_MS_MAX));
-      case "clockLeap":
-        return victim.jumpClock(random.between(-LEAP_MS_MAX, LEAP_MS_MAX));
-      case "wipe":
-        return this.#wipe(victim, random);
-      case "rot":
-        return this.#rot(victim, random);
-      case "join":
-        return this.#turnover.join(random);
-      case "leave":
-        return this.#turnover.leave(victim);
-      case "replace":
-        return this.#turnover.replace(victim, random);
-      default:
-        unreachable(misfortune);
-    }
+  /** Causes each kind of fault. `victim` is a random running node. */
+  readonly #faults: Readonly<Record<Misfortune, (victim: SimNode, random: Random) => void>> = {
+    powerCut: (victim, random) => this.#cut([victim], random),
+    powerCutOfAll: (_, random) => this.#cut(this.#running(), random),
+    kill: (victim, random) => this.#kill(victim, random),
+    crashInsideDiskCall: ({ disk }, random) => disk.plan(random.between(1, CALLS_AHEAD_MAX), { kind: "crash" }),
+    tornWrite: ({ disk }, random) => disk.planCall("write", random.between(1, CALLS_AHEAD_MAX), TEAR),
+    diskError: ({ disk }, random) => disk.plan(random.between(1, CALLS_AHEAD_MAX), IO_ERROR),
+    failingSync: ({ disk }, random) => disk.planCall("sync", random.between(1, SYNCS_AHEAD_MAX), IO_ERROR),
+    diskFull: (victim, random) => this.#fill(victim, random),
+    slowDisk: (victim, random) => this.#slow(victim, random),
+    partition: (_, random) => this.#split(this.#aboutHalf(random), random),
+    isolateLeader: (victim, random) => this.#split([this.#leaderOr(victim)], random),
+    oneWayPartition: (victim, random) => this.#deafen(victim, random),
+    bridge: (victim, random) => this.#bridge(victim, random),
+    muteLeader: (victim, random) => this.#mute(this.#leaderOr(victim), random),
+    slowLink: (victim, random) => this.#slowLinks(victim, random),
+    cutStreams: (victim) => this.#stage.wire.cutStreams(victim.name),
+    pause: (victim, random) => victim.pause(drawn(random, PAUSE_MS)),
+    freezeLeader: (victim, random) => this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.pause(ms)),
+    suspendLeader: (victim, random) => this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.suspend(ms), 1),
+    stallLeader: (victim, random) => {
+      const readingsAhead = random.between(1, READINGS_AHEAD_MAX);
+      this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.stall(readingsAhead, ms));
+    },
+    clockJump: (victim, random) => victim.jumpClock(random.between(-JUMP_MS_MAX, JUMP_MS_MAX)),
+    clockLeap: (victim, random) => victim.jumpClock(random.between(-LEAP_MS_MAX, LEAP_MS_MAX)),
+    wipe: (victim, random) => this.#wipe(victim, random),
+    rot: (victim, random) => this.#rot(victim, random),
+    join: (_, random) => this.#turnover.join(random),
+    leave: (victim) => this.#turnover.leave(victim),
+    replace: (victim, random) => this.#turnover.replace(victim, random),
+  };
+
+  #running(): SimNode[] {
+    return this.#stage.nodes.filter((node) => node.isUp);
+  }
+
+  #aboutHalf(random: Random): SimNode[] {
+    return this.#stage.nodes.filter(() => random.chance(0.5));
   }
 
   // ---- disks
@@ -241,9 +212,7 @@ export class Nemesis {
     const done = rot(node.disk, random);
     if (done === null) return;
     node.damaged(done);
-    if (!node.isUp || !random.chance(ROT_RESTART_CHANCE)) return;
-    node.kill();
-    this.#restartLater(node, random);
+    if (node.isUp && random.chance(ROT_RESTART_CHANCE)) this.#kill(node, random);
   }
 
   // ---- lives
@@ -253,6 +222,11 @@ export class Nemesis {
       node.crash({ sector: survival(random) });
       this.#restartLater(node, random);
     }
+  }
+
+  #kill(node: SimNode, random: Random): void {
+    node.kill();
+    this.#restartLater(node, random);
   }
 
   #restartLater(node: SimNode, random: Random): void {
@@ -270,27 +244,20 @@ export class Nemesis {
     this.#stage.trace.note(`${node.name} has failed: ${why}`);
     const { process } = node;
     this.#stage.scheduler.schedule(0, null, () => {
-      if (node.process === null || node.process !== process) return;
-      node.kill();
-      this.#restartLater(node, this.#random);
+      if (node.process !== null && node.process === process) this.#kill(node, this.#random);
     });
   }
 
-  #leader(): SimNode | undefined {
-    return this.#stage.nodes.find((node) => node.coordinator?.status.shards()[0]?.role === "leader");
+  #leaderOr(other: SimNode): SimNode {
+    return this.#stage.nodes.find((node) => node.isLeader) ?? other;
   }
 
   /** Pauses a node until others lead. It may learn of them late, and so may a node that still follows it. */
-  #freeze(
-    leader: SimNode,
-    random: Random,
-    stop: (leader: SimNode, ms: number) => void,
-    apartChance = FROZEN_APART_CHANCE,
-  ): void {
-    stop(leader, this.#stage.electionMs * drawn(random, FREEZE_ELECTIONS));
+  #freeze(leader: SimNode, random: Random, stop: Freeze, apartChance = FROZEN_APART_CHANCE): void {
+    stop(leader, this.#stage.shape.electionMs * drawn(random, FREEZE_ELECTIONS));
     if (!random.chance(apartChance)) return;
     const others = this.#stage.nodes.filter((node) => node !== leader);
-    const companions = others.length >= 4 && random.chance(0.5) ? [others[random.below(others.length)]!] : [];
+    const companions = others.length >= 4 && random.chance(0.5) ? [random.pick(others)] : [];
     this.#split([leader, ...companions], random);
   }
 
@@ -329,7 +296,7 @@ export class Nemesis {
     const isAll = random.chance(0.3);
     const isBoth = random.chance(0.5);
     const others = this.#stage.nodes.filter((node) => node !== victim);
-    const one = others[random.below(Math.max(1, others.length))];
+    const one = random.pickIfAny(others);
     for (const other of isAll ? others : others.filter((node) => node === one)) {
       this.#stage.wire.slowDown(victim.name, other.name, SLOW_LINK_MS);
       if (isBoth) this.#stage.wire.slowDown(other.name, victim.name, SLOW_LINK_MS);
@@ -350,5 +317,5 @@ export class Nemesis {
 
 /** Which part of unsynced data survives a power cut: the probability per sector. */
 function survival(random: Random): number {
-  return [0, 0, 0.5, 0.9][random.below(4)] ?? 0;
+  return random.pick([0, 0, 0.5, 0.9]);
 }

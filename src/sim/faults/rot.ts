@@ -15,7 +15,7 @@ const BITS_MAX = 3;
 /** Describes the damage; null if there is no file to damage yet. */
 export function rot(disk: SimDisk, random: Random): string | null {
   const targets = [...disk.files().filter((path) => TABLE.test(path)), ...sealedSegments(disk.files())];
-  const path = targets[random.below(Math.max(1, targets.length))];
+  const path = random.pickIfAny(targets);
   const byteCount = path === undefined ? 0 : disk.byteCount(path);
   // A table may just have been created.
   if (path === undefined || byteCount === 0) return null;

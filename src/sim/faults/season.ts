@@ -12,17 +12,18 @@ import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
 export type Season = "ordinary" | Exclude<Weather, "mixed">;
 
-/** Shares of the runs in mixed weather; the others are ordinary. */
-const SHARES: readonly (readonly [Season, number])[] = [
-  ["hunt", 0.2],
-  ["ballots", 0.05],
-  ["renewals", 0.1],
-  ["clocks", 0.1],
-  ["leases", 0.05],
-  ["rot", 0.1],
-  ["members", 0.1],
-  ["full", 0.05],
-  ["expiries", 0.05],
+/** Shares of the runs in mixed weather. */
+const SHARES: readonly (readonly [number, Season])[] = [
+  [0.2, "hunt"],
+  [0.05, "ballots"],
+  [0.1, "renewals"],
+  [0.1, "clocks"],
+  [0.05, "leases"],
+  [0.1, "rot"],
+  [0.1, "members"],
+  [0.05, "full"],
+  [0.05, "expiries"],
+  [0.2, "ordinary"],
 ];
 
 const PADDING_BYTES = 6000;
@@ -88,15 +89,10 @@ export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
 };
 
-/** `chance`: uniform in [0, 1). */
-export function seasonOf(weather: Weather, chance: number): Season {
-  if (weather !== "mixed") return weather;
-  let rest = chance;
-  for (const [season, share] of SHARES) {
-    rest -= share;
-    if (rest < 0) return season;
-  }
-  return "ordinary";
+/** Draws a number in every weather, so that a run of `mixed` equals the run of its season with the same seed. */
+export function seasonOf(weather: Weather, random: Random): Season {
+  const season = random.weighted(SHARES);
+  return weather === "mixed" ? season : weather;
 }
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
@@ -111,7 +107,7 @@ export function isHunted(season: Season): boolean {
 
 export function shapeOf(random: Random, season: Season): SimClusterShape {
   const counts = SEASONS[season].nodeCounts;
-  const nodeCount = counts[counts.length === 1 ? 0 : random.below(counts.length)] ?? 3;
+  const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(season) ? 1 : season === "transfers" || season === "expiries" ? 3 : random.between(1, 2),

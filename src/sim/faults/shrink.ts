@@ -22,81 +22,43 @@ export function shrink(
   failed: ClusterRun,
   triesMax: number,
 ): Least {
-  return new Shrinking(run, shortening, failed, triesMax).search();
+  const least = { shortening, run: failed, tryCount: 0 };
+  /** Keeps the reduction if the run still fails. */
+  const attempt = (reduction: Partial<Shortening>): boolean => {
+    if (least.tryCount >= triesMax) return false;
+    least.tryCount += 1;
+    const shorter = { ...least.shortening, ...reduction };
+    const result = run(shorter);
+    if (result.violations.length === 0) return false;
+    least.shortening = shorter;
+    least.run = result;
+    return true;
+  };
+  for (let before = -1; before !== sizeOf(least) && least.tryCount < triesMax; ) {
+    before = sizeOf(least);
+    for (const share of TIME_SHARES) if (attempt({ troubledMsMax: Math.ceil(least.run.troubledMs * share) })) break;
+    for (const group of groupsOf(remainingFaults(least))) {
+      const omitted = least.shortening.omitted.union(new Set(group));
+      if (omitted.size > least.shortening.omitted.size) attempt({ omitted });
+    }
+    for (let count = 1; count < least.run.clientCount; count++) if (attempt({ clientsMax: count })) break;
+  }
+  return least;
 }
 
-class Shrinking {
-  readonly #run: (shortening: Shortening) => ClusterRun;
-  readonly #triesMax: number;
-  #shortening: Shortening;
-  #failed: ClusterRun;
-  #tryCount = 0;
+/** Falls with every successful reduction. */
+function sizeOf(least: Least): number {
+  return remainingFaults(least).length * 1e6 + least.run.clientCount * 1e5 + least.run.troubledMs;
+}
 
-  constructor(
-    run: (shortening: Shortening) => ClusterRun,
-    shortening: Shortening,
-    failed: ClusterRun,
-    triesMax: number,
-  ) {
-    this.#run = run;
-    this.#shortening = shortening;
-    this.#failed = failed;
-    this.#triesMax = triesMax;
-  }
+function remainingFaults({ shortening, run }: Least): number[] {
+  const numbers = Array.from({ length: run.misfortuneCount }, (_, i) => i + 1);
+  return numbers.filter((number) => !shortening.omitted.has(number));
+}
 
-  search(): Least {
-    for (let before = -1; before !== this.#size && this.#tryCount < this.#triesMax; ) {
-      before = this.#size;
-      this.#shortenTime();
-      this.#omitMisfortunes();
-      this.#omitClients();
-    }
-    return { shortening: this.#shortening, run: this.#failed, tryCount: this.#tryCount };
-  }
-
-  /** Falls with every successful reduction. */
-  get #size(): number {
-    return this.#happened.length * 1e6 + this.#failed.clientCount * 1e5 + this.#failed.troubledMs;
-  }
-
-  /** The numbers of the remaining faults. */
-  get #happened(): number[] {
-    const { omitted } = this.#shortening;
-    const numbers = Array.from({ length: this.#failed.misfortuneCount }, (_, i) => i + 1);
-    return numbers.filter((number) => !omitted.has(number));
-  }
-
-  #shortenTime(): void {
-    const { troubledMs } = this.#failed;
-    for (const share of TIME_SHARES) {
-      if (this.#attempt({ ...this.#shortening, troubledMsMax: Math.ceil(troubledMs * share) })) return;
-    }
-  }
-
-  #omitMisfortunes(): void {
-    const happened = this.#happened;
-    for (let piece = happened.length; piece >= 1; piece = Math.floor(piece / 2)) {
-      for (let start = 0; start < happened.length; start += piece) {
-        const left = happened.slice(start, start + piece).filter((number) => !this.#shortening.omitted.has(number));
-        if (left.length === 0) continue;
-        this.#attempt({ ...this.#shortening, omitted: new Set([...this.#shortening.omitted, ...left]) });
-      }
-    }
-  }
-
-  #omitClients(): void {
-    for (let count = 1; count < this.#failed.clientCount; count++) {
-      if (this.#attempt({ ...this.#shortening, clientsMax: count })) return;
-    }
-  }
-
-  #attempt(shortening: Shortening): boolean {
-    if (this.#tryCount >= this.#triesMax) return false;
-    this.#tryCount += 1;
-    const run = this.#run(shortening);
-    if (run.violations.length === 0) return false;
-    this.#shortening = shortening;
-    this.#failed = run;
-    return true;
+/** Yields the whole list, then its halves, their halves, and so on down to single numbers. */
+function* groupsOf(numbers: readonly number[]): Generator<readonly number[]> {
+  for (let size = numbers.length; size >= 1; size = Math.floor(size / 2)) {
+    for (let start = 0; start < numbers.length; start += size) yield numbers.slice(start, start + size);
   }
 }

@@ -8,7 +8,7 @@ import type { Random } from "../../core/random.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { censusOf } from "./rest.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Stage } from "./stage.ts";
+import type { Stage } from "./misfortunes.ts";
 
 /** Limit of nodes at the same time. */
 const NODES_MAX = 6;
@@ -35,7 +35,7 @@ export class Turnover {
     const { random: chance } = this.#stage.scheduler;
     node.seedName = () => {
       const members = this.#stage.nodes.filter((one) => one.isUp && one !== node && one.members.length > 0);
-      return (members[chance.below(Math.max(1, members.length))] ?? this.#stage.nodes[0] ?? node).name;
+      return (chance.pickIfAny(members) ?? this.#stage.nodes[0] ?? node).name;
     };
     this.#stage.scheduler.schedule(random.below(100), null, () => {
       if (!node.isUp && !node.isRetired) node.start();
@@ -79,7 +79,7 @@ export class Turnover {
       const record = this.#census.find((member) => member.name === name);
       if (record?.state === "leaving") return;
       const up = this.#stage.nodes.filter((node) => node.memberAdmin !== null);
-      const node = up[this.#stage.scheduler.random.below(Math.max(1, up.length))];
+      const node = this.#stage.scheduler.random.pickIfAny(up);
       // Its process may end at any time without an answer, so the request is repeated.
       if (record !== undefined && node?.process?.alive === true)
         node.memberAdmin?.retire(record, false, () => undefined);

@@ -1,6 +1,6 @@
 /**
  * Runs of a simulated cluster in which a majority loses its disks: its nodes start with empty ones under their old names, while
- * the survivor is running, isolated, or down for a while. No node with an empty disk may enter a term (watch.ts), and no
+ * the survivor is running, isolated, or down for a while. No node with an empty disk may enter a term (node-checker.ts), and no
  * acknowledged write may be missing (verdict.ts). As a script it prints the failures of this many seeds.
  */
 import { History } from "../../../src/sim/checks/history.ts";
@@ -40,7 +40,7 @@ export function runWipedMajority(seed: number): WipedRun {
   const shape = { ...shapeOf(random, SEASON), memberNames, replicationFactor: memberNames.length };
   const wire = new Wire(scheduler, wireOf(random, SEASON));
   const syncDelayMs = syncDelayOf(random, SEASON);
-  const nodes = memberNames.map((name) => new SimNode(name, scheduler, wire, trace, rules, shape, syncDelayMs));
+  const nodes = memberNames.map((name) => new SimNode(name, { scheduler, wire, trace, rules, shape, syncDelayMs }));
   const watch = new NodeChecker(nodes, rules, states);
   for (const node of nodes) node.start();
   const options = workloadOf(random, SEASON, shape.shardCount);
@@ -48,7 +48,7 @@ export function runWipedMajority(seed: number): WipedRun {
   const created = new Set<string>();
   const clients = Array.from({ length: CLIENTS }, (_, i) => {
     const workload = new Workload(`c${i}`, random, keys, options);
-    return new SimClient(`c${i}`, scheduler, nodes, history, workload, created, clientOf(random, SEASON));
+    return new SimClient(`c${i}`, { scheduler, nodes, history, created }, workload, clientOf(random, SEASON));
   });
   const violations: string[] = [];
   const advance = (ms: number, isDone = () => false): void => {

@@ -1,0 +1,103 @@
+/** The requests that simulated clients make to a node, and the operations of their transactions. */
+import type { BucketRef, Ordering, ReadMode, ShardPage, Waiter } from "../../cluster/api/request.ts";
+import { Write, type WriteOptions } from "../../cluster/api/write.ts";
+import type { Coordinator, Keys } from "../../cluster/coordinator.ts";
+import { EMPTY_BYTES, viewOf } from "../../core/bytes/bytes.ts";
+import { CommandType, rangeOf } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
+import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+
+/** `ordering` stands for the client's connection. The node answers `waiter` once, with `tag`. */
+export type Request = (node: Coordinator, waiter: Waiter, tag: number, ordering: Ordering) => void;
+
+export type WriteOperation = Extract<TransactionOperation, { kind: "write" }>;
+
+/** Sends a request over a connection of its own. */
+export function submit(request: Request, node: Coordinator, answered: (result: Result) => void): void {
+  request(node, { resolve: (_, result) => answered(result) }, 0, node.clients.newOrdering());
+}
+
+/** A request that is made only when it reaches its node, for example from the node's clock. */
+export function atNode(make: (node: Coordinator) => Request): Request {
+  return (node, ...reply) => make(node)(node, ...reply);
+}
+
+/** Looks up the bucket when the request reaches its node. */
+function onKeys(bucket: string, make: (keys: Keys, ref: BucketRef) => Request): Request {
+  return atNode((node) => {
+    const ref = node.buckets.ref(bucket);
+    return make(node.keysOf(ref), ref);
+  });
+}
+
+export function write(bucket: string, operation: WriteOperation, options?: WriteOptions): Request {
+  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+    const { type, key, value, modifiers, expiryMs } = operation;
+    const command = new Write().set(type, rangeOf(key), rangeOf(value), modifiers, expiryMs);
+    keys.write(ordering, ref, options === undefined ? command : command.with(options), waiter, tag);
+  });
+}
+
+/** The read waits for the node's next turn, together with other reads. */
+export function read(bucket: string, key: Uint8Array, mode: ReadMode, staleMs: number, metadataOnly: boolean): Request {
+  return onKeys(bucket, (keys, ref) => (node, waiter, tag, ordering) => {
+    node.clients.setReadMode(ordering, mode, staleMs);
+    keys.read(ordering, ref, rangeOf(key), metadataOnly, waiter, tag);
+  });
+}
+
+export function readAtOnce(bucket: string, key: Uint8Array, mode: ReadMode, metadataOnly: boolean): Request {
+  return (node, ...reply) => {
+    read(bucket, key, mode, 0, metadataOnly)(node, ...reply);
+    node.clients.executeReads();
+  };
+}
+
+export function readStamped(bucket: string, key: Uint8Array): Request {
+  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+    keys.readStamped(ordering, ref, rangeOf(key), false, waiter, tag);
+  });
+}
+
+export function readPage(bucket: string, shard: number, page: ShardPage): Request {
+  return onKeys(bucket, (keys, ref) => (_, waiter, tag) => keys.page(ref, shard, page, waiter, tag));
+}
+
+export function transact(bucket: string, transaction: Transaction, options?: WriteOptions): Request {
+  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+    keys.transact(ordering, ref, transaction, waiter, tag, options);
+  });
+}
+
+/** Like a long MSET or MGET. */
+export function transactBulk(bucket: string, operations: readonly TransactionOperation[]): Request {
+  const bulk = { count: operations.length, operationAt: (place: number) => operations[place]! };
+  return onKeys(bucket, (keys, ref) => (_, waiter, tag, ordering) => {
+    keys.transactBulk(ordering, ref, bulk, waiter, tag);
+  });
+}
+
+export function writing(
+  type: CommandType,
+  key: Uint8Array,
+  value: Uint8Array = EMPTY_BYTES,
+  expiryMs = 0,
+): WriteOperation {
+  return { kind: "write", type, modifiers: 0, key, value, expiryMs };
+}
+
+export function incrementing(key: Uint8Array, by: bigint): WriteOperation {
+  const value = new Uint8Array(8);
+  viewOf(value).setBigInt64(0, by, true);
+  return writing(CommandType.increment, key, value);
+}
+
+export function reading(key: Uint8Array, metadataOnly = false): TransactionOperation {
+  return { kind: "read", key, metadataOnly };
+}
+
+/** The condition that a key is still as `readStamped` found it. */
+export function unchanged(key: Uint8Array, found: Result): Condition {
+  if (found.kind !== "stamped") return { kind: "absent", key };
+  return { kind: "stamp", key, high: found.stampHigh, low: found.stampLow };
+}
