@@ -1,4 +1,5 @@
 /** Addresses, and the host names by which certificates identify nodes. Any thread. */
+import { EnvelopeError } from "./errors.ts";
 
 // The form of an address: host:port, an IPv6 host in brackets.
 
@@ -8,6 +9,17 @@ const PORT_MAX = 65_535;
 export function isAddress(text: string): boolean {
   const match = ADDRESS.exec(text);
   return match !== null && Number(match[1]) <= PORT_MAX;
+}
+
+/** Throws CONFIG. */
+export function splitAddress(address: string): { hostname: string; port: number } {
+  const colon = address.lastIndexOf(":");
+  const hostname = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
+  const port = Number(address.slice(colon + 1));
+  if (colon < 1 || !Number.isInteger(port) || port < 0 || port > 65535) {
+    throw new EnvelopeError("CONFIG", `${address} is not an address of the form host:port`);
+  }
+  return { hostname, port };
 }
 
 // The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1 of cluster

@@ -11,6 +11,12 @@ export const NOT_IN_HEAP = -1;
 
 export class DeadlineHeap<Item extends Deadline> {
   readonly #items: Item[] = [];
+  readonly #isBefore: (a: Item, b: Item) => boolean;
+
+  /** `isBefore` may break ties between equal deadlines. */
+  constructor(isBefore: (a: Item, b: Item) => boolean = isDueEarlier) {
+    this.#isBefore = isBefore;
+  }
 
   /** The item that is due first. */
   get first(): Item | undefined {
@@ -32,10 +38,10 @@ export class DeadlineHeap<Item extends Deadline> {
   #sift(item: Item, free: number): void {
     const items = this.#items;
     let place = free;
-    while (place > 0 && items[(place - 1) >> 1]!.dueMs > item.dueMs) place = this.#move((place - 1) >> 1, place);
+    while (place > 0 && this.#isBefore(item, items[(place - 1) >> 1]!)) place = this.#move((place - 1) >> 1, place);
     for (let child = 2 * place + 1; child < items.length; child = 2 * place + 1) {
-      if (child + 1 < items.length && items[child + 1]!.dueMs < items[child]!.dueMs) child += 1;
-      if (items[child]!.dueMs >= item.dueMs) break;
+      if (child + 1 < items.length && this.#isBefore(items[child + 1]!, items[child]!)) child += 1;
+      if (!this.#isBefore(items[child]!, item)) break;
       place = this.#move(child, place);
     }
     items[place] = item;
@@ -48,4 +54,8 @@ export class DeadlineHeap<Item extends Deadline> {
     item.place = to;
     return from;
   }
+}
+
+function isDueEarlier(a: Deadline, b: Deadline): boolean {
+  return a.dueMs < b.dueMs;
 }

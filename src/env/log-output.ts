@@ -6,6 +6,7 @@
 import { writeSync } from "node:fs";
 import { isMainThread } from "node:worker_threads";
 import { errnoOf } from "./system-error.ts";
+import { LOG_WARN } from "../core/text/log-line.ts";
 
 const STANDARD_ERROR = 2;
 const QUEUE_BYTES_MAX = 256 * 1024;
@@ -13,8 +14,6 @@ const RETRY_MS = 100;
 /** How long the process waits at its end for queued lines to be written. */
 const LAST_MS_MAX = 200;
 const LAST_PAUSE_MS = 10;
-
-const WARN = 40;
 
 let shared: LogOutput | undefined;
 
@@ -80,8 +79,8 @@ class LogOutput {
 
   #tellLoss(): void {
     const lostCount = this.#lostCount;
-    const loss = { level: WARN, time: Date.now(), pid: process.pid, lineCount: lostCount, msg: "log lines were lost" };
-    const line = Buffer.from(`${JSON.stringify(loss)}\n`);
+    const loss = { level: LOG_WARN, time: Date.now(), pid: process.pid, lineCount: lostCount };
+    const line = Buffer.from(`${JSON.stringify({ ...loss, msg: "log lines were lost" })}\n`);
     const written = this.#attempt(line);
     if (written === null) return;
     // If this line was lost itself, report only the lines before it next time.

@@ -29,10 +29,8 @@ function asTexts(fields: Record<string, unknown>): Record<string, string> {
   const texts: Record<string, string> = {};
   for (const [name, value] of Object.entries(fields)) {
     if (value === undefined) continue;
-    texts[name] = (typeof value === "object" ? Bun.inspect(value, { compact: true }) : String(value)).slice(
-      0,
-      FIELD_LENGTH_MAX,
-    );
+    const text = typeof value === "object" ? Bun.inspect(value, { compact: true }) : String(value);
+    texts[name] = text.slice(0, FIELD_LENGTH_MAX);
   }
   return texts;
 }

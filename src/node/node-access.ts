@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { splitAddress } from "../env/network/real-connection.ts";
+import { splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";

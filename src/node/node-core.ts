@@ -7,7 +7,6 @@ import { Identity } from "../cluster/members/identity.ts";
 import type { Membership } from "../cluster/members/join-format.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { OpenShard } from "../cluster/link/shard-port.ts";
-import { splitAddress } from "../env/network/real-connection.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
 import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { NO_NODE } from "../core/ids.ts";
@@ -25,6 +24,7 @@ import { type RunningShards, shardsInWorkers, shardsOnThisThread, type ThreadCod
 import { leadershipReserveBytes } from "../log/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
+import { splitAddress } from "../core/address.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */

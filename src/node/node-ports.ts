@@ -5,7 +5,7 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RealClock } from "../env/real-clock.ts";
-import { splitAddress } from "../env/network/real-connection.ts";
+import { splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { CertificateStatus } from "../env/credentials.ts";

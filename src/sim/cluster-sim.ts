@@ -50,7 +50,7 @@ import { Wire } from "./world/sim-network.ts";
 import { SimNode } from "./sim-node.ts";
 import { StateWatch } from "./checks/state-watch.ts";
 import { Tasks } from "./clients/tasks.ts";
-import { Trace } from "./world/trace.ts";
+import { Trace, type TraceListener } from "./world/trace.ts";
 import { judge } from "./checks/verdict.ts";
 import { NodeChecker } from "./checks/node-checker.ts";
 import type { SimClusterShape, Weather } from "./weathers.ts";
@@ -95,7 +95,7 @@ export function runClusterSim(
   seed: number,
   weather: Weather,
   shortening: Shortening = WHOLE,
-  listener: ((line: string) => void) | null = null,
+  listener: TraceListener = null,
 ): ClusterRun {
   return new ClusterSim(seed, weather, shortening, listener).run();
 }
@@ -123,7 +123,7 @@ class ClusterSim {
   /** Each holds the violations that it has found and that are not collected yet. */
   readonly #observers: { readonly violations: string[] }[];
 
-  constructor(seed: number, weather: Weather, shortening: Shortening, listener: ((line: string) => void) | null) {
+  constructor(seed: number, weather: Weather, shortening: Shortening, listener: TraceListener) {
     this.#seed = seed;
     this.#scheduler = new Scheduler(seed);
     this.#trace = new Trace(this.#scheduler, listener);

@@ -24,7 +24,7 @@ import { type ReplicaState, replicaState } from "./checks/replica-state.ts";
 import type { Range, Scheduler } from "./world/scheduler.ts";
 import { SimProcess } from "./world/scheduler.ts";
 import { SimClock } from "./world/sim-clock.ts";
-import { SimDisk, SimulatedCrash } from "./world/sim-disk.ts";
+import { DAMAGE_CODES, SimDisk, SimulatedCrash } from "./world/sim-disk.ts";
 import type { Survival } from "./world/sim-inode.ts";
 import type { Wire } from "./world/sim-network.ts";
 import { openSimShard, SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
@@ -35,8 +35,6 @@ const CLUSTER = "simulated";
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
 export const CLOCK_DRIFT_MAX = 0.05;
-/** Codes that a node may report for damaged files. */
-export const DAMAGE_CODES: readonly string[] = ["CORRUPTION", "MISSING_FILE", "FOREIGN_DIRECTORY", "NEWER_FORMAT"];
 const PEER_PORT = 9101;
 const CAPACITY_BYTES = 1 << 30;
 const KIB = 1024;
@@ -178,13 +176,10 @@ export class SimNode {
 
   /** The log of a shard, whether the node is running or not. */
   logOf(shard: number): NodeLog {
-    const known = this.#logs.get(shard);
-    if (known !== undefined) return known;
-    const { memberNames } = this.#world.shape;
-    const first = memberNames.includes(this.name) ? memberNames : [];
-    const log = new NodeLog(this.#world.rules, shard, this.name, first);
-    this.#logs.set(shard, log);
-    return log;
+    return this.#logs.getOrInsertComputed(shard, () => {
+      const { rules, shape } = this.#world;
+      return new NodeLog(rules, shard, this.name, shape.memberNames.includes(this.name) ? shape.memberNames : []);
+    });
   }
 
   /** Whether this running node has bound a member to its data directory. */

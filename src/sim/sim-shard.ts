@@ -11,7 +11,7 @@ import type { Environment } from "../env/environment.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
-import { type NodeLog, WatchedLink } from "./checks/node-log.ts";
+import { type NodeLog, watchedLink } from "./checks/node-log.ts";
 
 const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;
@@ -68,6 +68,6 @@ export function openSimShard(
   const link = new DirectLink(opened);
   const state = new SharedState(memory.state);
   const memtables = new MemtableSet(state, memory.arenas);
-  const port = { link: new WatchedLink(link, log), state, memtables, rowCacheBytes: 8 * KIB, steps: link };
+  const port = { link: watchedLink(link, log), state, memtables, rowCacheBytes: 8 * KIB, steps: link };
   return { shard: opened, port };
 }

@@ -31,14 +31,18 @@ export function parseExact(text: string): unknown {
   return MAY_CHANGE.test(text) ? EXACT.parse(text, keepDigits) : JSON.parse(text);
 }
 
-export function isJson(text: string): boolean {
+/** As JSON.parse, but undefined if the text is no JSON. */
+export function parseIfJson(text: string): unknown {
   try {
-    JSON.parse(text);
-    return true;
+    return JSON.parse(text);
   } catch (cause) {
-    if (cause instanceof SyntaxError) return false;
+    if (cause instanceof SyntaxError) return undefined;
     throw cause;
   }
+}
+
+export function isJson(text: string): boolean {
+  return parseIfJson(text) !== undefined;
 }
 
 export function isRawNumber(value: unknown): value is RawNumber {

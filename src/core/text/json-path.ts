@@ -2,7 +2,7 @@
  * One field of a JSON document: `name`, `address.city`, `tags[0]`, `["any.name"]`. Each step is an own property or an index. A
  * leading `$` or `$.` stands for the document. Numbers keep their digits (exact-json.ts).
  */
-import { isRawNumber, parseExact } from "./exact-json.ts";
+import { isRawNumber, parseExact, parseIfJson } from "./exact-json.ts";
 
 const JSON_DEPTH_MAX = 512;
 
@@ -31,10 +31,10 @@ export function parsePath(path: string): readonly PathStep[] | null {
   while (STEP.lastIndex < body.length) {
     const match = STEP.exec(body);
     if (match === null) return null;
-    const [, name, index, quoted] = match;
+    const [, name, index, quoted = ""] = match;
     if (name !== undefined) steps.push(name);
     else if (index !== undefined) steps.push(Number(index));
-    else steps.push(unquote(quoted ?? '""'));
+    else steps.push(String(parseIfJson(quoted) ?? quoted.slice(1, -1)));
   }
   return steps;
 }
@@ -63,15 +63,6 @@ export function fieldOf(document: Uint8Array, steps: readonly PathStep[]): Field
 
 function isContainer(value: unknown): value is object {
   return typeof value === "object" && value !== null && !isRawNumber(value);
-}
-
-function unquote(quoted: string): string {
-  try {
-    return String(JSON.parse(quoted));
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return quoted.slice(1, -1);
-    throw cause;
-  }
 }
 
 /** The deepest nesting. It is counted without recursion, which a parser would use. */

@@ -1,5 +1,6 @@
 /** The levels of log lines, and their readable form. */
 import { visibleLines } from "./visible-text.ts";
+import { parseIfJson } from "./exact-json.ts";
 
 // The least severity that each module logs. It lies in shared memory, so a change reaches all threads at once.
 
@@ -67,19 +68,10 @@ export interface LogEntry {
 
 /** Null if this is no log line. */
 export function parseLogLine(line: string): LogEntry | null {
-  if (!line.startsWith("{")) return null;
-  try {
-    const fields = JSON.parse(line) as Record<string, unknown>;
-    const { level, time } = fields;
-    return {
-      level: typeof level === "number" ? level : LOG_WARN,
-      time: typeof time === "number" ? time : 0,
-      fields,
-    };
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return null;
-    throw cause;
-  }
+  const fields = (line.startsWith("{") ? parseIfJson(line) : undefined) as LogEntry["fields"] | undefined;
+  if (fields === undefined) return null;
+  const { level, time } = fields;
+  return { level: typeof level === "number" ? level : LOG_WARN, time: typeof time === "number" ? time : 0, fields };
 }
 
 /** `WARN the message field=value`. */

@@ -83,12 +83,8 @@ function hexDump(bytes: Uint8Array): string {
   for (let offset = 0; offset < bytes.length; offset += DUMP_LINE_BYTES) {
     const line = [...bytes.subarray(offset, offset + DUMP_LINE_BYTES)];
     const letters = line.map((byte) => (isPrintable(byte) ? String.fromCharCode(byte) : ".")).join("");
-    lines.push(
-      `${offset.toString(16).padStart(4, "0")}  ${line
-        .map(hex)
-        .join(" ")
-        .padEnd(3 * DUMP_LINE_BYTES)} ${letters}`,
-    );
+    const digits = line.map(hex).join(" ");
+    lines.push(`${offset.toString(16).padStart(4, "0")}  ${digits.padEnd(3 * DUMP_LINE_BYTES)} ${letters}`);
   }
   return lines.join("\n");
 }

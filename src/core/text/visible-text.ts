@@ -28,11 +28,8 @@ export function visibleLines(text: string): string {
 
 /** Equivalent JSON without such characters. Line breaks in its strings are escaped already. */
 export function visibleJson(json: string): string {
-  return escaped(json, IN_LINES, (letter) =>
-    Array.from({ length: letter.length }, (_, at) => `\\u${letter.charCodeAt(at).toString(16).padStart(4, "0")}`).join(
-      "",
-    ),
-  );
+  const codeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return escaped(json, IN_LINES, (letter) => letter.split("").map(codeUnit).join(""));
 }
 
 /** Replaces each such character by the result of `toEscape`. */

@@ -32,6 +32,7 @@ import { readFile } from "node:fs/promises";
 import { openBootTime } from "../boot-time.ts";
 import { errnoOf, nullIfMissing, nullOn } from "../system-error.ts";
 import { isRunning, ownThread, type SystemThread } from "../threads/system-thread.ts";
+import { parseIfJson } from "../../core/text/exact-json.ts";
 
 const BEAT_MS = 1_000;
 const VALID_MS = 3_000;
@@ -243,12 +244,7 @@ function readTextLater(path: string): Promise<string | null> {
 
 /** The JSON in a line of a lock file; null if the line is missing or incomplete. */
 export function recordIn<T>(text: string, line: number): T | null {
-  try {
-    return JSON.parse(text.split("\n")[line] ?? "") as T;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return null;
-    throw cause;
-  }
+  return (parseIfJson(text.split("\n")[line] ?? "") ?? null) as T | null;
 }
 
 function self(): Owner {
@@ -266,9 +262,8 @@ function beat(): string {
 
 /** Milliseconds since the machine was started, the same on all threads. */
 function now(): number {
-  const read = clock ?? openBootTime() ?? uptime;
-  clock = read;
-  return read();
+  clock ??= openBootTime() ?? uptime;
+  return clock();
 }
 
 let clock: (() => number) | undefined;

@@ -8,23 +8,41 @@ import type { AppendFile } from "../append-file.ts";
 
 const OBSTACLE = "the files are in memory";
 
-/** The content of a file; `data` has spare room at its end. */
-class Content {
+/** The bytes of a file in memory. The simulator's disk uses it too. */
+export class FileContent {
+  /** All bytes after `size` are zero. */
   data = new Uint8Array(0);
   size = 0;
-  linkCount = 0;
 
-  /** Makes room for `byteCount` bytes; new bytes read as zeros. */
-  reserve(byteCount: number): void {
-    if (byteCount <= this.data.length) return;
-    const larger = new Uint8Array(Math.max(byteCount, this.data.length * 2));
-    larger.set(this.data.subarray(0, this.size));
-    this.data = larger;
+  read(into: Uint8Array, position: number): number {
+    const bytes = this.whole().subarray(position, position + into.length);
+    into.set(bytes);
+    return bytes.length;
+  }
+
+  write(bytes: Uint8Array, position: number): void {
+    this.resize(Math.max(this.size, position + bytes.length));
+    this.data.set(bytes, position);
+  }
+
+  /** New bytes read as zeros. */
+  resize(byteCount: number): void {
+    if (byteCount > this.data.length) {
+      const larger = new Uint8Array(Math.max(byteCount, this.data.length * 2));
+      larger.set(this.whole());
+      this.data = larger;
+    }
+    this.data.fill(0, byteCount, this.size);
+    this.size = byteCount;
   }
 
   whole(): Uint8Array<ArrayBuffer> {
     return this.data.subarray(0, this.size);
   }
+}
+
+class Content extends FileContent {
+  linkCount = 0;
 }
 
 type Directory = Map<string, Node>;
@@ -38,7 +56,7 @@ export class MemoryDisk implements Disk {
       if (this.exists(path)) throw new EnvelopeError("IO", `cannot create ${path}: it exists`);
       this.#name(path, new Content());
     }
-    return new MemoryFile(path, this.#content(path));
+    return fileOver(path, this.#content(path));
   }
 
   readWhole(path: string): Uint8Array {
@@ -66,12 +84,8 @@ export class MemoryDisk implements Disk {
 
   makeDirectory(directory: string): void {
     let parent = this.#root;
-    for (const part of parts(directory)) {
-      let next = parent.get(part);
-      if (next === undefined) {
-        next = new Map();
-        parent.set(part, next);
-      }
+    for (const part of partsOf(directory)) {
+      const next = parent.getOrInsertComputed(part, () => new Map());
       if (next instanceof Content) throw new EnvelopeError("IO", `cannot create ${directory}: ${part} is a file`);
       parent = next;
     }
@@ -124,7 +138,7 @@ export class MemoryDisk implements Disk {
 
   #find(path: string): Node | undefined {
     let node: Node | undefined = this.#root;
-    for (const part of parts(path)) node = node instanceof Map ? node.get(part) : undefined;
+    for (const part of partsOf(path)) node = node instanceof Map ? node.get(part) : undefined;
     return node;
   }
 
@@ -160,58 +174,29 @@ export class MemoryDisk implements Disk {
   }
 }
 
-class MemoryFile implements DiskFile {
-  readonly path: string;
-  readonly #content: Content;
-
-  constructor(path: string, content: Content) {
-    this.path = path;
-    this.#content = content;
-  }
-
-  size(): number {
-    return this.#content.size;
-  }
-
-  read(into: Uint8Array, position: number): number {
-    const bytes = this.#content.whole().subarray(position, position + into.length);
-    into.set(bytes);
-    return bytes.length;
-  }
-
-  write(bytes: Uint8Array, position: number): void {
-    const end = position + bytes.length;
-    this.#content.reserve(end);
-    this.#content.data.set(bytes, position);
-    this.#content.size = Math.max(this.#content.size, end);
-  }
-
-  sync(): void {}
-
-  beginSync(done: (failure: EnvelopeError | null) => void): void {
-    done(null);
-  }
-
-  truncate(byteCount: number): void {
-    const content = this.#content;
-    content.reserve(byteCount);
-    content.data.fill(0, byteCount, content.size);
-    content.size = byteCount;
-  }
-
-  close(): void {}
+function fileOver(path: string, content: FileContent): DiskFile {
+  return {
+    path,
+    size: () => content.size,
+    read: (into, position) => content.read(into, position),
+    write: (bytes, position) => content.write(bytes, position),
+    truncate: (byteCount) => content.resize(byteCount),
+    sync() {},
+    beginSync: (done) => done(null),
+    close() {},
+  };
 }
 
-function parts(path: string): string[] {
+export function partsOf(path: string): string[] {
   return path.split("/").filter((part) => part !== "" && part !== ".");
 }
 
-function parentOf(path: string): string {
-  return parts(path).slice(0, -1).join("/");
+export function parentOf(path: string): string {
+  return partsOf(path).slice(0, -1).join("/");
 }
 
-function nameOf(path: string): string {
-  return parts(path).at(-1) ?? "";
+export function nameOf(path: string): string {
+  return partsOf(path).at(-1) ?? "";
 }
 
 /** The append file of a node whose files are in memory. It stores no lines, only their length. */

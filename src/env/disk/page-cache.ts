@@ -11,32 +11,25 @@ const MADV_WILLNEED = 3;
 /** An advised range must begin at a page. */
 const PAGE_BYTES = 4096;
 
-type Advise = (address: number, byteCount: number, advice: number) => number;
+const ADVICE = { madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } } as const;
 
-export class MemoryAdvice {
-  #advise: Advise | null | undefined;
+let adviser: ReturnType<typeof cFunctions<typeof ADVICE>> | undefined;
 
-  /** Read only the pages that are accessed. */
-  scattered(view: Uint8Array): void {
-    this.#tell(view, 0, view.length, MADV_RANDOM);
-  }
-
-  /** Start to read this range. The view begins where its mapping begins. */
-  willNeed(view: Uint8Array, start: number, end: number): void {
-    const first = start - (start % PAGE_BYTES);
-    this.#tell(view, first, end - first, MADV_WILLNEED);
-  }
-
-  /** Ignores the kernel's answer. */
-  #tell(view: Uint8Array, start: number, byteCount: number, advice: number): void {
-    if (this.#advise === undefined) this.#advise = openLibrary();
-    if (this.#advise !== null && view.length > 0) this.#advise(ptr(view) + start, byteCount, advice);
-  }
+/** The kernel should read only the pages that are accessed. */
+export function adviseScattered(view: Uint8Array): void {
+  advise(view, 0, view.length, MADV_RANDOM);
 }
 
-function openLibrary(): Advise | null {
-  const symbols = cFunctions({ madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } });
-  return symbols === null ? null : (address, byteCount, advice) => symbols.madvise(address as never, byteCount, advice);
+/** The kernel should start to read this range. The view begins where its mapping begins. */
+export function adviseNeeded(view: Uint8Array, start: number, end: number): void {
+  const first = start - (start % PAGE_BYTES);
+  advise(view, first, end - first, MADV_WILLNEED);
+}
+
+/** Ignores the kernel's answer. */
+function advise(view: Uint8Array, start: number, byteCount: number, advice: number): void {
+  if (adviser === undefined) adviser = cFunctions(ADVICE);
+  if (view.length > 0) adviser?.madvise((ptr(view) + start) as never, byteCount, advice);
 }
 
 const SYNC_FILE_RANGE_WRITE = 2;

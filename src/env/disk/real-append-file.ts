@@ -11,7 +11,7 @@ import { constants, type FileHandle, open, readdir, rename, rm, stat } from "nod
 import { basename, dirname } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { AppendFile, FoundLines } from "../append-file.ts";
-import { nullIfMissing } from "../system-error.ts";
+import { messageOf, nullIfMissing } from "../system-error.ts";
 
 const LINE_FEED = 0x0a;
 /** Bytes read at either end of a file: at least a line, and at the end as many lines as are written at once. */
@@ -100,9 +100,8 @@ class RealAppendFile implements AppendFile {
     const newest = (await putAside(this.#path)).find((number) => number >= keep);
     if (newest === undefined) return null;
     const lines = await wholeLinesAtEnd(`${this.#path}.${newest}`);
-    return lines.length === 0
-      ? null
-      : lines.slice(lines.lastIndexOf(LINE_FEED, lines.length - 2) + 1, lines.length - 1);
+    if (lines.length === 0) return null;
+    return lines.slice(lines.lastIndexOf(LINE_FEED, lines.length - 2) + 1, lines.length - 1);
   }
 
   async close(): Promise<void> {
@@ -171,14 +170,10 @@ async function firstLineOf(path: string): Promise<Uint8Array | null> {
 }
 
 async function readEnd(path: string, which: "first" | "last"): Promise<Uint8Array> {
-  const handle = await open(path, "r");
-  try {
-    const { size } = await handle.stat();
-    const length = Math.min(size, END_BYTES);
-    return which === "first" ? await readPart(handle, 0, length) : await readPart(handle, size - length, size);
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path, "r");
+  const { size } = await handle.stat();
+  const length = Math.min(size, END_BYTES);
+  return which === "first" ? await readPart(handle, 0, length) : await readPart(handle, size - length, size);
 }
 
 /** The numbers of the older files, the newest first. */
@@ -190,14 +185,6 @@ async function putAside(path: string): Promise<number[]> {
 }
 
 async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(dirname(path), "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  await using directory = await open(dirname(path), "r");
+  await directory.sync();
 }

@@ -31,7 +31,7 @@ import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory } from "./directory-lock.ts";
-import { MemoryAdvice, startWriteback } from "./page-cache.ts";
+import { adviseNeeded, adviseScattered, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
@@ -43,7 +43,6 @@ const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 export class RealDisk implements Disk {
   #direct: DirectIoWriter | null = null;
   #directReader: DirectIoReader | null = null;
-  readonly #advice = new MemoryAdvice();
 
   open(path: string, mode: OpenMode): DiskFile {
     if (mode === "writeDirect") return this.#openDirect(path);
@@ -63,13 +62,13 @@ export class RealDisk implements Disk {
       if (statSync(path).size === 0) return new Uint8Array(0);
       const view = Bun.mmap(path, { shared: false }) as Uint8Array<ArrayBuffer>;
       noteMapped(view.length);
-      if (access === "scattered") this.#advice.scattered(view);
+      if (access === "scattered") adviseScattered(view);
       return view;
     });
   }
 
   willNeed(view: Uint8Array<ArrayBuffer>, start: number, end: number): void {
-    this.#advice.willNeed(view, start, end);
+    adviseNeeded(view, start, end);
   }
 
   /** Unmaps at once. Every view of the mapping becomes empty. */

@@ -5,8 +5,8 @@
 import { isIP } from "node:net";
 import type { Clock } from "../clock.ts";
 import type { Accept, ConnectionHandler } from "../network.ts";
-import { splitAddress } from "./real-connection.ts";
 import { reasonOf } from "../system-error.ts";
+import { splitAddress } from "../../core/address.ts";
 
 /** The next address is tried when the one before has failed or has been silent this long, as in RFC 8305. */
 const NEXT_ADDRESS_MS = 250;

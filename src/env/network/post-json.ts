@@ -1,4 +1,5 @@
 /** Sends a JSON document to an HTTP server. */
+import { messageOf } from "../system-error.ts";
 
 const ANSWER_MS_MAX = 10_000;
 
@@ -11,6 +12,6 @@ export async function postJson(url: string, body: string): Promise<string | null
     await response.body?.cancel();
     return response.ok ? null : `the answer has the status ${response.status}`;
   } catch (cause) {
-    return cause instanceof Error ? cause.message : String(cause);
+    return messageOf(cause);
   }
 }

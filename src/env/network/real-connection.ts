@@ -28,21 +28,17 @@ const KEEPALIVE_MS = 300_000;
 /** A socket and its connection. The connection is missing while the socket dials, and after the dial was given up. */
 export type RealSocket = Socket<RealConnection | undefined>;
 
-/** Counts the bytes of all connections, and after enough of them collects the garbage, once this turn's answers are sent. */
-class SocketTraffic {
-  #isCollecting = false;
+let isCollecting = false;
 
-  note(byteCount: number): void {
-    if (!THREAD_GARBAGE.note(byteCount) || this.#isCollecting) return;
-    this.#isCollecting = true;
-    realSetImmediate(() => {
-      this.#isCollecting = false;
-      THREAD_GARBAGE.collectIfDue();
-    });
-  }
+/** Counts the bytes of all connections. After enough of them it collects garbage, once this turn's answers are sent. */
+function noteTraffic(byteCount: number): void {
+  if (!THREAD_GARBAGE.note(byteCount) || isCollecting) return;
+  isCollecting = true;
+  realSetImmediate(() => {
+    isCollecting = false;
+    THREAD_GARBAGE.collectIfDue();
+  });
 }
-
-const TRAFFIC = new SocketTraffic();
 
 type State = "open" | "finishing" | "closed";
 
@@ -77,7 +73,7 @@ export class RealConnection implements Connection {
   write(bytes: Uint8Array, start: number, byteCount: number): number {
     if (this.#state !== "open") return -1;
     if (byteCount === 0) return 0;
-    TRAFFIC.note(Math.max(Math.min(byteCount, SHORT_WRITE_BYTES), byteCount * LONG_WRITE_SHARE));
+    noteTraffic(Math.max(Math.min(byteCount, SHORT_WRITE_BYTES), byteCount * LONG_WRITE_SHARE));
     return this.#socket.write(bytes, start, byteCount);
   }
 
@@ -104,7 +100,7 @@ export class RealConnection implements Connection {
   }
 
   received(bytes: Uint8Array): void {
-    TRAFFIC.note(bytes.length);
+    noteTraffic(bytes.length);
     if (this.#state === "open") this.#handler?.onData(bytes);
   }
 
@@ -137,20 +133,6 @@ export function throwOutside(error: unknown): void {
 
 /** The error for an address on which the node cannot listen. */
 export function cannotListen(address: string, cause: unknown): EnvelopeError {
-  const reason = reasonOf(cause);
-  return new EnvelopeError(
-    "CONFIG",
-    `cannot listen on ${address}: ${reason}; choose another address or stop its owner`,
-  );
-}
-
-/** Throws CONFIG. */
-export function splitAddress(address: string): { hostname: string; port: number } {
-  const colon = address.lastIndexOf(":");
-  const hostname = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
-  const port = Number(address.slice(colon + 1));
-  if (colon < 1 || !Number.isInteger(port) || port < 0 || port > 65535) {
-    throw new EnvelopeError("CONFIG", `${address} is not an address of the form host:port`);
-  }
-  return { hostname, port };
+  const advice = "choose another address or stop its owner";
+  return new EnvelopeError("CONFIG", `cannot listen on ${address}: ${reasonOf(cause)}; ${advice}`);
 }

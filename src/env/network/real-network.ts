@@ -7,7 +7,9 @@
 import type { Clock } from "../clock.ts";
 import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "../network.ts";
-import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
+import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
+import { splitAddress } from "../../core/address.ts";
+import { messageOf } from "../system-error.ts";
 
 const DIAL_TIMEOUT_MS = 3000;
 
@@ -72,9 +74,7 @@ export class RealNetwork implements Network {
         connectError: (_socket, error) => fail(`cannot reach ${address}: ${error.message}`),
       },
     });
-    connecting.catch((error: unknown) =>
-      fail(`cannot reach ${address}: ${error instanceof Error ? error.message : String(error)}`),
-    );
+    connecting.catch((error: unknown) => fail(`cannot reach ${address}: ${messageOf(error)}`));
   }
 }
 

@@ -18,8 +18,9 @@ import type { Clock, Timer } from "../clock.ts";
 import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.ts";
 import { dialHost } from "./dial-host.ts";
 import type { Accept, Listener, Network } from "../network.ts";
-import { cannotListen, RealConnection, type RealSocket, splitAddress, throwOutside } from "./real-connection.ts";
-import { errnoOf } from "../system-error.ts";
+import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
+import { errnoOf, messageOf } from "../system-error.ts";
+import { splitAddress } from "../../core/address.ts";
 
 const HANDSHAKE_MS_MAX = 5000;
 /** The number of TLS 1.3 in the protocol; node:tls calls it TLSv1.3. */
@@ -136,7 +137,7 @@ export class TlsNetwork implements Network {
         connectError: (_socket, error) => fail(error.message),
       },
     });
-    connecting.catch((error: unknown) => fail(error instanceof Error ? error.message : String(error)));
+    connecting.catch((error: unknown) => fail(messageOf(error)));
   }
 
   #arrived(socket: RealSocket, handshakes: Map<RealSocket, Timer>): void {

@@ -4,6 +4,7 @@
  * one file that `bun run build:threads` makes in dist/threads.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { messageOf } from "../system-error.ts";
 
 /**
  * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset` an import
@@ -20,7 +21,7 @@ export async function threadFile(
     // Relative to the bundle, or an absolute path inside the compiled program.
     return new URL((await asset()).default, from);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = messageOf(cause);
     const advice = "set workers and compactors to 0, or bundle the package as it is published";
     throw new EnvelopeError("CONFIG", `this bundle has no code for worker threads (${why}): ${advice}`);
   }

@@ -1,6 +1,6 @@
 /** The events that the watches of a simulation must get, computed from the committed commands by a model of their own. */
 import { equalBytes, text } from "../../core/bytes/bytes.ts";
-import { stampMilliseconds } from "../../core/stamp.ts";
+import { stampMs, stampNumber, stampOf } from "../../core/stamp.ts";
 import { settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { type CommandReader, CommandType } from "../../record/command-format.ts";
 
@@ -36,10 +36,10 @@ export function isWatched(command: CommandReader): boolean {
 }
 
 export function loggedCommand(command: CommandReader): LoggedCommand {
-  const { type, expiryMs, stampHigh, stampLow } = command;
-  const version = (BigInt(stampHigh) << 32n) | BigInt(stampLow);
-  const nowMs = stampMilliseconds(stampHigh, stampLow);
-  return { type, key: text(command.key()), value: text(command.value()), expiryMs, nowMs, version };
+  const { type, expiryMs } = command;
+  const stamp = stampOf(command);
+  const [key, value] = [text(command.key()), text(command.value())];
+  return { type, key, value, expiryMs, nowMs: stampMs(stamp), version: stampNumber(stamp) };
 }
 
 /** The version of an expiry depends on when it is noticed, so it is left out. */

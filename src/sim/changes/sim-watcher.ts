@@ -92,9 +92,8 @@ export class SimWatcher {
       return this.#leave();
     }
     for (const { type, key, previous, value, version, token } of changes) {
-      const events = this.#events.get(text(key)) ?? [];
+      const events = this.#events.getOrInsert(text(key), []);
       events.push(eventText(type, previous && text(previous), value && text(value), version));
-      this.#events.set(text(key), events);
       this.#token = token;
       // The program restarts in the middle of a page.
       if (this.#scheduler.random.chance(0.01)) return this.#leave();

@@ -23,6 +23,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, entryIndex, entryKind, entryTerm } from 
 import { decodeTransaction } from "../../record/transaction-format.ts";
 import { isWatched, type LoggedCommand, loggedCommand, WATCHED_BUCKET, WatchedLog } from "../changes/logged-changes.ts";
 import type { Call, KeyHistory } from "./history.ts";
+import { brief } from "./key-model.ts";
 
 interface Place {
   readonly bucket: number;
@@ -106,8 +107,7 @@ export class CommittedWrites {
 
   /** Checks that stamps rise along the log, so that the newer of two versions by stamp is also later in the log. */
   #noteStamps(shard: number, index: number, stamps: readonly Stamp[]): void {
-    const ofShard = this.#stamps.get(shard) ?? [];
-    this.#stamps.set(shard, ofShard);
+    const ofShard = this.#stamps.getOrInsert(shard, []);
     let last = ofShard[index - 1] ?? ZERO_STAMP;
     for (const stamp of stamps) {
       if (compareStamps(stamp.high, stamp.low, last.high, last.low) <= 0) {
@@ -295,9 +295,4 @@ function bitName(key: string, bit: bigint): string {
 
 function inWords({ call, name }: Standing): string {
   return call.input.kind === "get" ? `a read of ${brief(name)}` : brief(name);
-}
-
-/** Without the padding. */
-function brief(name: string): string {
-  return name.replace(/\.{3,}$/, "…");
 }

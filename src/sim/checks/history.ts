@@ -7,7 +7,7 @@
  * write with an unknown outcome is ordered only while its client waited for it: it may not come after an operation that was sent
  * later and answered meanwhile.
  *
- * A read that may show older values is modelled as an ordinary read that was called earlier by its bound (see moments.ts), in its
+ * A read that may show older values is modelled as an ordinary read that was called earlier by its bound, in its
  * own session.
  *
  * A command of a client session (client-session.ts) is one call, however often it was sent. It takes effect once, between its
@@ -47,13 +47,15 @@ export interface Renewal {
 export class History {
   readonly #calls: Call[] = [];
   readonly #renewals: Renewal[] = [];
-  readonly #moments: Moments;
+  readonly #nowMs: () => number;
+  /** The time of each call or return, ascending. Their numbers start at 1. */
+  readonly #timesMs: number[] = [];
   #sessionCount = 0;
   #answeredCount = 0;
 
   /** `nowMs`: the time that measures the age of reads. */
   constructor(nowMs: () => number) {
-    this.#moments = new Moments(nowMs);
+    this.#nowMs = nowMs;
   }
 
   get callCount(): number {
@@ -76,13 +78,21 @@ export class History {
 
   /** The outcome is unknown until it is reported. */
   call(bucket: string, key: string, input: KeyInput, session: number): Call {
-    return this.#called(bucket, key, input, session, this.#moments.next());
+    return this.#called(bucket, key, input, session, this.#nextEvent());
   }
 
   /** A read that may show any value that was current within the last `staleMs`. */
   staleRead(bucket: string, key: string, input: KeyInput, staleMs: number): Call {
-    this.#moments.next();
-    return this.#called(bucket, key, input, this.newSession(), this.#moments.firstWithin(staleMs));
+    this.#nextEvent();
+    const sinceMs = this.#nowMs() - staleMs;
+    const earlierCount = this.#timesMs.findLastIndex((ms) => ms < sinceMs) + 1;
+    // It counts as called before all events within the bound, so it must show only what had returned earlier.
+    return this.#called(bucket, key, input, this.newSession(), earlierCount + 0.5);
+  }
+
+  /** Numbers an event that happens now. */
+  #nextEvent(): number {
+    return this.#timesMs.push(this.#nowMs());
   }
 
   #called(bucket: string, key: string, input: KeyInput, session: number, calledAt: number): Call {
@@ -93,7 +103,7 @@ export class History {
   }
 
   returned(call: Call, output: string): void {
-    call.outcome = { output, returnedAt: this.#moments.next() };
+    call.outcome = { output, returnedAt: this.#nextEvent() };
     this.#answeredCount += 1;
   }
 
@@ -103,7 +113,7 @@ export class History {
 
   /** No answer will arrive any more. */
   forsaken(call: Call): void {
-    call.forsakenAt = this.#moments.next();
+    call.forsakenAt = this.#nextEvent();
   }
 
   sentAgain(call: Call): void {
@@ -117,13 +127,13 @@ export class History {
   }
 
   renew(bucket: string): Renewal {
-    const renewal = { bucket, calledAt: this.#moments.next(), returnedAt: null, void: false };
+    const renewal = { bucket, calledAt: this.#nextEvent(), returnedAt: null, void: false };
     this.#renewals.push(renewal);
     return renewal;
   }
 
   renewed(renewal: Renewal): void {
-    renewal.returnedAt = this.#moments.next();
+    renewal.returnedAt = this.#nextEvent();
   }
 
   /** All calls that took effect or may have, by key. */
@@ -134,9 +144,7 @@ export class History {
       const { bucket, key } = call;
       const name = `${bucket}/${key}`;
       const renewals = this.#renewals.filter((renewal) => renewal.bucket === bucket && !renewal.void);
-      const known = byName.get(name) ?? { bucket, key, renewals, calls: [] };
-      byName.set(name, known);
-      known.calls.push(call);
+      byName.getOrInsert(name, { bucket, key, renewals, calls: [] }).calls.push(call);
     }
     return [...byName.values()];
   }
@@ -176,37 +184,4 @@ export function sessionOrder(
     }
   }
   return pairs;
-}
-
-/**
- * Numbers all events of a history, from 1, and stores their times. It is used for reads of the past: a read with a bound is right
- * if its answer was right at any moment within the bound. So it counts as an ordinary read that was called at the first of these
- * moments, and must show everything that had returned before.
- */
-class Moments {
-  readonly #nowMs: () => number;
-  /** The time of each event, ascending; the first number is 1. */
-  readonly #timesMs: number[] = [];
-
-  constructor(nowMs: () => number) {
-    this.#nowMs = nowMs;
-  }
-
-  /** The number for an event that happens now. */
-  next(): number {
-    return this.#timesMs.push(this.#nowMs());
-  }
-
-  /** A number before all events of the last `ms` and after all earlier ones; it lies between two integers. */
-  firstWithin(ms: number): number {
-    const sinceMs = this.#nowMs() - ms;
-    let low = 0;
-    let high = this.#timesMs.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#timesMs[middle]! < sinceMs) low = middle + 1;
-      else high = middle;
-    }
-    return low + 0.5;
-  }
 }

@@ -73,9 +73,12 @@ function effect(state: KeyState, input: KeyInput): readonly [after: KeyState, ..
       if (input.expiry === "soon") return [EXPIRING + input.value, "ok"];
       return [input.expiry === "long hence" ? input.value : null, "ok"];
     case "add":
-      return [withMember(state, input.member), "ok"];
-    case "remove":
-      return [withoutMember(state, input.member), hasMember(state, input.member) ? "1" : "0"];
+      return [stateOf([...new Set(membersOf(state)).add(input.member)]), "ok"];
+    case "remove": {
+      const members = new Set(membersOf(state));
+      const wasMember = members.delete(input.member);
+      return [stateOf([...members]), wasMember ? "1" : "0"];
+    }
     case "list":
       return [state, listOutput(membersOf(state))];
     case "move":
@@ -105,18 +108,6 @@ export function swapOutput(before: string): string {
 
 function membersOf(state: KeyState): readonly string[] {
   return state === null ? [] : state.trim().split(" ");
-}
-
-function hasMember(state: KeyState, member: string): boolean {
-  return membersOf(state).includes(member);
-}
-
-function withMember(state: KeyState, member: string): KeyState {
-  return hasMember(state, member) ? state : stateOf([...membersOf(state), member]);
-}
-
-function withoutMember(state: KeyState, member: string): KeyState {
-  return stateOf(membersOf(state).filter((one) => one !== member));
 }
 
 function stateOf(members: readonly string[]): KeyState {
@@ -184,6 +175,11 @@ function unshown(input: ValueInput | Extract<KeyInput, { kind: "increment" }>): 
   return input.kind === "increment" ? { kind: "increment", by: 0n } : { ...input, value: UNSHOWN };
 }
 
+/** A value without its padding. */
+export function brief(value: unknown): string {
+  return String(value).replace(/\.{3,}$/, "…");
+}
+
 /** A result in the words of the model; results the model does not know get words it never expects. */
 export function describeResult(result: Result): string {
   switch (result.kind) {
@@ -193,6 +189,7 @@ export function describeResult(result: Result): string {
     case "integer":
       return String(result.value);
     case "version":
+    case "stamped":
       return `=${text(result.value)}`;
     case "error":
       return `error ${result.code}`;
@@ -200,8 +197,6 @@ export function describeResult(result: Result): string {
       return listOutput(result.keys.map(text));
     case "results":
       return `[${result.results.map(describeResult).join(" ")}]`;
-    case "stamped":
-      return `=${text(result.value)}`;
     case "written":
       return describeResult(result.result);
     case "bytes":

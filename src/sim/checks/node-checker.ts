@@ -99,8 +99,7 @@ export class NodeChecker {
   }
 
   #progressOf(node: SimNode, shard: number): Progress {
-    const ofNode = this.#progress.get(node) ?? [];
-    this.#progress.set(node, ofNode);
+    const ofNode = this.#progress.getOrInsert(node, []);
     ofNode[shard] ??= { life: 0, emptied: 0, changes: 0, term: 0, commit: 0, applied: 0, checksLogOf: 0 };
     return ofNode[shard];
   }

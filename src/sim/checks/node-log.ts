@@ -15,32 +15,19 @@ import { decodeConfiguration } from "../../record/configuration-format.ts";
 import { ENTRY_HEADER_BYTES, entryIndex, entryTerm, isConfigurationEntry } from "../../record/entry-format.ts";
 import type { KnownLog, RaftRules } from "./raft-rules.ts";
 
-/** A link that observes the messages to and from the shard. */
-export class WatchedLink implements ShardLink {
-  readonly #inner: ShardLink;
-  readonly #log: NodeLog;
-
-  constructor(inner: ShardLink, log: NodeLog) {
-    this.#inner = inner;
-    this.#log = log;
-  }
-
-  get congested(): boolean {
-    return this.#inner.congested;
-  }
-
-  send(request: ShardRequest): void {
-    this.#log.onRequest(request);
-    this.#inner.send(request);
-  }
-
-  flush(): void {
-    this.#inner.flush();
-  }
-
-  applyCommitted(): void {
-    this.#inner.applyCommitted();
-  }
+/** A link that shows each request to the log before it passes it on. */
+export function watchedLink(inner: ShardLink, log: NodeLog): ShardLink {
+  return {
+    get congested() {
+      return inner.congested;
+    },
+    send: (request) => {
+      log.onRequest(request);
+      inner.send(request);
+    },
+    flush: () => inner.flush(),
+    applyCommitted: () => inner.applyCommitted(),
+  };
 }
 
 /** An append that was not reported durable. */
@@ -57,7 +44,7 @@ export class NodeLog implements KnownLog {
   readonly #firstVoters: readonly string[];
   /** Voters of the configurations in the log and of the one before it, ascending. */
   #configurations: { readonly index: number; readonly voters: readonly string[] }[] = [];
-  readonly #terms = new Map<number, number>();
+  #terms = new Map<number, number>();
   #firstIndex = 1;
   #lastIndex = 0;
   /** Term of the entry before the first. */
@@ -157,7 +144,7 @@ export class NodeLog implements KnownLog {
     this.#term = boot.hardTerm;
     this.#saved = { term: boot.hardTerm, vote: boot.hardVote };
     this.appliedIndex = 0;
-    this.#begin(boot, found);
+    this.#begin(boot);
   }
 
   /** The node reports that it has lost a part of its log, and the end of that log. It must have the rest. */
@@ -177,7 +164,7 @@ export class NodeLog implements KnownLog {
       this.#complain(`installs a snapshot of entry ${boot.appliedIndex}, though ${this.#commitIndex} was committed`);
     }
     this.appliedIndex = boot.appliedIndex;
-    this.#begin(boot, termsOf(boot));
+    this.#begin(boot);
   }
 
   /** The log has been given up, which only a removed replica may do. */
@@ -193,12 +180,11 @@ export class NodeLog implements KnownLog {
     this.#term = boot.hardTerm;
     this.#saved = { term: boot.hardTerm, vote: boot.hardVote };
     this.#persistedCommit = 0;
-    this.#begin(boot, termsOf(boot));
+    this.#begin(boot);
   }
 
-  #begin(boot: ShardBoot, terms: ReadonlyMap<number, number>): void {
-    this.#terms.clear();
-    for (const [index, term] of terms) this.#terms.set(index, term);
+  #begin(boot: ShardBoot): void {
+    this.#terms = termsOf(boot);
     this.#configurations = boot.configurations.map(({ index, body }) => ({ index, voters: votersIn(body) }));
     this.#firstIndex = boot.firstIndex;
     this.#previousTerm = boot.previousTerm;

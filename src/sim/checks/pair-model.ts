@@ -7,7 +7,7 @@ import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import { incrementing, reading, writing } from "../clients/requests.ts";
+import { i64Bytes, reading, writing } from "../clients/requests.ts";
 
 export type PairInput =
   /** The gain of the first key, on condition that the pair exists or not. */
@@ -44,13 +44,9 @@ export function pairTransaction(pair: string, input: PairInput): Transaction {
   switch (input.kind) {
     case "move": {
       const conditions = input.guard === null ? [] : [{ kind: input.guard, key: first } as const];
-      const operations = [
-        incrementing(first, input.by),
-        incrementing(second, -input.by),
-        reading(first),
-        reading(second),
-      ];
-      return { conditions, operations };
+      const gain = writing(CommandType.increment, first, i64Bytes(input.by));
+      const loss = writing(CommandType.increment, second, i64Bytes(-input.by));
+      return { conditions, operations: [gain, loss, reading(first), reading(second)] };
     }
     case "look":
       return { conditions: [], operations: [reading(first), reading(second)] };

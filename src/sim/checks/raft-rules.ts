@@ -106,8 +106,7 @@ export class RaftRules {
 
   /** A node in term `nodeTerm` considers an entry committed. */
   committed(shard: number, index: number, term: number, nodeTerm: number, by: string): void {
-    const ofShard = this.#committed.get(shard) ?? [];
-    this.#committed.set(shard, ofShard);
+    const ofShard = this.#committed.getOrInsert(shard, []);
     const known = ofShard[index];
     if (known === undefined) {
       ofShard[index] = { term, committedIn: nodeTerm, by };

@@ -18,16 +18,13 @@ const KEYS_END = Uint8Array.of(0xff);
 export function replicaState(reader: ShardReader, stamp: Stamp, buckets: ReadonlySet<number>): ReplicaState {
   const at = reader.asOf(stamp);
   const state = new Map<string, string>();
-  for (const [key, value] of entriesOf(reader, SYSTEM_BUCKET, at)) state.set(`system/${text(key)}`, hex(value));
-  for (const [key, value] of entriesOf(reader, SESSION_BUCKET, at)) state.set(`session/${hex(key)}`, hex(value));
+  for (const [key, value] of entriesOf(reader, SYSTEM_BUCKET, at)) state.set(`system/${text(key)}`, value.toHex());
+  for (const [key, value] of entriesOf(reader, SESSION_BUCKET, at)) state.set(`session/${key.toHex()}`, value.toHex());
   for (const bucket of [...buckets].sort((a, b) => a - b)) {
     const isInternal = bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
     if (isInternal || state.has(`system/${FENCE_PREFIX}${bucket}`)) continue;
-    for (const [key, value] of entriesOf(reader, bucket, at))
-      state.set(
-        `${bucket}/${byteString(key)}`,
-        companionKindOf(bucket) !== undefined ? String(crc32(value)) : text(value),
-      );
+    const shown = companionKindOf(bucket) === undefined ? text : (value: Uint8Array) => String(crc32(value));
+    for (const [key, value] of entriesOf(reader, bucket, at)) state.set(`${bucket}/${byteString(key)}`, shown(value));
   }
   return state;
 }
@@ -37,8 +34,4 @@ function entriesOf(reader: ShardReader, bucket: number, at: ReadPoint): [Uint8Ar
   using walk = reader.iterate({ bucket, prefix: EMPTY_BYTES, low: EMPTY_BYTES, high: KEYS_END }, at);
   for (walk.first(); walk.valid; walk.next()) entries.push([walk.key.slice(), walk.value.slice()]);
   return entries;
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }

@@ -7,6 +7,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import type { RaftRules } from "./raft-rules.ts";
 import type { SimNode } from "../sim-node.ts";
+import { brief } from "./key-model.ts";
 
 /** One index in this many is selected. */
 const INDEX_STEP = 16;
@@ -51,5 +52,5 @@ export class StateWatch {
 }
 
 function describe(state: ReadonlyMap<string, string>): string {
-  return [...state].map(([key, value]) => `${key}=${value.replace(/\.{3,}$/, "…")}`).join(" ");
+  return [...state].map(([key, value]) => `${key}=${brief(value)}`).join(" ");
 }

@@ -13,7 +13,7 @@
  */
 import { checkLinearizable, type Operation } from "./linearizability.ts";
 import { type Call, type KeyHistory, type Renewal, sessionOrder } from "./history.ts";
-import { type KeyInput, keyModel, sharpened } from "./key-model.ts";
+import { brief, type KeyInput, keyModel, sharpened } from "./key-model.ts";
 
 /** A search with more steps is stopped. Its key counts as undecided, not as failed. */
 const STEPS_MAX = 300_000;
@@ -105,9 +105,4 @@ function describe(operations: readonly Operation<KeyInput, string>[], renewals: 
   });
   const emptied = renewals.map(({ calledAt, returnedAt }) => `  @${calledAt} emptied → @${returnedAt ?? "unknown"}`);
   return [...lines, ...emptied].join("\n");
-}
-
-/** Without the padding. */
-function brief(value: unknown): string {
-  return String(value).replace(/\.{3,}$/, "…");
 }

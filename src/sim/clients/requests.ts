@@ -3,7 +3,7 @@ import type { BucketRef, Ordering, ReadMode, ShardPage, Waiter } from "../../clu
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
 import type { Coordinator, Keys } from "../../cluster/coordinator.ts";
 import { EMPTY_BYTES, viewOf } from "../../core/bytes/bytes.ts";
-import { CommandType, rangeOf } from "../../record/command-format.ts";
+import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 
@@ -86,10 +86,11 @@ export function writing(
   return { kind: "write", type, modifiers: 0, key, value, expiryMs };
 }
 
-export function incrementing(key: Uint8Array, by: bigint): WriteOperation {
-  const value = new Uint8Array(8);
-  viewOf(value).setBigInt64(0, by, true);
-  return writing(CommandType.increment, key, value);
+/** The operand of an increment. */
+export function i64Bytes(number: bigint): Uint8Array {
+  const bytes = new Uint8Array(8);
+  viewOf(bytes).setBigInt64(0, number, true);
+  return bytes;
 }
 
 export function reading(key: Uint8Array, metadataOnly = false): TransactionOperation {

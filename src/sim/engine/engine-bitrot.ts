@@ -5,9 +5,8 @@
  */
 import { DIRECTORY } from "./engine-host.ts";
 import type { EngineSim } from "./engine-sim.ts";
+import { DAMAGE_CODES } from "../world/sim-disk.ts";
 
-/** The codes for damage. */
-const CODES = ["CORRUPTION", "MISSING_FILE", "FOREIGN_DIRECTORY", "NEWER_FORMAT"];
 /** Headers and the bytes after them, where a flipped bit more often matters. */
 const HEAD_BYTES = 256;
 
@@ -29,7 +28,7 @@ export function runBitrot(sim: EngineSim): void {
   const { condition } = host;
   if (condition.kind !== "failed") return;
   sim.trace.note(`damage was found: ${condition.code} ${condition.message}`);
-  if (!CODES.includes(condition.code))
+  if (!DAMAGE_CODES.includes(condition.code))
     witness.violations.push(`damage is called ${condition.code}: ${condition.message}`);
 }
 

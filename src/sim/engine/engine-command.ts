@@ -10,13 +10,13 @@ import {
   Overflow,
 } from "../../record/strings/bit-field-format.ts";
 import { encode } from "@msgpack/msgpack";
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { bytesOfString, viewOf } from "../../core/bytes/bytes.ts";
 import { logIndex, nodeId, SYSTEM_BUCKET, term } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { HybridClock, Stamp } from "../../core/stamp.ts";
 import {
-  CommandType,
   commandBytes,
+  CommandType,
   encodeCommand,
   FLAG_EXPIRY,
   MODIFIER_GET,
@@ -26,6 +26,7 @@ import {
   MODIFIER_NX,
   MODIFIER_PERSIST,
   MODIFIER_XX,
+  rangeOf,
   sealCommand,
 } from "../../record/command-format.ts";
 import { encodeAccessChange } from "../../record/system/access-format.ts";
@@ -33,6 +34,7 @@ import { encodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
 import { encodeAdmission, encodeMemberList, encodeRetirement } from "../../record/system/member-format.ts";
 import { encodeBit, encodeRange } from "../../record/strings/part-format.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, emptyEntry, sealEntry } from "../../record/entry-format.ts";
+import { i64Bytes } from "../clients/requests.ts";
 
 export interface EngineCommand {
   readonly type: CommandType;
@@ -62,6 +64,8 @@ export interface EngineEntry {
 
 /** A command without a stamp. */
 export type CommandDraft = Omit<EngineCommand, "atMs" | "stamp">;
+
+type Terms = Partial<Pick<CommandDraft, "modifiers" | "expiryMs">>;
 
 const ORIGIN = 1;
 /** Names that are created, dropped and renewed; numbered ones cannot be dropped. */
@@ -105,7 +109,11 @@ export function makeEntry(
   const commands: EngineCommand[] = [];
   let offset = ENTRY_HEADER_BYTES;
   for (const draft of drafts) {
-    const end = encodeCommand(bytes, view, offset, { ...draft, key: rangeOf(draft.key), value: rangeOf(draft.value) });
+    const end = encodeCommand(bytes, view, offset, {
+      ...draft,
+      key: rangeOf(bytesOfString(draft.key)),
+      value: rangeOf(bytesOfString(draft.value)),
+    });
     clock.next(wallMs);
     sealCommand(bytes, view, offset, end, ORIGIN, clock.high, clock.low);
     const stamp = { high: clock.high, low: clock.low };
@@ -121,7 +129,7 @@ export function makeEntry(
 /** An entry of kind configuration. */
 export function makeConfiguration(index: number, entryTerm: number, configuration: string): EngineEntry {
   const bytes = new Uint8Array(ENTRY_HEADER_BYTES + configuration.length);
-  bytes.set(bytesOfText(configuration), ENTRY_HEADER_BYTES);
+  bytes.set(bytesOfString(configuration), ENTRY_HEADER_BYTES);
   const view = viewOf(bytes);
   sealEntry(bytes, view, 0, bytes.length, logIndex(index), term(entryTerm), 0, EntryKind.configuration);
   return { index, term: entryTerm, commands: [], configuration, bytes, stampHigh: 0, stampLow: 0 };
@@ -139,28 +147,26 @@ export interface CommandScope {
 
 export function randomKeyCommand(random: Random, scope: CommandScope, bucket: number, key: string): CommandDraft {
   const dice = random.below(100);
-  if (dice < 44)
-    return draft(CommandType.put, bucket, key, randomValue(random, scope.valueBytesMax), {}, random, scope);
-  if (dice < 58) return draft(CommandType.delete, bucket, key, "");
+  const someExpiry = (): number => (random.chance(0.15) ? randomExpiry(random, scope.nowMs) : 0);
+  if (dice < 44) return draft(CommandType.put, bucket, key, randomValue(random, scope), { expiryMs: someExpiry() });
+  if (dice < 58) return draft(CommandType.delete, bucket, key);
   if (dice < 68) {
-    const modifiers = oneOf(random, [0, MODIFIER_NX, MODIFIER_XX, MODIFIER_KEEPTTL, MODIFIER_XX | MODIFIER_KEEPTTL]);
+    const modifiers = random.pick([0, MODIFIER_NX, MODIFIER_XX, MODIFIER_KEEPTTL, MODIFIER_XX | MODIFIER_KEEPTTL]);
     const more = modifiers | (random.chance(0.4) ? MODIFIER_GET : 0);
-    const value = randomValue(random, scope.valueBytesMax);
-    const mayExpire = (modifiers & MODIFIER_KEEPTTL) === 0;
-    return mayExpire
-      ? draft(CommandType.conditionalPut, bucket, key, value, { modifiers: more }, random, scope)
-      : draft(CommandType.conditionalPut, bucket, key, value, { modifiers: more });
+    const value = randomValue(random, scope);
+    const expiryMs = (modifiers & MODIFIER_KEEPTTL) === 0 ? someExpiry() : 0;
+    return draft(CommandType.conditionalPut, bucket, key, value, { modifiers: more, expiryMs });
   }
-  if (dice < 78) return draft(CommandType.increment, bucket, key, i64Text(randomDelta(random)));
+  if (dice < 78) return draft(CommandType.increment, bucket, key, textOf(i64Bytes(randomDelta(random))));
   if (dice < 84) return partDraft(bucket, key, random.between(0, 60));
   if (dice < 90) {
-    const modifiers = oneOf(random, [0, 0, MODIFIER_NX, MODIFIER_XX, MODIFIER_GT, MODIFIER_LT]);
+    const modifiers = random.pick([0, 0, MODIFIER_NX, MODIFIER_XX, MODIFIER_GT, MODIFIER_LT]);
     return draft(CommandType.expire, bucket, key, "", { modifiers, expiryMs: randomExpiry(random, scope.nowMs) });
   }
-  if (dice < 93) return draft(CommandType.persist, bucket, key, "");
-  if (dice < 96) return draft(CommandType.getDelete, bucket, key, "");
+  if (dice < 93) return draft(CommandType.persist, bucket, key);
+  if (dice < 96) return draft(CommandType.getDelete, bucket, key);
   const kind = random.below(3);
-  if (kind === 0) return draft(CommandType.getExpire, bucket, key, "");
+  if (kind === 0) return draft(CommandType.getExpire, bucket, key);
   if (kind === 1) return draft(CommandType.getExpire, bucket, key, "", { modifiers: MODIFIER_PERSIST });
   return draft(CommandType.getExpire, bucket, key, "", { expiryMs: randomExpiry(random, scope.nowMs) });
 }
@@ -171,7 +177,12 @@ function partDraft(bucket: number, key: string, place: number): CommandDraft {
     case 0:
       return draft(CommandType.append, bucket, key, "+".repeat(place));
     case 1:
-      return draft(CommandType.setRange, bucket, key, textOf(encodeRange(place, rangeOf("-".repeat(place % 24)))));
+      return draft(
+        CommandType.setRange,
+        bucket,
+        key,
+        textOf(encodeRange(place, rangeOf(bytesOfString("-".repeat(place % 24))))),
+      );
     case 2:
       return draft(CommandType.setBit, bucket, key, textOf(encodeBit(place * 7, 1)));
     case 3:
@@ -193,23 +204,13 @@ function fieldsAt(place: number): readonly BitFieldOperation[] {
   }));
 }
 
-export function putDraft(bucket: number, key: string, expiryMs: number): CommandDraft {
-  return draft(CommandType.put, bucket, key, "expiring", { expiryMs });
-}
-
-export function appendDraft(bucket: number, key: string): CommandDraft {
-  return draft(CommandType.append, bucket, key, "more");
-}
-
 /** Keys share prefixes and contain any byte; one is empty. A few are used as often as all others together. */
 export function randomKey(random: Random): string {
   return keyAt(random.chance(0.5) ? HOT_KEY + random.below(HOT_KEY_COUNT) : random.below(KEY_COUNT));
 }
 
 /** All keys that `randomKey` returns. */
-export function allKeys(): string[] {
-  return Array.from({ length: KEY_COUNT }, (_, i) => keyAt(i));
-}
+export const ALL_KEYS = Array.from({ length: KEY_COUNT }, (_, i) => bytesOfString(keyAt(i)));
 
 function keyAt(number: number): string {
   if (number === 0) return "";
@@ -219,18 +220,8 @@ function keyAt(number: number): string {
   return `\xff${String.fromCharCode(number * 5)}${number % 2 === 0 ? "" : "\x00"}`;
 }
 
-function draft(
-  type: CommandType,
-  bucket: number,
-  key: string,
-  value: string,
-  more: Partial<CommandDraft> = {},
-  random: Random | null = null,
-  scope: CommandScope | null = null,
-): CommandDraft {
-  const expires = random?.chance(0.15) === true && scope !== null;
-  const expiryMs = expires ? randomExpiry(random, scope.nowMs) : 0;
-  return { type, modifiers: 0, bucket, key, value, expiryMs, ...more };
+export function draft(type: CommandType, bucket: number, key: string, value = "", more?: Terms): CommandDraft {
+  return { type, modifiers: 0, bucket, key, value, expiryMs: 0, ...more };
 }
 
 export function fence(id: number): CommandDraft {
@@ -293,12 +284,12 @@ function accessCommand(random: Random): CommandDraft {
   return draft(CommandType.changeAccess, SYSTEM_BUCKET, key, textOf(change));
 }
 
-function randomValue(random: Random, bytesMax: number): string {
+function randomValue(random: Random, { valueBytesMax }: CommandScope): string {
   const dice = random.below(10);
   if (dice < 2) return random.pick(NUMBER_TEXTS);
   if (dice < 8) return `${random.u32().toString(36)}${"v".repeat(random.below(80))}`;
   if (dice === 8) return String.fromCharCode(random.below(256)).repeat(random.below(12));
-  return `${random.u32()}`.repeat(bytesMax).slice(0, random.between(1, bytesMax));
+  return `${random.u32()}`.repeat(valueBytesMax).slice(0, random.between(1, valueBytesMax));
 }
 
 /** May be in the past. */
@@ -310,31 +301,18 @@ function randomDelta(random: Random): bigint {
   return random.chance(0.1) ? 2n ** 63n - 1n : BigInt(random.between(-50, 50));
 }
 
-function i64Text(value: bigint): string {
-  const bytes = new Uint8Array(8);
-  viewOf(bytes).setBigInt64(0, value, true);
-  return textOf(bytes);
-}
-
 function u32Text(value: number): string {
   const bytes = new Uint8Array(4);
   viewOf(bytes).setUint32(0, value, true);
   return textOf(bytes);
 }
 
-function rangeOf(value: string): { bytes: Uint8Array; start: number; end: number } {
-  return { bytes: bytesOfText(value), start: 0, end: value.length };
-}
-
-/** One character per byte, both ways. */
-export function bytesOfText(value: string): Uint8Array {
-  return new Uint8Array(Buffer.from(value, "latin1"));
-}
-
+/** One character per byte. */
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-function oneOf(random: Random, choices: readonly number[]): number {
-  return random.pick(choices);
+/** The little-endian u32 at the start of such a text. */
+export function u32Of(value: string): number {
+  return Buffer.from(value, "latin1").readUInt32LE();
 }

@@ -12,15 +12,14 @@ import type { Random } from "../../core/random.ts";
 import { HybridClock } from "../../core/stamp.ts";
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
 import {
-  appendDraft,
   catalogCommand,
   type CommandDraft,
   type CommandScope,
+  draft,
   type EngineEntry,
   fence,
   makeConfiguration,
   makeEntry,
-  putDraft,
   randomKey,
   randomKeyCommand,
 } from "./engine-command.ts";
@@ -28,6 +27,7 @@ import { type EngineHost, VALUE_BYTES_MAX } from "./engine-host.ts";
 import type { EngineWitness } from "./engine-witness.ts";
 import type { Trace } from "../world/trace.ts";
 import { randomTransaction } from "./engine-transactions.ts";
+import { CommandType } from "../../record/command-format.ts";
 
 const FIRST_BUCKETS = [1, 2, 3, 16];
 /** Limit of buckets that replace fenced ones. */
@@ -110,9 +110,11 @@ export class EngineLeader {
 
   /** Appends an entry of commands on one key: a put with this expiry; null: an APPEND. */
   appendTo(bucket: number, key: string, expiresInMs: number | null): void {
-    const draft =
-      expiresInMs === null ? appendDraft(bucket, key) : putDraft(bucket, key, this.#host.wallMs + expiresInMs);
-    this.#appendDrafts(this.#log.length + 1, [[draft]]);
+    const command =
+      expiresInMs === null
+        ? draft(CommandType.append, bucket, key, "more")
+        : draft(CommandType.put, bucket, key, "expiring", { expiryMs: this.#host.wallMs + expiresInMs });
+    this.#appendDrafts(this.#log.length + 1, [[command]]);
   }
 
   /** A new leader replaces some uncommitted entries by others. */
@@ -212,13 +214,9 @@ export class EngineLeader {
     const commitIndex = logIndex(Math.min(this.#knownCommit, last));
     this.#sentCommit = Math.max(this.#sentCommit, commitIndex);
     this.#trace.note(`append ${first} to ${last} of term ${entries.at(-1)?.term}, commit ${commitIndex}`);
-    this.#host.send({
-      type: "append",
-      entries: entries.map(({ bytes }) => bytes),
-      commitIndex,
-      applyThrough: this.isAlone ? logIndex(last) : commitIndex,
-      wantResults,
-    });
+    const applyThrough = this.isAlone ? logIndex(last) : commitIndex;
+    const bytes = entries.map((entry) => entry.bytes);
+    this.#host.send({ type: "append", entries: bytes, commitIndex, applyThrough, wantResults });
   }
 
   /** Sometimes replaces a fenced bucket by a new one. Commands to fenced buckets are refused, which is tested too. */

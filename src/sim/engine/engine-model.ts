@@ -5,7 +5,7 @@
  */
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
-import type { EngineCommand, EngineEntry } from "./engine-command.ts";
+import { type EngineCommand, type EngineEntry, u32Of } from "./engine-command.ts";
 import { runMemberCommand, type SystemKeys } from "./member-model.ts";
 import { changePart } from "./part-model.ts";
 import { type ModelValue, runTransaction, type TransactionState } from "./transaction-model.ts";
@@ -42,6 +42,20 @@ export function placeBehind(index: number): number {
   return placeIn(index, PLACES_PER_ENTRY - 1);
 }
 
+/**
+ * Returns the fault that `judge` finds after the entry at `index`, unless it accepts a place within the next entry.
+ * `next` gives that entry if the engine may have applied a part of it.
+ */
+export function judgeAround(
+  index: number,
+  next: () => EngineEntry | undefined,
+  judge: (place: number) => string | null,
+): string | null {
+  const fault = judge(placeBehind(index));
+  const isWithin = fault !== null && next()?.commands.some((_, i) => judge(placeIn(index + 1, i)) === null);
+  return isWithin ? null : fault;
+}
+
 /** The result of a command in the words of `describeResult`; null if none is reported. */
 export type Outcome = string | null;
 
@@ -74,16 +88,11 @@ export class EngineModel {
   /** Later entries have been lost and may be replaced by others. */
   forgetBehind(index: number): void {
     if (index >= this.lastIndex) return;
-    const isKept = (place: number): boolean => place <= placeBehind(index);
+    const isKept = ({ place }: { place: number }): boolean => place <= placeBehind(index);
     for (const keys of this.#buckets.values()) {
-      for (const [key, versions] of keys) {
-        keys.set(
-          key,
-          versions.filter(({ place }) => isKept(place)),
-        );
-      }
+      for (const [key, versions] of keys) keys.set(key, versions.filter(isKept));
     }
-    for (const [bucket, place] of this.#fencedAt) if (!isKept(place)) this.#fencedAt.delete(bucket);
+    for (const [bucket, place] of this.#fencedAt) if (!isKept({ place })) this.#fencedAt.delete(bucket);
     this.lastIndex = index;
   }
 
@@ -94,24 +103,20 @@ export class EngineModel {
 
   /** The value that a read returns at a place in the log and a time. */
   get(bucket: number, key: string, place: number, nowMs: number): ModelValue | null {
-    const content = this.#contentAt(this.#buckets.get(bucket)?.get(key), place);
+    const content = this.#versions(bucket, key).findLast((version) => version.place <= place)?.content ?? null;
     return content !== null && isLive(content, nowMs) ? content : null;
   }
 
   /** The newest known version of a key. */
   newest(bucket: number, key: string): { readonly stamp: Stamp; readonly value: string | null } | null {
-    const last = this.#buckets.get(bucket)?.get(key)?.at(-1);
+    const last = this.#versions(bucket, key).at(-1);
     return last === undefined ? null : { stamp: last.stamp, value: last.content?.value ?? null };
   }
 
   /** The visible keys of a bucket, in order. */
   keys(bucket: number, place: number, nowMs: number): string[] {
-    const keys: string[] = [];
-    for (const [key, versions] of this.#buckets.get(bucket) ?? []) {
-      const content = this.#contentAt(versions, place);
-      if (content !== null && isLive(content, nowMs)) keys.push(key);
-    }
-    return keys.sort(byCodeUnits);
+    const keys = [...(this.#buckets.get(bucket)?.keys() ?? [])];
+    return keys.filter((key) => this.get(bucket, key, place, nowMs) !== null).sort();
   }
 
   /** Whether a bucket was ever fenced: it cannot be read any more, and the rest of its data does not matter. */
@@ -124,21 +129,13 @@ export class EngineModel {
     return [...this.#buckets.keys()].filter((bucket) => bucket !== SYSTEM && !this.#fencedAt.has(bucket));
   }
 
-  #contentAt(versions: readonly ModelVersion[] | undefined, place: number): ModelValue | null {
-    if (versions === undefined) return null;
-    for (let i = versions.length - 1; i >= 0; i--) {
-      const version = versions[i];
-      if (version !== undefined && version.place <= place) return version.content;
-    }
-    return null;
+  #versions(bucket: number, key: string): readonly ModelVersion[] {
+    return this.#buckets.get(bucket)?.get(key) ?? [];
   }
 
   #set(bucket: number, key: string, content: ModelValue | null): void {
-    const keys = this.#buckets.get(bucket) ?? new Map<string, ModelVersion[]>();
-    this.#buckets.set(bucket, keys);
-    const versions = keys.get(key) ?? [];
-    keys.set(key, versions);
-    versions.push({ place: this.#place, stamp: this.#stamp, content });
+    const keys = this.#buckets.getOrInsertComputed(bucket, () => new Map());
+    keys.getOrInsert(key, []).push({ place: this.#place, stamp: this.#stamp, content });
   }
 
   #run(command: EngineCommand): Outcome {
@@ -156,22 +153,17 @@ export class EngineModel {
     return limits === null ? this.#firstValueBytesMax : u32Of(limits.value);
   }
 
-  #runOnKey(command: EngineCommand): string {
-    return this.#runOnOld(command, this.get(command.bucket, command.key, this.#place, command.atMs));
-  }
-
   #transactionState({ bucket, atMs }: EngineCommand): TransactionState {
     const changed = new Map<string, number>();
-    const versions = (key: string): readonly ModelVersion[] => this.#buckets.get(bucket)?.get(key) ?? [];
     const note = (key: string): void => {
-      const last = versions(key).at(-1);
+      const last = this.#versions(bucket, key).at(-1);
       if (last?.place === this.#place) changed.set(key, last.content?.value.length ?? 0);
     };
     return {
       bytesMax: this.#valueBytesMax,
       find: (key) => this.get(bucket, key, this.#place, atMs),
       hasStamp: (key, high, low) => {
-        const last = versions(key).at(-1);
+        const last = this.#versions(bucket, key).at(-1);
         return last?.place !== this.#place && last?.stamp.high === high && last.stamp.low === low;
       },
       set: (key, content) => {
@@ -186,15 +178,16 @@ export class EngineModel {
       changes: () => changed,
       undo: () => {
         for (const key of changed.keys()) {
-          const before = versions(key).filter(({ place }) => place !== this.#place);
+          const before = this.#versions(bucket, key).filter(({ place }) => place !== this.#place);
           this.#buckets.get(bucket)?.set(key, before);
         }
       },
     };
   }
 
-  #runOnOld(command: EngineCommand, old: ModelValue | null): string {
+  #runOnKey(command: EngineCommand): string {
     const { bucket, key, value, modifiers, expiryMs, atMs } = command;
+    const old = this.get(bucket, key, this.#place, atMs);
     const put = (content: ModelValue | null): void => this.#set(bucket, key, content);
     const change = changePart(command.type, old?.value ?? null, value, this.#valueBytesMax);
     if (change !== null) {
@@ -319,14 +312,6 @@ function sumOf(old: string, delta: string): bigint | string {
   if (BigInt.asIntN(64, number) !== number) return "error NOT_AN_INTEGER";
   const sum = number + Buffer.from(delta, "latin1").readBigInt64LE();
   return BigInt.asIntN(64, sum) === sum ? sum : "error OVERFLOW";
-}
-
-function u32Of(value: string): number {
-  return Buffer.from(value, "latin1").readUInt32LE();
-}
-
-function byCodeUnits(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 // A minimal model of commands about users and roles: an entry is "id revision enabled", the census "version users roles". Shares

@@ -15,9 +15,9 @@ import type { Random } from "../../core/random.ts";
 import type { Result } from "../../record/result.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { decodeSnapshotDescription } from "../../storage/snapshot-format.ts";
-import { allKeys, bytesOfText, type EngineEntry, textOf } from "./engine-command.ts";
+import { ALL_KEYS, textOf } from "./engine-command.ts";
 import type { EngineHost } from "./engine-host.ts";
-import { placeBehind, placeIn } from "./engine-model.ts";
+import { judgeAround } from "./engine-model.ts";
 import { judgeRead } from "./engine-reads.ts";
 import type { EngineWitness } from "./engine-witness.ts";
 import { configurationFault } from "./engine-words.ts";
@@ -27,7 +27,6 @@ const DIRECTORY = "/shard-0001-of-another";
 const ROUNDS_MAX = 20_000;
 /** While the disk is full, requests may wait this long. */
 const ROUNDS_WITHOUT_ROOM_MAX = 300;
-const ALL_KEYS = allKeys().map(bytesOfText);
 
 /** A complete snapshot of the engine. It outlives the engine's lives, like that of another node. */
 interface Offer {
@@ -72,11 +71,6 @@ export class EngineReplica {
     this.#host = host;
     this.#witness = witness;
     this.#trace = trace;
-  }
-
-  /** The process has ended. */
-  ended(): void {
-    this.#abandon();
   }
 
   /** A reply of the engine, not of the replica. */
@@ -125,7 +119,7 @@ export class EngineReplica {
   #stop(): void {
     this.#shard?.handle({ type: "stop" });
     this.#work(() => this.#shard?.stopped === true);
-    if (this.#isUp) this.#abandon();
+    if (this.#isUp) this.abandon();
   }
 
   #heard(reply: ShardReply): void {
@@ -172,7 +166,7 @@ export class EngineReplica {
       this.#host.guard(() => this.#shard?.turn());
       for (let i = this.#random.below(6); i > 0; i--) this.#host.guard(() => this.#shard?.backgroundStep());
       this.#host.pass(this.#random.below(4));
-      if (this.#hasWaitedLong(round)) return this.#abandon();
+      if (this.#hasWaitedLong(round)) return this.abandon();
     }
   }
 
@@ -182,8 +176,8 @@ export class EngineReplica {
     return round >= (this.#host.disk.isSqueezed ? ROUNDS_WITHOUT_ROOM_MAX : ROUNDS_MAX);
   }
 
-  /** Kills only this shard. */
-  #abandon(): void {
+  /** Ends its life: it is killed alone, or the process has ended. */
+  abandon(): void {
     this.#shard = null;
     this.#life += 1;
   }
@@ -377,7 +371,9 @@ export class EngineReplica {
       this.#reads.delete(requestId);
       if (result === undefined) continue;
       if (result.kind === "error" && this.#host.mayReadsFail) continue;
-      const fault = judgeAround(index, next, (place) => judgeRead(model, read, result, place, nowMs));
+      const judge = (place: number): string | null => judgeRead(model, read, result, place, nowMs);
+      // A snapshot may be from a flush in the middle of the next entry.
+      const fault = judgeAround(index, () => next, judge);
       if (fault !== null) return this.#complain(`at index ${index}: ${fault}`);
     }
   }
@@ -385,16 +381,4 @@ export class EngineReplica {
   #complain(what: string): void {
     this.#witness.violations.push(`the replica ${what}`);
   }
-}
-
-/** After the entry, or within the next one: the snapshot may be from a flush in the middle of it. */
-function judgeAround(
-  index: number,
-  next: EngineEntry | undefined,
-  judge: (place: number) => string | null,
-): string | null {
-  const complaint = judge(placeBehind(index));
-  if (complaint === null || next === undefined) return complaint;
-  for (let i = 0; i < next.commands.length; i++) if (judge(placeIn(next.index, i)) === null) return null;
-  return complaint;
 }

@@ -4,6 +4,7 @@ import type { EngineProfile } from "./engine-profiles.ts";
 import { EngineSim } from "./engine-sim.ts";
 import { endInOrder, takeSteps } from "./engine-steps.ts";
 import type { PlannedFault } from "../world/sim-disk.ts";
+import type { TraceListener } from "../world/trace.ts";
 
 const STEPS = { min: 40, max: 160 };
 const BITROT_STEPS = { min: 20, max: 120 };
@@ -14,7 +15,7 @@ export interface EngineCampaign {
   readonly firstSeed: number;
   readonly seedCount: number;
   /** Gets every line of every trace. */
-  readonly listener: ((line: string) => void) | null;
+  readonly listener: TraceListener;
   /** Called after every run. */
   readonly report: (run: EngineRun) => void;
 }
@@ -32,11 +33,7 @@ export async function runEngineCampaign(campaign: EngineCampaign): Promise<reado
 }
 
 /** `listener` gets every line of the trace. */
-export function runEngineSim(
-  seed: number,
-  profile: EngineProfile,
-  listener: ((line: string) => void) | null,
-): EngineRun {
+export function runEngineSim(seed: number, profile: EngineProfile, listener: TraceListener): EngineRun {
   if (profile === "sweep") return runSweep(seed, listener);
   const sim = new EngineSim(seed, listener);
   const { random } = sim;
@@ -63,7 +60,7 @@ const FAULTS: readonly PlannedFault[] = [
 ];
 
 /** `listener` gets the trace of every life. */
-function runSweep(seed: number, listener: ((line: string) => void) | null): EngineRun {
+function runSweep(seed: number, listener: TraceListener): EngineRun {
   const fault = FAULTS[seed % FAULTS.length] ?? { kind: "crash" };
   const whole = live(seed, 0, fault, listener);
   let report = reportOf(seed, whole);
@@ -81,7 +78,7 @@ function runSweep(seed: number, listener: ((line: string) => void) | null): Engi
 }
 
 /** Runs the life with a fault at this call; 0: without. */
-function live(seed: number, call: number, fault: PlannedFault, listener: ((line: string) => void) | null): EngineSim {
+function live(seed: number, call: number, fault: PlannedFault, listener: TraceListener): EngineSim {
   const sim = new EngineSim(seed, listener);
   if (call > 0) sim.host.disk.plan(call, fault);
   sim.open("nothing");

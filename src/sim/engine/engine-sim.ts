@@ -8,7 +8,7 @@
 import { type LogIndex, logIndex } from "../../core/ids.ts";
 import { Random } from "../../core/random.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
-import { allKeys, bytesOfText, randomKey } from "./engine-command.ts";
+import { ALL_KEYS, randomKey } from "./engine-command.ts";
 import { EngineHost, VALUE_BYTES_MAX } from "./engine-host.ts";
 import { EngineLeader } from "./engine-leader.ts";
 import type { Tolerance } from "./engine-log.ts";
@@ -16,12 +16,12 @@ import { EngineReplica } from "./engine-replica.ts";
 import { EngineWitness } from "./engine-witness.ts";
 import { Scheduler } from "../world/scheduler.ts";
 import type { Survival } from "../world/sim-inode.ts";
-import { Trace } from "../world/trace.ts";
+import { Trace, type TraceListener } from "../world/trace.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
 
 /** Work that does not end within this many rounds counts as a hang. */
 const ROUNDS_MAX = 2000;
 const BACKGROUND_STEPS_MAX = 20_000;
-const ALL_KEYS = allKeys().map(bytesOfText);
 const PATTERNS = ["*", "user:*", "n?", "*0", "user:1*", "\xff*", "zzz*"];
 
 /** A simulated engine with its leader and witness, and the steps of all profiles. */
@@ -41,7 +41,7 @@ export class EngineSim {
   /** Power was cut since the engine last ran. */
   #isPowerCut = false;
 
-  constructor(seed: number, listener: ((line: string) => void) | null) {
+  constructor(seed: number, listener: TraceListener) {
     const scheduler = new Scheduler(seed);
     this.random = scheduler.random;
     this.trace = new Trace(scheduler, listener);
@@ -136,7 +136,7 @@ export class EngineSim {
     this.trace.note(survival === null ? "kill" : `power cut, sectors survive by ${survival.sector}`);
     if (survival !== null) this.#isPowerCut = true;
     this.host.end(survival);
-    this.replica.ended();
+    this.replica.abandon();
   }
 
   /** How unsynced sectors survive: none, all, or each at random. */
@@ -173,12 +173,12 @@ export class EngineSim {
     const minIndex = random.chance(0.3) ? random.between(Math.min(witness.appliedIndex, last), last) : 0;
     const dice = random.below(10);
     if (dice < 6) {
-      const key = bytesOfText(randomKey(random));
+      const key = bytesOfString(randomKey(random));
       return this.sendRead({ type: "get", bucket, key, metadataOnly: random.chance(0.2) }, minIndex);
     }
     if (dice === 6) return this.sendRead({ type: "sample", bucket, random: random.u32() }, minIndex);
-    const pattern = random.chance(0.5) ? null : bytesOfText(random.pick(PATTERNS));
-    const after = random.chance(0.4) ? null : bytesOfText(randomKey(random));
+    const pattern = random.chance(0.5) ? null : bytesOfString(random.pick(PATTERNS));
+    const after = random.chance(0.4) ? null : bytesOfString(randomKey(random));
     const mode = random.chance(0.6) ? "keys" : "count";
     const examineMax = random.between(1, 30);
     const bytesMax = random.between(1, 400);
@@ -231,7 +231,7 @@ export class EngineSim {
       for (const mode of ["keys", "count"] as const) {
         const page = { bucket, after: null, examineMax: 1000, bytesMax: 100_000, pattern: null } as const;
         this.sendRead({ type: "page", ...page, mode }, 0);
-        const part = { ...page, after: bytesOfText(randomKey(random)), examineMax: random.between(1, 20) };
+        const part = { ...page, after: bytesOfString(randomKey(random)), examineMax: random.between(1, 20) };
         this.sendRead({ type: "page", ...part, mode }, 0);
       }
     }

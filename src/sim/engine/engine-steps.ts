@@ -68,21 +68,10 @@ export function takeSteps(sim: EngineSim, profile: StepProfile, stepCount: numbe
   const intensity = sim.random.pick(INTENSITIES);
   const steps = [...USE, ...scaled(MISFORTUNES_OF[profile], intensity)];
   for (let left = stepCount; left > 0 && !sim.hasViolation; left--) {
-    draw(sim, steps)(sim);
+    sim.random.weighted(steps)(sim);
     sim.operationCount += 1;
     if (!sim.hasViolation) sim.work();
   }
-}
-
-function draw(sim: EngineSim, steps: readonly Step[]): (sim: EngineSim) => void {
-  let weight = 0;
-  for (const [own] of steps) weight += own;
-  let dice = sim.random.fraction() * weight;
-  for (const [own, run] of steps) {
-    dice -= own;
-    if (dice < 0) return run;
-  }
-  return readSome;
 }
 
 /** Brings the engine to rest and stops it. Everything must be there after a restart. */

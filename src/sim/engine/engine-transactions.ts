@@ -3,14 +3,8 @@ import type { Random } from "../../core/random.ts";
 import { BitCombination, encodeCombinedBits } from "../../record/strings/bit-combination-format.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
 import { type Condition, encodeTransaction, type TransactionOperation } from "../../record/transaction-format.ts";
-import {
-  bytesOfText,
-  type CommandDraft,
-  type CommandScope,
-  randomKey,
-  randomKeyCommand,
-  textOf,
-} from "./engine-command.ts";
+import { type CommandDraft, type CommandScope, draft, randomKey, randomKeyCommand, textOf } from "./engine-command.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
 
 const OPERATIONS_MAX = 4;
 const CONDITIONS_MAX = 2;
@@ -23,7 +17,7 @@ export function randomTransaction(random: Random, scope: CommandScope, bucket: n
 
 function encoded(random: Random, scope: CommandScope, bucket: number, keys: readonly string[], isInner: boolean) {
   const conditions = Array.from({ length: random.below(CONDITIONS_MAX + 1) }, () =>
-    randomCondition(random, scope, bucket, oneOf(random, keys)),
+    randomCondition(random, scope, bucket, random.pick(keys)),
   );
   const operations = Array.from({ length: random.between(1, OPERATIONS_MAX) }, () =>
     randomOperation(random, scope, bucket, keys, isInner),
@@ -33,13 +27,13 @@ function encoded(random: Random, scope: CommandScope, bucket: number, keys: read
 
 /** Mostly uses existing versions and values. */
 function randomCondition(random: Random, scope: CommandScope, bucket: number, name: string): Condition {
-  const key = bytesOfText(name);
+  const key = bytesOfString(name);
   const there = scope.newest(bucket, name);
   if (there === null) return { kind: random.chance(0.8) ? "absent" : "present", key };
   const { high, low } = there.stamp;
   const dice = random.below(10);
   if (dice < 5) return { kind: "stamp", key, high, low };
-  if (dice < 8) return { kind: "value", key, value: bytesOfText(there.value ?? "") };
+  if (dice < 8) return { kind: "value", key, value: bytesOfString(there.value ?? "") };
   return { kind: there.value === null ? "absent" : "present", key };
 }
 
@@ -50,16 +44,16 @@ function randomOperation(
   keys: readonly string[],
   isInner: boolean,
 ): TransactionOperation {
-  const key = oneOf(random, keys);
+  const key = random.pick(keys);
   const dice = random.below(10);
-  if (dice < 3) return { kind: "read", key: bytesOfText(key), metadataOnly: random.chance(0.2) };
+  if (dice < 3) return { kind: "read", key: bytesOfString(key), metadataOnly: random.chance(0.2) };
   const modifiers = random.chance(0.3) ? MODIFIER_NX : 0;
-  if (dice === 3) return write({ ...draft(CommandType.rename, bucket, key, oneOf(random, keys)), modifiers });
-  if (dice === 4) return write({ ...draft(CommandType.copy, bucket, key, oneOf(random, keys)), modifiers });
+  if (dice === 3) return write(draft(CommandType.rename, bucket, key, random.pick(keys), { modifiers }));
+  if (dice === 4) return write(draft(CommandType.copy, bucket, key, random.pick(keys), { modifiers }));
   if (dice === 6 && random.chance(0.5)) {
-    const from = Array.from({ length: random.between(1, 3) }, () => bytesOfText(oneOf(random, keys)));
+    const from = Array.from({ length: random.between(1, 3) }, () => bytesOfString(random.pick(keys)));
     const { and, or, xor, not } = BitCombination;
-    const combination = from.length === 1 ? not : [and, or, xor][random.below(3)]!;
+    const combination = from.length === 1 ? not : random.pick([and, or, xor]);
     return write(draft(CommandType.combineBits, bucket, key, textOf(encodeCombinedBits({ combination, keys: from }))));
   }
   // A transaction that is nested too deeply is refused at its place.
@@ -69,13 +63,5 @@ function randomOperation(
 }
 
 function write({ type, modifiers, key, value, expiryMs }: CommandDraft): TransactionOperation {
-  return { kind: "write", type, modifiers, key: bytesOfText(key), value: bytesOfText(value), expiryMs };
-}
-
-function draft(type: CommandType, bucket: number, key: string, value: string): CommandDraft {
-  return { type, modifiers: 0, bucket, key, value, expiryMs: 0 };
-}
-
-function oneOf(random: Random, keys: readonly string[]): string {
-  return random.pick(keys);
+  return { kind: "write", type, modifiers, key: bytesOfString(key), value: bytesOfString(value), expiryMs };
 }

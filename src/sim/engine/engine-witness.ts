@@ -22,9 +22,9 @@ import { equalBytes } from "../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { type EngineEntry, textOf } from "./engine-command.ts";
+import { type EngineEntry, textOf, u32Of } from "./engine-command.ts";
 import { EngineLog, type Tolerance } from "./engine-log.ts";
-import { EngineModel, placeBehind, placeIn } from "./engine-model.ts";
+import { EngineModel, judgeAround } from "./engine-model.ts";
 import { judgeRead } from "./engine-reads.ts";
 import { configurationFault, describeResult, isRefusedForDamage, systemText, termRunsOf } from "./engine-words.ts";
 
@@ -33,11 +33,6 @@ interface PendingRead {
   readonly minIndex: number;
   /** The time in the request. */
   readonly nowMs: number;
-}
-
-interface PendingEntryRead {
-  readonly from: number;
-  readonly bytesMax: number;
 }
 
 interface HardState {
@@ -70,7 +65,7 @@ export class EngineWitness {
   hardState: HardState = { term: 0, vote: 0 };
   #savingHardState: HardState | null = null;
   readonly #reads = new Map<number, PendingRead>();
-  #entryReads: PendingEntryRead[] = [];
+  #entryReads: { readonly from: number; readonly bytesMax: number }[] = [];
   #results = new Map<number, CommandResult[]>();
   /** Entries of this life whose results were requested. */
   #wanted = new Set<number>();
@@ -282,11 +277,7 @@ export class EngineWitness {
     if (index > this.decidedIndex) this.#complain(`applied ${index}, decided is ${this.decidedIndex}`);
     if (this.violations.length > 0) return;
     if (this.mayReadsFail() && results.some(isRefusedForDamage)) this.#isBlind = true;
-    for (const result of results) {
-      const list = this.#results.get(result.index) ?? [];
-      list.push(result);
-      this.#results.set(result.index, list);
-    }
+    for (const result of results) this.#results.getOrInsert(result.index, []).push(result);
     this.advanceModel(index);
     for (let i = this.appliedIndex + 1; i <= index; i++) this.#judgeResults(i);
     this.appliedIndex = index;
@@ -350,20 +341,18 @@ export class EngineWitness {
   #fencesIn(index: number): number[] {
     const commands = this.log.sent[index - 1]?.commands ?? [];
     const fences = commands.filter(({ type }) => type === CommandType.fence);
-    return fences.map(({ value }) => Buffer.from(value, "latin1").readUInt32LE());
+    return fences.map(({ value }) => u32Of(value));
   }
 
   /** Whether `judge` accepts the place after the entry, or one within the next entry if that is committed. */
   #atSomePlace(index: number, judge: (place: number) => string | null): void {
-    const complaint = judge(placeBehind(index));
-    if (complaint === null) return;
-    const next = this.log.sent[index];
-    const isDecided = next !== undefined && next.index <= Math.min(this.decidedIndex, this.log.acknowledgedIndex);
-    if (isDecided) {
-      this.advanceModel(next.index);
-      for (let i = 0; i < next.commands.length; i++) if (judge(placeIn(next.index, i)) === null) return;
-    }
-    this.#complain(`at index ${index}: ${complaint}`);
+    const committedNext = (): EngineEntry | undefined => {
+      if (index >= Math.min(this.decidedIndex, this.log.acknowledgedIndex, this.log.lastIndex)) return undefined;
+      this.advanceModel(index + 1);
+      return this.log.sent[index];
+    };
+    const fault = judgeAround(index, committedNext, judge);
+    if (fault !== null) this.#complain(`at index ${index}: ${fault}`);
   }
 
   #entriesRead(from: number, entries: readonly Uint8Array[]): void {

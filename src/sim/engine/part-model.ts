@@ -7,6 +7,7 @@ import {
 } from "../../core/text/extended-float.ts";
 import { changeFields } from "./bit-model.ts";
 import { CommandType } from "../../record/command-format.ts";
+import { u32Of } from "./engine-command.ts";
 
 /** The result, and the new value of the key; null if it does not change. */
 interface PartChange {
@@ -34,9 +35,9 @@ function changeOf(type: CommandType, old: string | null, value: string): Bounded
       return { outcome: `integer ${whole.length}`, value: whole, end: whole.length };
     }
     case CommandType.setRange:
-      return writeOver(old ?? "", offsetIn(value), value.slice(4));
+      return writeOver(old ?? "", u32Of(value), value.slice(4));
     case CommandType.setBit:
-      return setBit(old ?? "", offsetIn(value), value.charCodeAt(4));
+      return setBit(old ?? "", u32Of(value), value.charCodeAt(4));
     case CommandType.bitField:
       return changeFields(old ?? "", value);
     case CommandType.incrementFloat:
@@ -73,8 +74,4 @@ function addFloat(old: string, amount: string): BoundedChange {
   if (sum === INFINITE) return { outcome: "error OVERFLOW", value: null, end: 0 };
   const text = formatExtendedFloat(sum);
   return { outcome: `bytes ${text}`, value: text, end: text.length };
-}
-
-function offsetIn(value: string): number {
-  return Buffer.from(value, "latin1").readUInt32LE();
 }

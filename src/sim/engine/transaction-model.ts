@@ -6,7 +6,8 @@ import { combineValues } from "./bit-model.ts";
 import { decodeCombinedBits } from "../../record/strings/bit-combination-format.ts";
 import { CommandReader, CommandType } from "../../record/command-format.ts";
 import { type Condition, decodeTransaction, type EncodedOperation } from "../../record/transaction-format.ts";
-import { bytesOfText, type EngineCommand, textOf } from "./engine-command.ts";
+import { type EngineCommand, textOf } from "./engine-command.ts";
+import { bytesOfString } from "../../core/bytes/bytes.ts";
 
 export interface ModelValue {
   readonly value: string;
@@ -32,18 +33,11 @@ export interface TransactionState {
 }
 
 export function runTransaction(command: EngineCommand, state: TransactionState): string {
-  const { conditions, operations } = decodeTransaction(bytesOfText(command.value));
-  if (!conditions.every((condition) => holds(condition, state))) return "error CONFLICT";
   const run = { resultBytes: 0 };
-  const outcomes: string[] = [];
-  for (const operation of operations) {
-    outcomes.push(carryOut(operation, command, state, run, false));
-    if (isTooLarge(state, run)) {
-      state.undo();
-      return "error TOO_LARGE";
-    }
-  }
-  return `[${outcomes.join(", ")}]`;
+  const outcome = runOperations(command, state, run, false);
+  if (!isTooLarge(state, run)) return outcome;
+  state.undo();
+  return "error TOO_LARGE";
 }
 
 interface Run {
@@ -81,15 +75,16 @@ function carryOut(
   if (type === CommandType.copy) return copy(command, state);
   if (type === CommandType.combineBits) return combineBits(command, state);
   if (type !== CommandType.transaction) return counted(state.run(command), run);
-  return isInner ? "error INVALID_ARGUMENT" : runInner(command, state, run);
+  return isInner ? "error INVALID_ARGUMENT" : runOperations(command, state, run, true);
 }
 
-function runInner(command: EngineCommand, state: TransactionState, run: Run): string {
-  const { conditions, operations } = decodeTransaction(bytesOfText(command.value));
+/** Stops as soon as the transaction is too large. */
+function runOperations(command: EngineCommand, state: TransactionState, run: Run, isInner: boolean): string {
+  const { conditions, operations } = decodeTransaction(bytesOfString(command.value));
   if (!conditions.every((condition) => holds(condition, state))) return "error CONFLICT";
   const outcomes: string[] = [];
   for (const operation of operations) {
-    outcomes.push(carryOut(operation, command, state, run, true));
+    outcomes.push(carryOut(operation, command, state, run, isInner));
     if (isTooLarge(state, run)) break;
   }
   return `[${outcomes.join(", ")}]`;
@@ -120,11 +115,9 @@ function copy({ key, value: to, modifiers }: EngineCommand, state: TransactionSt
 }
 
 function combineBits({ key, value }: EngineCommand, state: TransactionState): string {
-  const { combination, keys } = decodeCombinedBits(bytesOfText(value));
-  const combined = combineValues(
-    combination,
-    keys.map((from) => state.find(textOf(from))?.value ?? ""),
-  );
+  const { combination, keys } = decodeCombinedBits(bytesOfString(value));
+  const values = keys.map((from) => state.find(textOf(from))?.value ?? "");
+  const combined = combineValues(combination, values);
   if (combined.length > state.bytesMax) return "error TOO_LARGE";
   if (combined !== "") state.set(key, { value: combined, expiryMs: 0 });
   else if (state.find(key) !== null) state.set(key, null);

@@ -5,9 +5,9 @@
  */
 import type { Random } from "../../core/random.ts";
 import { gather } from "../../core/waiting.ts";
-import { drawn, type Stage } from "./misfortunes.ts";
+import type { Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range } from "../world/scheduler.ts";
+import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { SEGMENT_BYTES } from "../sim-shard.ts";
 import { readPage, submit } from "../clients/requests.ts";

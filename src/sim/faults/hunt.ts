@@ -4,9 +4,9 @@
  * that voter restarts during the same election.
  */
 import type { Random } from "../../core/random.ts";
-import { drawn, type Stage } from "./misfortunes.ts";
+import type { Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range } from "../world/scheduler.ts";
+import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 
 /** Chance that a leader is isolated before its first entry reaches another node, instead of at its first commit. */

@@ -4,7 +4,6 @@
  * consequences (which nodes run or lead) may still differ.
  */
 import { Random } from "../../core/random.ts";
-import type { Range } from "../world/scheduler.ts";
 import type { Season } from "./season.ts";
 import type { Shortening } from "./shortening.ts";
 import type { NodeWorld, SimNode } from "../sim-node.ts";
@@ -107,10 +106,6 @@ export type Misfortune = KeysOfEach<(typeof RATES)[keyof typeof RATES]>;
 export function chooseMisfortune(random: Random, season: Season): Misfortune {
   const rates = season in RATES ? RATES[season as keyof typeof RATES] : ORDINARY_RATES;
   return random.weighted(Object.entries(rates).map(([misfortune, rate]) => [rate, misfortune as Misfortune]));
-}
-
-export function drawn(random: Random, range: Range): number {
-  return range.min + random.fraction() * (range.max - range.min);
 }
 
 /** Creates the faults of one run, numbered in the order of their time. */

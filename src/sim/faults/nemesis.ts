@@ -6,9 +6,9 @@
  * A run damages one node at most, because acknowledged data of that node may be lost and the others must be a majority.
  */
 import type { Random } from "../../core/random.ts";
-import { chanceOf, chooseMisfortune, drawn, type Misfortune, type Stage } from "./misfortunes.ts";
+import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
-import type { Range, SimProcess } from "../world/scheduler.ts";
+import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
 import { isStruck, type Season, SEASONS } from "./season.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Turnover } from "./turnover.ts";

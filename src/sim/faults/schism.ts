@@ -4,9 +4,9 @@
  * other without knowing of each other, which Raft's rules for changes must handle.
  */
 import type { Random } from "../../core/random.ts";
-import { drawn, type Stage } from "./misfortunes.ts";
+import type { Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
-import type { Range } from "../world/scheduler.ts";
+import { drawn, type Range } from "../world/scheduler.ts";
 
 const PARTED_CHANCE = 0.4;
 /** Chance for each member to stay connected to a leader that has proposed a change, and to the next one. */

@@ -10,9 +10,9 @@
  */
 import { Random } from "../../core/random.ts";
 import type { Timer } from "../../env/clock.ts";
+import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";
 
-interface Event {
-  atMs: number;
+interface Event extends Deadline {
   readonly sequence: number;
   readonly process: SimProcess | null;
   run: (() => void) | null;
@@ -44,7 +44,7 @@ export class SimProcess {
 
 export class Scheduler {
   readonly random: Random;
-  readonly #heap: Event[] = [];
+  readonly #heap = new DeadlineHeap<Event>((a, b) => (a.dueMs - b.dueMs || a.sequence - b.sequence) < 0);
   #nowMs = 0;
   /** How long the running event has been paused. */
   #stalledMs = 0;
@@ -77,8 +77,9 @@ export class Scheduler {
 
   /** Runs `run` after `delayMs` of virtual time, unless it is cancelled or its process has ended. */
   schedule(delayMs: number, process: SimProcess | null, run: () => void): Timer {
-    const event: Event = { atMs: this.nowMs + Math.max(0, delayMs), sequence: this.#sequence++, process, run };
-    push(this.#heap, event);
+    const dueMs = this.nowMs + Math.max(0, delayMs);
+    const event: Event = { dueMs, place: NOT_IN_HEAP, sequence: this.#sequence++, process, run };
+    this.#heap.add(event);
     return {
       cancel: () => {
         event.run = null;
@@ -88,16 +89,16 @@ export class Scheduler {
 
   /** Runs the next event. False if there is none up to `limitMs`. */
   step(limitMs: number): boolean {
-    const next = this.#heap[0];
-    if (next === undefined || next.atMs > limitMs) return false;
-    pop(this.#heap);
-    this.#nowMs = next.atMs;
+    const next = this.#heap.first;
+    if (next === undefined || next.dueMs > limitMs) return false;
+    this.#heap.delete(next);
+    this.#nowMs = next.dueMs;
     const { run, process } = next;
     this.#running = null;
     if (run === null || process?.alive === false) return true;
     if (process !== null && process.pausedUntilMs > this.#nowMs) {
-      next.atMs = process.pausedUntilMs;
-      push(this.#heap, next);
+      next.dueMs = process.pausedUntilMs;
+      this.#heap.add(next);
       return true;
     }
     this.#running = process;
@@ -117,7 +118,7 @@ export class Scheduler {
 
   /** A random duration with a uniform distribution. */
   duration(range: Range): number {
-    return range.min + this.random.fraction() * (range.max - range.min);
+    return drawn(this.random, range);
   }
 }
 
@@ -127,35 +128,7 @@ export interface Range {
   readonly max: number;
 }
 
-function before(a: Event, b: Event): boolean {
-  return a.atMs === b.atMs ? a.sequence < b.sequence : a.atMs < b.atMs;
-}
-
-/** A binary heap with the earliest event first. */
-function push(heap: Event[], event: Event): void {
-  let hole = heap.length;
-  heap.push(event);
-  while (hole > 0) {
-    const parent = (hole - 1) >>> 1;
-    const above = heap[parent]!;
-    if (!before(event, above)) break;
-    heap[hole] = above;
-    hole = parent;
-  }
-  heap[hole] = event;
-}
-
-function pop(heap: Event[]): void {
-  const last = heap.pop();
-  if (last === undefined || heap.length === 0) return;
-  let hole = 0;
-  for (;;) {
-    let child = 2 * hole + 1;
-    if (child >= heap.length) break;
-    if (child + 1 < heap.length && before(heap[child + 1]!, heap[child]!)) child += 1;
-    if (!before(heap[child]!, last)) break;
-    heap[hole] = heap[child]!;
-    hole = child;
-  }
-  heap[hole] = last;
+/** A uniform number in the range. */
+export function drawn(random: Random, range: Range): number {
+  return range.min + random.fraction() * (range.max - range.min);
 }

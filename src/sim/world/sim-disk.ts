@@ -21,6 +21,9 @@ export class SimulatedCrash extends Error {
   override readonly name = "SimulatedCrash";
 }
 
+/** Codes that a node may report for damaged files. */
+export const DAMAGE_CODES: readonly string[] = ["CORRUPTION", "MISSING_FILE", "FOREIGN_DIRECTORY", "NEWER_FORMAT"];
+
 /** Calls that change something, which fail in interesting ways, and reads. */
 export const DISK_CALLS = [
   "open",
@@ -60,9 +63,9 @@ export class SimDisk implements Disk {
   readonly #random: Random;
   readonly #options: SimDiskOptions;
   #names = new Namespace();
-  readonly #faults = new Map<number, PlannedFault>();
+  /** By the number of a call among all calls, or by its kind and its number among those. */
+  readonly #faults = new Map<number | `${DiskCall} ${number}`, PlannedFault>();
   readonly #callsOf = new Map<DiskCall, number>();
-  readonly #faultsOf = new Map<DiskCall, Map<number, PlannedFault>>();
   readonly #locks = new Set<string>();
   #capacityBytes: number;
   /** Upper bound of the used bytes: includes growth since the last measurement, but no removals. */
@@ -94,14 +97,11 @@ export class SimDisk implements Disk {
 
   /** The n-th call of this kind from now (from 1) gets this fault. */
   planCall(call: DiskCall, callsFromNow: number, fault: PlannedFault): void {
-    const planned = this.#faultsOf.get(call) ?? new Map<number, PlannedFault>();
-    planned.set((this.#callsOf.get(call) ?? 0) + callsFromNow, fault);
-    this.#faultsOf.set(call, planned);
+    this.#faults.set(`${call} ${(this.#callsOf.get(call) ?? 0) + callsFromNow}`, fault);
   }
 
   cancelPlans(): void {
     this.#faults.clear();
-    this.#faultsOf.clear();
   }
 
   /** Calls within `look` are neither counted nor made to fail, because they belong to an observer. */
@@ -195,12 +195,39 @@ export class SimDisk implements Disk {
       if (this.#names.get(path) !== undefined) throw new EnvelopeError("IO", `cannot create ${path}: it exists`);
       this.#names.link(path, new Inode());
     }
-    return new SimFile(path, this.#inode(path), {
-      count: (call, life, writePart) => this.#countFor(call, path, life, writePart),
-      roomFor: (writtenBytes, grownBytes) => this.#roomFor(writtenBytes, grownBytes),
-      life: this.#life,
-      beginSync: (inode, done) => this.#beginSync(path, inode, done),
-    });
+    return this.#fileOver(path, this.#inode(path));
+  }
+
+  /** The file belongs to the present life. It holds no resource: the inode lives as long as anything refers to it. */
+  #fileOver(path: string, inode: Inode): DiskFile {
+    const life = this.#life;
+    const full = (): EnvelopeError => new EnvelopeError("DISKFULL", `cannot write ${path}: the disk is full`);
+    return {
+      path,
+      size: () => inode.size,
+      read: (into, position) => {
+        this.#count("read", path, life);
+        return inode.read(into, position);
+      },
+      write: (bytes, position) => {
+        this.#count("write", path, life, (share) => inode.write(position, bytes.subarray(0, share * bytes.length)));
+        const takenBytes = this.#roomFor(bytes.length, position + bytes.length - inode.size);
+        if (takenBytes > 0) inode.write(position, bytes.subarray(0, takenBytes));
+        if (takenBytes < bytes.length) throw full();
+      },
+      truncate: (byteCount) => {
+        this.#count("truncate", path, life);
+        const grownBytes = byteCount - inode.size;
+        if (grownBytes > 0 && this.#roomFor(grownBytes, grownBytes) < grownBytes) throw full();
+        inode.truncate(byteCount);
+      },
+      sync: () => {
+        const failure = this.#sync(path, life, inode, inode.changeEnd);
+        if (failure !== null) throw failure;
+      },
+      beginSync: (done) => this.#beginSync(path, inode, done),
+      close() {},
+    };
   }
 
   readWhole(path: string): Uint8Array {
@@ -306,11 +333,7 @@ export class SimDisk implements Disk {
     if (this.#dead || life !== this.#life) throw new SimulatedCrash("a call by a process that is dead");
   }
 
-  #count(call: DiskCall, path: string): void {
-    this.#countFor(call, path, this.#life, null);
-  }
-
-  #countFor(call: DiskCall, path: string, life: number, writePart: WritePart | null): void {
+  #count(call: DiskCall, path: string, life = this.#life, writePart?: WritePart): void {
     this.#checkAlive(life);
     if (this.#isSpared) return;
     const fault = this.#nextFault(call);
@@ -333,12 +356,8 @@ export class SimDisk implements Disk {
     this.#callCount += 1;
     const countOfKind = (this.#callsOf.get(call) ?? 0) + 1;
     this.#callsOf.set(call, countOfKind);
-    const faultsOfKind = this.#faultsOf.get(call);
-    const fault = this.#faults.get(this.#callCount) ?? faultsOfKind?.get(countOfKind) ?? null;
-    if (fault === null) return null;
-    this.#faults.delete(this.#callCount);
-    faultsOfKind?.delete(countOfKind);
-    return fault;
+    if (this.#faults.size === 0) return null;
+    return this.#faults.get(this.#callCount) ?? this.#faults.get(`${call} ${countOfKind}`) ?? null;
   }
 
   /** How many of the bytes to write find space, if the file grows by `grownBytes`. */
@@ -353,99 +372,32 @@ export class SimDisk implements Disk {
     return writtenBytes;
   }
 
+  /** Makes the changes before `changeEnd` durable, or drops them and returns the failure. */
+  #sync(path: string, life: number, inode: Inode, changeEnd: number): EnvelopeError | null {
+    try {
+      this.#count("sync", path, life);
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      inode.forget(changeEnd);
+      return cause;
+    }
+    inode.makeDurable(changeEnd);
+    return null;
+  }
+
   /** Syncs complete in the order in which they were begun, as on a device with one queue. */
   #beginSync(path: string, inode: Inode, done: (failure: EnvelopeError | null) => void): void {
     const life = this.#life;
     const changeEnd = inode.changeEnd;
     const complete = (): void => {
-      if (life !== this.#life) return;
-      let failure: EnvelopeError | null = null;
-      try {
-        this.#countFor("sync", path, life, null);
-        inode.makeDurable(changeEnd);
-      } catch (cause) {
-        if (!(cause instanceof EnvelopeError)) throw cause;
-        inode.forget(changeEnd);
-        failure = cause;
-      }
-      done(failure);
+      if (life === this.#life) done(this.#sync(path, life, inode, changeEnd));
     };
     const { sync } = this.#options;
-    if (sync === null) {
-      complete();
-      return;
-    }
+    if (sync === null) return complete();
     const nowMs = sync.scheduler.nowMs;
     this.#syncFreeAtMs =
       Math.max(this.#syncFreeAtMs, nowMs) + sync.scheduler.duration(this.#slowSyncMs ?? sync.delayMs);
     sync.scheduler.schedule(this.#syncFreeAtMs - nowMs, this.#process, complete);
-  }
-}
-
-interface FileHost {
-  readonly life: number;
-  count(call: DiskCall, life: number, writePart: WritePart | null): void;
-  roomFor(writtenBytes: number, grownBytes: number): number;
-  beginSync(inode: Inode, done: (failure: EnvelopeError | null) => void): void;
-}
-
-class SimFile implements DiskFile {
-  readonly path: string;
-  readonly #inode: Inode;
-  readonly #host: FileHost;
-
-  constructor(path: string, inode: Inode, host: FileHost) {
-    this.path = path;
-    this.#inode = inode;
-    this.#host = host;
-  }
-
-  size(): number {
-    return this.#inode.size;
-  }
-
-  read(into: Uint8Array, position: number): number {
-    this.#host.count("read", this.#host.life, null);
-    return this.#inode.read(into, position);
-  }
-
-  write(bytes: Uint8Array, position: number): void {
-    const writePart = (share: number): void => {
-      this.#inode.write(position, bytes.subarray(0, Math.floor(share * bytes.length)));
-    };
-    this.#host.count("write", this.#host.life, writePart);
-    const takenBytes = this.#host.roomFor(bytes.length, position + bytes.length - this.#inode.size);
-    if (takenBytes > 0) this.#inode.write(position, bytes.subarray(0, takenBytes));
-    if (takenBytes < bytes.length) throw this.#full();
-  }
-
-  #full(): EnvelopeError {
-    return new EnvelopeError("DISKFULL", `cannot write ${this.path}: the disk is full`);
-  }
-
-  sync(): void {
-    try {
-      this.#host.count("sync", this.#host.life, null);
-    } catch (cause) {
-      if (cause instanceof EnvelopeError) this.#inode.forget(this.#inode.changeEnd);
-      throw cause;
-    }
-    this.#inode.makeDurable(this.#inode.changeEnd);
-  }
-
-  beginSync(done: (failure: EnvelopeError | null) => void): void {
-    this.#host.beginSync(this.#inode, done);
-  }
-
-  truncate(byteCount: number): void {
-    this.#host.count("truncate", this.#host.life, null);
-    const grownBytes = byteCount - this.#inode.size;
-    if (grownBytes > 0 && this.#host.roomFor(grownBytes, grownBytes) < grownBytes) throw this.#full();
-    this.#inode.truncate(byteCount);
-  }
-
-  close(): void {
-    // No resource is held: the inode lives as long as a name or this object refers to it.
   }
 }
 

@@ -3,40 +3,13 @@
  * 512-byte sector of an unsynced write survives or not, at random. So a torn write can keep its end and lose its beginning.
  */
 import type { Random } from "../../core/random.ts";
+import { FileContent } from "../../env/disk/memory-disk.ts";
 
 const SECTOR_BYTES = 512;
 
 type Change =
   | { readonly kind: "write"; readonly position: number; readonly bytes: Uint8Array }
   | { readonly kind: "truncate"; readonly byteCount: number };
-
-/** A growing array; all bytes after `length` are zero. */
-class Contents {
-  bytes = new Uint8Array(0);
-  length = 0;
-
-  write(position: number, bytes: Uint8Array): void {
-    this.resize(Math.max(this.length, position + bytes.length));
-    this.bytes.set(bytes, position);
-  }
-
-  resize(byteCount: number): void {
-    if (byteCount > this.bytes.length) {
-      const grown = new Uint8Array(Math.max(byteCount, 2 * this.bytes.length, 4096));
-      grown.set(this.bytes);
-      this.bytes = grown;
-    }
-    if (byteCount < this.length) this.bytes.fill(0, byteCount, this.length);
-    this.length = byteCount;
-  }
-
-  copy(): Contents {
-    const twin = new Contents();
-    twin.bytes = this.bytes.slice(0, this.length);
-    twin.length = this.length;
-    return twin;
-  }
-}
 
 /** Which part of unsynced data survives a power cut. */
 export interface Survival {
@@ -45,28 +18,26 @@ export interface Survival {
 }
 
 export class Inode {
-  #seen = new Contents();
-  #durable = new Contents();
+  readonly #seen = new FileContent();
+  readonly #durable = new FileContent();
   #changes: Change[] = [];
   /** Number of changes before the first of `#changes`, so that a change's number never changes. */
   #durableCount = 0;
 
   get size(): number {
-    return this.#seen.length;
+    return this.#seen.size;
   }
 
   read(into: Uint8Array, position: number): number {
-    const count = Math.max(0, Math.min(into.length, this.#seen.length - position));
-    into.set(this.#seen.bytes.subarray(position, position + count));
-    return count;
+    return this.#seen.read(into, position);
   }
 
   whole(): Uint8Array<ArrayBuffer> {
-    return this.#seen.bytes.slice(0, this.#seen.length);
+    return this.#seen.whole().slice();
   }
 
   write(position: number, bytes: Uint8Array): void {
-    this.#seen.write(position, bytes);
+    this.#seen.write(bytes, position);
     this.#changes.push({ kind: "write", position, bytes: bytes.slice() });
   }
 
@@ -105,22 +76,23 @@ export class Inode {
       }
       for (const [start, end] of sectors(change.position, change.bytes.length)) {
         if (!random.chance(survival.sector)) continue;
-        this.#durable.write(start, change.bytes.subarray(start - change.position, end - change.position));
+        this.#durable.write(change.bytes.subarray(start - change.position, end - change.position), start);
       }
     }
-    this.#seen = this.#durable.copy();
+    this.#seen.resize(0);
+    this.#seen.write(this.#durable.whole(), 0);
   }
 
   /** Bit rot: changes durable data and what readers see. */
   flipBit(position: number, bit: number): void {
     for (const contents of [this.#seen, this.#durable]) {
-      if (position < contents.length) contents.bytes[position]! ^= 1 << bit;
+      if (position < contents.size) contents.data[position]! ^= 1 << bit;
     }
   }
 }
 
-function apply(contents: Contents, change: Change): void {
-  if (change.kind === "write") contents.write(change.position, change.bytes);
+function apply(contents: FileContent, change: Change): void {
+  if (change.kind === "write") contents.write(change.bytes, change.position);
   else contents.resize(change.byteCount);
 }
 

@@ -6,6 +6,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
 import { Inode } from "./sim-inode.ts";
+import { nameOf, parentOf, partsOf } from "../../env/disk/memory-disk.ts";
 
 type Node = Inode | Directory;
 
@@ -52,17 +53,17 @@ export class Namespace {
   }
 
   link(path: string, inode: Inode): void {
-    this.#parent(path).edit([[lastPart(path), inode]]);
+    this.#parent(path).edit([[nameOf(path), inode]]);
   }
 
   unlink(path: string): void {
-    this.#parent(path).edit([[lastPart(path), null]]);
+    this.#parent(path).edit([[nameOf(path), null]]);
   }
 
   /** Like the real call, it syncs the parents that it changed. */
   makeDirectory(path: string): void {
     let directory = this.#root;
-    for (const part of parts(path)) {
+    for (const part of partsOf(path)) {
       let next = directory.seen.get(part);
       if (!(next instanceof Directory)) {
         next = new Directory();
@@ -76,17 +77,13 @@ export class Namespace {
   rename(from: string, to: string): void {
     const source = this.#parent(from);
     const target = this.#parent(to);
-    const node = source.seen.get(lastPart(from));
+    const node = source.seen.get(nameOf(from));
     if (node === undefined) return;
-    if (source === target) {
-      source.edit([
-        [lastPart(from), null],
-        [lastPart(to), node],
-      ]);
-      return;
-    }
-    target.edit([[lastPart(to), node]]);
-    source.edit([[lastPart(from), null]]);
+    const removal = [nameOf(from), null] as const;
+    const addition = [nameOf(to), node] as const;
+    if (source === target) return source.edit([removal, addition]);
+    target.edit([addition]);
+    source.edit([removal]);
   }
 
   removeTree(path: string): void {
@@ -110,7 +107,7 @@ export class Namespace {
 
   usedBytes(): number {
     let byteCount = 0;
-    for (const inode of new Set(reachable(this.#root, (directory) => directory.seen))) {
+    for (const inode of new Set(reachable(this.#root, "seen"))) {
       if (inode instanceof Inode) byteCount += inode.size;
     }
     return byteCount;
@@ -118,23 +115,17 @@ export class Namespace {
 
   /** The number of names of a file. */
   namesOf(inode: Inode): number {
-    let count = 0;
-    for (const node of reachable(this.#root, (directory) => directory.seen)) if (node === inode) count += 1;
-    return count;
+    return [...reachable(this.#root, "seen")].filter((node) => node === inode).length;
   }
 
   /** Every file that has a name now or would have one after a crash. */
   inodes(): Inode[] {
-    const found = new Set<Inode>();
-    for (const directory of this.#directories()) {
-      for (const node of [...directory.seen.values(), ...directory.durable.values()]) {
-        if (node instanceof Inode) found.add(node);
-      }
-      for (const edit of directory.journal) {
-        for (const [, node] of edit) if (node instanceof Inode) found.add(node);
-      }
-    }
-    return [...found];
+    const entries = this.#directories().flatMap(({ seen, durable, journal }) => [
+      ...seen,
+      ...durable,
+      ...journal.flat(),
+    ]);
+    return [...new Set(entries.map(([, node]) => node))].filter((node) => node instanceof Inode);
   }
 
   files(): string[] {
@@ -150,37 +141,26 @@ export class Namespace {
   }
 
   #directories(): Directory[] {
-    const found = new Set<Directory>([this.#root]);
-    for (const entries of [(d: Directory) => d.seen, (d: Directory) => d.durable]) {
-      for (const node of reachable(this.#root, entries)) if (node instanceof Directory) found.add(node);
-    }
-    return [...found];
+    const nodes = new Set([this.#root, ...reachable(this.#root, "seen"), ...reachable(this.#root, "durable")]);
+    return [...nodes].filter((node) => node instanceof Directory);
   }
 
   #find(path: string): Node | undefined {
     let node: Node | undefined = this.#root;
-    for (const part of parts(path)) node = node instanceof Directory ? node.seen.get(part) : undefined;
+    for (const part of partsOf(path)) node = node instanceof Directory ? node.seen.get(part) : undefined;
     return node;
   }
 
   #parent(path: string): Directory {
-    const node = this.#find(parts(path).slice(0, -1).join("/"));
+    const node = this.#find(parentOf(path));
     if (node instanceof Directory) return node;
     throw new EnvelopeError("MISSING_FILE", `the directory of ${path} is missing`);
   }
 }
 
-function* reachable(directory: Directory, entries: (directory: Directory) => Map<string, Node>): Generator<Node> {
-  for (const node of entries(directory).values()) {
+function* reachable(directory: Directory, view: "seen" | "durable"): Generator<Node> {
+  for (const node of directory[view].values()) {
     yield node;
-    if (node instanceof Directory) yield* reachable(node, entries);
+    if (node instanceof Directory) yield* reachable(node, view);
   }
-}
-
-function parts(path: string): string[] {
-  return path.split("/").filter((part) => part !== "" && part !== ".");
-}
-
-function lastPart(path: string): string {
-  return parts(path).at(-1) ?? "";
 }

@@ -9,6 +9,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Accept, Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
 import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
+import { splitAddress } from "../../core/address.ts";
 
 export interface WireOptions {
   readonly delayMs: Range;
@@ -134,7 +135,7 @@ class SimNetwork implements Network {
 
   dial(address: string, opened: Accept, failed: (reason: string) => void): void {
     const wire = this.#wire;
-    const { name, port } = splitAddress(address);
+    const { hostname: name, port } = splitAddress(address);
     const own = this.#host;
     const fail = (): void => {
       wire.scheduler.schedule(wire.delayMs(name, own.name), own.process, () => failed(`cannot reach ${address}`));
@@ -144,10 +145,7 @@ class SimNetwork implements Network {
       const accept = other?.accept.get(port);
       const unreachable = wire.isBlocked(own.name, name) || wire.isBlocked(name, own.name);
       if (!own.process.alive) return;
-      if (other === undefined || accept === undefined || unreachable) {
-        fail();
-        return;
-      }
+      if (other === undefined || accept === undefined || unreachable) return fail();
       const near = new Endpoint(wire, own, name);
       const far = new Endpoint(wire, other, own.name);
       near.join(far);
@@ -242,8 +240,7 @@ class Endpoint implements Connection {
 
   terminate(): void {
     if (this.#state === "closed") return;
-    const peer = this.#peer;
-    this.#wire.scheduler.schedule(this.#delayMs(), null, () => peer?.close());
+    this.#wire.scheduler.schedule(this.#delayMs(), null, () => this.#peer?.close());
     this.close();
   }
 
@@ -264,18 +261,14 @@ class Endpoint implements Connection {
   /** The host of this end is gone without notice. */
   vanish(noticedMs: number): void {
     this.#state = "closed";
-    const peer = this.#peer;
-    this.#wire.scheduler.schedule(noticedMs, null, () => peer?.close());
+    this.#wire.scheduler.schedule(noticedMs, null, () => this.#peer?.close());
   }
 
   #send(chunk: Uint8Array): void {
     const { options, scheduler } = this.#wire;
     const { random } = scheduler;
     const spared = this.#chunkCount++ < SPARED_CHUNKS;
-    if (!spared && random.chance(options.cutChance)) {
-      this.cut();
-      return;
-    }
+    if (!spared && random.chance(options.cutChance)) return this.cut();
     const { frames } = options;
     const arrivalMs = scheduler.nowMs + this.#delayMs();
     const isFree = frames !== null && !spared && frames.standsAlone(chunk);
@@ -341,9 +334,8 @@ class Endpoint implements Connection {
   /** Breaks the stream: both sides notice, at different times. */
   cut(): void {
     const { scheduler } = this.#wire;
-    const peer = this.#peer;
     scheduler.schedule(this.#delayMs(), null, () => this.close());
-    scheduler.schedule(this.#delayMs(), null, () => peer?.close());
+    scheduler.schedule(this.#delayMs(), null, () => this.#peer?.close());
   }
 
   #taken(byteCount: number): void {
@@ -368,9 +360,4 @@ class Endpoint implements Connection {
       this.#handler.onData(chunk);
     }
   }
-}
-
-function splitAddress(address: string): { name: string; port: number } {
-  const colon = address.lastIndexOf(":");
-  return { name: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
 }

@@ -9,15 +9,17 @@ import type { Scheduler } from "./scheduler.ts";
 
 const LINES_KEPT = 400;
 
+/** Gets every line as it is written. */
+export type TraceListener = ((line: string) => void) | null;
+
 export class Trace {
   readonly #scheduler: Scheduler;
   readonly #lines: string[] = [];
-  readonly #listener: ((line: string) => void) | null;
+  readonly #listener: TraceListener;
   #checksum = 0;
   #lineCount = 0;
 
-  /** `listener` gets every line as it is written. */
-  constructor(scheduler: Scheduler, listener: ((line: string) => void) | null) {
+  constructor(scheduler: Scheduler, listener: TraceListener) {
     this.#scheduler = scheduler;
     this.#listener = listener;
   }
