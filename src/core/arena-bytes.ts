@@ -3,7 +3,7 @@
  * that no empty arena can take, and stops at it again after each start.
  */
 
-/** Of an arena's bytes. The rest may be its hash directory. */
+/** The share of an arena's bytes that nodes can use. The rest may be its hash directory. */
 const NODE_SHARE = 15 / 16;
 /** Upper bound of what a node and its version take besides key and value. */
 const NODE_BYTES = 512;

@@ -40,7 +40,7 @@ class PageRun<One extends Entry> implements KeyRun {
 
 /** Merges shards that answer in pages. It holds at most one page of each, and does no I/O: it says what to ask. */
 export class PageMerge<One extends Entry> {
-  /** Of the keys and values that have not been taken. */
+  /** The size of the keys and values that have not been taken. */
   byteCount = 0;
   readonly #range: Range;
   readonly #runs: readonly PageRun<One>[];

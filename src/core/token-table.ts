@@ -13,8 +13,8 @@ import { utf8 } from "./bytes/bytes.ts";
 import { murmur3 } from "./bytes/murmur3.ts";
 
 /**
- * For a new cluster. More points make the shares more even: with 64 the largest shard is about a quarter above the
- * mean.
+ * The points in a new cluster. More points make the shares more even: with 64 the largest shard is about a quarter
+ * above the mean.
  */
 export const POINTS_PER_SHARD = 64;
 const OPEN_BRACE = 0x7b;

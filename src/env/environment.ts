@@ -19,7 +19,7 @@ export interface Environment {
   readonly network: Network;
   readonly clock: Clock;
   readonly log: Logger;
-  /** For the groups of shards, if they have a level of their own. */
+  /** The log of the Raft groups, if they have a level of their own. */
   readonly raftLog?: Logger;
   /** Absent in simulations, which leave collections to the runtime. */
   readonly garbage?: YoungGarbage;

@@ -41,7 +41,7 @@ export class RealClock implements Clock {
     realSetImmediate(run);
   }
 
-  /** In several steps: a client may set a deadline beyond the longest timer. */
+  /** Waits in several steps, because a client may set a deadline beyond the longest timer. */
   #afterLong(ms: number, run: () => void): Timer {
     let timer = this.after(TIMER_MS_MAX, () => {
       timer = this.after(ms - TIMER_MS_MAX, run);

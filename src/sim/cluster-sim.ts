@@ -18,7 +18,7 @@
  */
 
 import { hasCommitRecords, openBank } from "./bank/bank.ts";
-import { Audience } from "./faults/audience.ts";
+import { WatchClients } from "./clients/watch-clients.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
@@ -35,15 +35,15 @@ import { Schism } from "./faults/schism.ts";
 import {
   clientOf,
   isHunted,
-  SEASONS,
-  type Season,
-  seasonOf,
+  SCENARIOS,
+  type Scenario,
+  scenarioOf,
   shapeOf,
   syncDelayOf,
   tellerCountOf,
   wireOf,
   workloadOf,
-} from "./faults/season.ts";
+} from "./faults/scenario.ts";
 import { type Shortening, WHOLE } from "./faults/shortening.ts";
 import { SimClient } from "./clients/sim-client.ts";
 import { Wire } from "./world/sim-network.ts";
@@ -112,9 +112,9 @@ class ClusterSim {
   readonly #clients: readonly SimClient[];
   readonly #nemesis: Nemesis;
   readonly #watch: NodeChecker;
-  readonly #audience: Audience;
+  readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
-  readonly #season: Season;
+  readonly #scenario: Scenario;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
   readonly #violations: string[] = [];
@@ -128,12 +128,12 @@ class ClusterSim {
     this.#scheduler = new Scheduler(seed);
     this.#trace = new Trace(this.#scheduler, listener);
     const { random } = this.#scheduler;
-    const season = seasonOf(weather, random);
-    this.#troubledMs = Math.min(SEASONS[season].troubledMs, shortening.troubledMsMax);
-    this.#shape = shapeOf(random, season);
-    const wire = new Wire(this.#scheduler, wireOf(random, season));
-    const syncDelayMs = syncDelayOf(random, season);
-    this.#season = season;
+    const scenario = scenarioOf(weather, random);
+    this.#troubledMs = Math.min(SCENARIOS[scenario].troubledMs, shortening.troubledMsMax);
+    this.#shape = shapeOf(random, scenario);
+    const wire = new Wire(this.#scheduler, wireOf(random, scenario));
+    const syncDelayMs = syncDelayOf(random, scenario);
+    this.#scenario = scenario;
     const world = {
       scheduler: this.#scheduler,
       wire,
@@ -145,48 +145,48 @@ class ClusterSim {
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
     for (const node of this.#nodes) node.start();
-    const usedCount = SEASONS[season].usedNodeCount;
+    const usedCount = SCENARIOS[scenario].usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
-    this.#clients = this.#newClients(season, usedNodes, shortening.clientsMax);
-    this.#tasks = this.#newTasks(season);
-    this.#audience = new Audience(seed, season, this.#scheduler, this.#nodes, this.#rules.writes.watched);
-    this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#audience, ...this.#clients];
+    this.#clients = this.#newClients(scenario, usedNodes, shortening.clientsMax);
+    this.#tasks = this.#newTasks(scenario);
+    this.#watchClients = new WatchClients(seed, scenario, this.#scheduler, this.#nodes, this.#rules.writes.watched);
+    this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
     this.#misfortunes = new Misfortunes(seed, shortening);
-    this.#nemesis = this.#newNemesis(season, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
+    this.#nemesis = this.#newNemesis(scenario, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
   /**
    * A chronicle reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
    */
-  #newTasks(season: Season): Tasks {
+  #newTasks(scenario: Scenario): Tasks {
     const tasks = new Tasks(this.#scheduler, this.#nodes);
-    openBank(tasks, this.#scheduler, tellerCountOf(this.#seed, season), SEASONS[season].thinkMsMax);
-    if (season === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
+    openBank(tasks, this.#scheduler, tellerCountOf(this.#seed, scenario), SCENARIOS[scenario].thinkMsMax);
+    if (scenario === "expiries") tasks.start(new ExpiringKeys(tasks).tasks());
     else if (this.#seed % 5 === 4) tasks.start(new Chronicle(tasks).tasks());
     if (this.#seed % 5 === 1) tasks.start([load(tasks)]);
     return tasks;
   }
 
-  #newNemesis(season: Season, stage: Stage): Nemesis {
-    const nemesis = new Nemesis(this.#seed, stage, season, (name) => {
+  #newNemesis(scenario: Scenario, stage: Stage): Nemesis {
+    const nemesis = new Nemesis(this.#seed, stage, scenario, (name) => {
       const node = new SimNode(name, stage);
       this.#nodes.push(node);
       return node;
     });
-    if (season === "members") this.#watch.hunt = new Schism(stage, nemesis);
-    if (season === "full") this.#observers.push(new FullDisks(stage, nemesis));
-    if (isHunted(season)) this.#watch.hunt = new Hunt(stage, nemesis, season === "ballots");
+    if (scenario === "members") this.#watch.hunt = new Schism(stage, nemesis);
+    if (scenario === "full") this.#observers.push(new FullDisks(stage, nemesis));
+    if (isHunted(scenario)) this.#watch.hunt = new Hunt(stage, nemesis, scenario === "ballots");
     return nemesis;
   }
 
-  #newClients(season: Season, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
+  #newClients(scenario: Scenario, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
     const { random } = this.#scheduler;
-    const ofWorkload = workloadOf(random, season, this.#shape.shardCount);
+    const ofWorkload = workloadOf(random, scenario, this.#shape.shardCount);
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
     return Array.from({ length: Math.min(countMax, random.between(3, 6)) }, (_, i) => {
-      const options = clientOf(random, season);
+      const options = clientOf(random, scenario);
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
       return new SimClient(`c${i}`, world, workload, options);
     });
@@ -196,7 +196,7 @@ class ClusterSim {
     this.#scheduler.schedule(this.#troubledMs, null, () => {
       this.#tasks.isClosing = true;
       this.#nemesis.end();
-      this.#audience.isClosing = true;
+      this.#watchClients.isClosing = true;
       for (const client of this.#clients) client.stop();
     });
     this.#advance(this.#troubledMs, () => false);
@@ -206,7 +206,7 @@ class ClusterSim {
     this.#violations.push(...wrong);
     this.#violations.push(...this.#rules.writes.judge(this.#history.keys()));
     this.#violations.push(...this.#rules.writes.findLost(this.#history.keys()));
-    if (this.#season === "clocks" && this.#violations.length === 0)
+    if (this.#scenario === "clocks" && this.#violations.length === 0)
       this.#violations.push(...judgeLifetimes(this.#staying, this.#scheduler.random, this.#advance.bind(this)));
     return {
       seed: this.#seed,
@@ -297,7 +297,7 @@ class ClusterSim {
   #isAtRest(): boolean {
     if (!this.#tasks.isIdle) return false;
     if (!this.#clients.every((client) => client.isIdle)) return false;
-    return isAtRest(this.#nodes, this.#shape, this.#season === "members") && !this.#staying.some(hasCommitRecords);
+    return isAtRest(this.#nodes, this.#shape, this.#scenario === "members") && !this.#staying.some(hasCommitRecords);
   }
 
   /** The nodes without permanent damage. */
@@ -306,7 +306,7 @@ class ClusterSim {
   }
 
   #awaitWatches(patienceMs: number): void {
-    const hasSeen = (): boolean => this.#audience.hasSeen();
+    const hasSeen = (): boolean => this.#watchClients.hasSeen();
     if (this.#rules.writes.watched.writes.length === 0) return;
     this.#advance(patienceMs, () => this.#isSeenAtRest() && hasSeen());
     if (this.#violations.length === 0 && !hasSeen()) this.#violations.push("a watch never got its last events");

@@ -219,7 +219,7 @@ export class SimNode {
     new Joiner(life.env, request, options, (outcome) => {
       if (this.#life !== life) return;
       if (outcome instanceof EnvelopeError) return this.onFailure(`not let in: ${outcome.message}`);
-      // As a separate event, because the connection must not catch exceptions of the disk.
+      // This runs as a separate event, because the connection must not catch exceptions of the disk.
       this.#world.scheduler.schedule(0, life.process, () => {
         life.identity.becomeMember(outcome);
         this.#takePart(life);

@@ -14,7 +14,7 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return Bun.hash.crc32(bytes as Uint8Array<ArrayBuffer>, seed);
 }
 
-/** Of `bytes[start, end)`. */
+/** The checksum of `bytes[start, end)`. */
 export function crc32Range(bytes: Uint8Array, start: number, end: number, seed = 0): number {
   const byteCount = end - start;
   if (byteCount >= SCRATCH.length) return crc32(bytes.subarray(start, end), seed);

@@ -8,7 +8,7 @@ const SLAB_BYTES = 16 * 1024;
 let slab = new ArrayBuffer(0);
 let usedBytes = 0;
 
-/** Zeros. */
+/** The array is filled with zeros. */
 export function slabBytes(byteCount: number): Uint8Array {
   if (byteCount > SLAB_BYTES / 4) return new Uint8Array(byteCount);
   if (usedBytes + byteCount > slab.byteLength) {
@@ -19,7 +19,7 @@ export function slabBytes(byteCount: number): Uint8Array {
   return new Uint8Array(slab, usedBytes - byteCount, byteCount);
 }
 
-/** Any content: the caller overwrites every byte that it will read. */
+/** The array has arbitrary content. The caller must overwrite every byte that it will read. */
 export function unclearedBytes(byteCount: number): Uint8Array {
   if (byteCount <= SLAB_BYTES / 4) return slabBytes(byteCount);
   const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);

@@ -14,11 +14,11 @@ export interface KeyUseReport {
 }
 
 export interface HotKey {
-  /** With the escapes of shown-bytes.ts. */
+  /** The key as text, with the escapes of shown-bytes.ts. */
   readonly key: string;
   /** Whether `key` is only the beginning of a long key. */
   readonly isCut: boolean;
-  /** At least this many. */
+  /** Both counts are lower bounds. */
   readonly reads: number;
   readonly writes: number;
 }

@@ -88,7 +88,7 @@ export interface ConnectionFigures {
   readonly open: number;
   /** Those of the open ones that use the binary protocol. */
   readonly binary: number;
-  /** Of the HTTP port, besides the open ones. */
+  /** Connections to the HTTP port. `open` does not include them. */
   readonly http: number;
   readonly max: number;
   readonly accepted: number;
@@ -110,7 +110,7 @@ export interface ThreadFigures {
 }
 
 export interface RingFigures {
-  /** Of each of the two rings. */
+  /** The capacity of each of the two rings. */
   readonly capacityBytes: number;
   readonly requestBytes: number;
   readonly replyBytes: number;
@@ -138,7 +138,7 @@ export interface ShardFigures {
   readonly lags: readonly { readonly name: string; readonly entries: number }[];
   /** On the leader: from the proposal of an entry to its commit. */
   readonly commitTimes: Latencies;
-  /** Of groups of the log: the write, and the sync after it. */
+  /** The time to write a group of the log, and the time of the sync after it. */
   readonly writeTimes: Latencies;
   readonly syncTimes: Latencies;
   readonly storage: Readonly<Record<StorageFigure, number>>;

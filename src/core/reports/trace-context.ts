@@ -2,7 +2,7 @@
 
 const TRACEPARENT = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-|$)/;
 const TRACESTATE = /^[ -~]*$/;
-/** Of each of the two. */
+/** The limit for each of the two headers. */
 export const TRACE_TEXT_LENGTH_MAX = 512;
 const FLAG_SAMPLED = 1;
 

@@ -78,7 +78,7 @@ export class RealNetwork implements Network {
   }
 }
 
-/** For both directions. A socket whose dial was given up has no connection and is ignored. */
+/** The callbacks of accepted and dialed sockets. A socket whose dial was given up has no connection and is ignored. */
 const CALLBACKS = {
   binaryType: "uint8array" as const,
   data: (socket: RealSocket, bytes: Uint8Array) => socket.data?.received(bytes),

@@ -205,8 +205,8 @@ export class TlsNetwork implements Network {
 }
 
 /**
- * For both directions. Unlike without TLS, `error` reports a session that failed, before it closes. So exceptions of handlers are
- * caught before they reach it.
+ * The callbacks of accepted and dialed sockets. Under TLS, `error` reports a session that failed, before it closes. So
+ * exceptions of handlers are caught before they reach it.
  */
 const CALLBACKS = {
   data: (socket: RealSocket, bytes: Buffer): void => {

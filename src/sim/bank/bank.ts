@@ -1,5 +1,5 @@
 /**
- * Tellers that run transactions over shards and buckets (errands.ts) beside the other clients of a simulated cluster.
+ * Tellers that run transactions over shards and buckets (teller.ts) beside the other clients of a simulated cluster.
  * After the last fault every teller must complete an audit, and no lock may be left.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
@@ -7,7 +7,7 @@ import type { Task, Tasks } from "../clients/tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
-import { audit, type Desk, ERRANDS } from "./errands.ts";
+import { audit, type Teller, TELLER_TASKS } from "./teller.ts";
 import { startScripts } from "./script-requests.ts";
 
 const GIVE_UP_MS = 700;
@@ -15,9 +15,9 @@ const GIVE_UP_MS = 700;
 export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number, thinkMsMax: number): void {
   const { random } = scheduler;
   const books = new Books(tasks.violations);
-  function* work(desk: Desk): Task {
-    while (!tasks.isClosing) yield* random.pick(ERRANDS)(desk);
-    while (!(yield* audit(desk)));
+  function* work(teller: Teller): Task {
+    while (!tasks.isClosing) yield* random.pick(TELLER_TASKS)(teller);
+    while (!(yield* audit(teller)));
   }
   const newTeller = (): Task => work({ books, random, nowMs: () => scheduler.nowMs, once: null });
   tasks.start(Array.from({ length: tellerCount }, newTeller), {

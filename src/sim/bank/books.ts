@@ -1,6 +1,7 @@
 /**
- * What the tellers of the simulated bank know, and the checks of what they read. An account is a journal of postings `id:amount;`.
- * A transfer posts to two accounts, and its amounts add up to zero. So a read shows exactly which transfers took effect.
+ * The record of all transfers in the simulated bank, and the checks of the tellers' reads. An account is a journal of
+ * postings `id:amount;`. A transfer posts to two accounts, and its amounts add up to zero. So a read shows exactly
+ * which transfers took effect.
  */
 
 interface Transfer {

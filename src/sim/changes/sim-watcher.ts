@@ -19,7 +19,7 @@ export class SimWatcher {
   readonly #scheduler: Scheduler;
   readonly #prefix: string;
   readonly #violations: string[];
-  /** By key. */
+  /** The events received for each key. */
   readonly #events = new Map<string, string[]>();
   #visit: Visit | null = null;
   #isReading = true;
@@ -43,7 +43,7 @@ export class SimWatcher {
     }
   }
 
-  /** Whether it has got all its events. Anything but a missing end is a violation. */
+  /** Whether the watch has received all its events. Any difference other than missing last events is a violation. */
   hasAll(logged: ReadonlyMap<string, readonly string[]>): boolean {
     let hasAll = true;
     for (const key of new Set([...logged.keys(), ...this.#events.keys()])) {

@@ -66,7 +66,7 @@ export class CommittedWrites {
   readonly #wrong: string[] = [];
   /** By shard, index and term. */
   readonly #entries = new Map<string, Contents>();
-  /** By name. */
+  /** The committed writes by their names. */
   readonly #committed = new Map<string, Committed>();
   /** For each shard, by index: the last stamp so far. */
   readonly #stamps = new Map<number, Stamp[]>();

@@ -1,10 +1,10 @@
 /**
- * The model of one object of the database, against which histories are checked. Most objects are keys.
- * Others are what a shard has of a set of keys, told by one page of them: what `list` answers; and pairs of keys that
- * only transactions touch (pair-model.ts).
+ * The model of one object of the database, against which histories are checked. Most objects are keys. An object may
+ * also be the part of a set of keys that lies in one shard, which `list` reads as one page, or a pair of keys that only
+ * transactions touch (pair-model.ts).
  *
- * Expiry is by clocks that may be an hour apart, so a key that expires soon may be there or not whenever it is looked at.
- * One that has expired long ago is gone, one that will expire long hence stays: whatever the clocks do.
+ * Clocks may be an hour apart, so any read may find a key that expires "soon" present or absent. Whatever the clocks
+ * show, a key that expired "long ago" is absent, and one that expires "long hence" is present.
  */
 import type { Result } from "../../record/result.ts";
 import { unreachable } from "../../core/assert.ts";
@@ -21,7 +21,7 @@ export type KeyInput =
   | { readonly kind: "delete" }
   | { readonly kind: "increment"; readonly by: bigint }
   | { readonly kind: "setExpiring"; readonly value: string; readonly expiry: Expiry }
-  /** Of a set: a key is written or removed, or all of them are listed. */
+  /** The operations on a set: they write a member, remove one, or list all. */
   | { readonly kind: "add"; readonly member: string; readonly value: string }
   | { readonly kind: "remove"; readonly member: string }
   | { readonly kind: "list"; readonly prefix: string; readonly shard: number }
@@ -39,7 +39,7 @@ const EXPIRING = "expiring ";
 const UNSHOWN = "unshown";
 const INTEGER = /^-?\d+$/;
 
-/** Outputs as `describeResult` words them. */
+/** Its outputs are the texts of `describeResult`. */
 export const keyModel: Model<KeyState, KeyInput, string> = {
   initial: null,
   step(state, input, output) {
@@ -90,7 +90,7 @@ function effect(state: KeyState, input: KeyInput): readonly [after: KeyState, ..
   }
 }
 
-/** As if the key were there, or as if it were not; reading it decides nothing for the next reader. */
+/** Allows the outputs for a present key and for an absent one. A read does not decide what the next read finds. */
 function effectOnExpiring(state: string, input: KeyInput): readonly [after: KeyState, ...outputs: string[]] {
   const [after, there] = effect(state.slice(EXPIRING.length), input);
   const [, gone] = effect(null, input);
@@ -114,7 +114,7 @@ function stateOf(members: readonly string[]): KeyState {
   return members.length === 0 ? null : ` ${members.toSorted().join(" ")} `;
 }
 
-/** Whether it changes nothing. */
+/** Whether the operation changes nothing. */
 export function isRead(input: KeyInput): boolean {
   return input.kind === "get" || input.kind === "list" || input.kind === "look";
 }
@@ -125,8 +125,8 @@ function listOutput(members: readonly string[]): string {
 }
 
 /**
- * The same history, easier to search. Every value is written once and every increment adds a bit of its own, so what
- * was shown tells what took effect:
+ * Returns an equivalent history that is quicker to search. Every value is written once and every increment adds its own
+ * bit, so the answers show which writes took effect:
  *
  *   - a write of unknown outcome whose value or bit appears in an answer did happen, before the first such answer returned
  *   - those whose value or bit appears in no answer can only explain why a key existed, so they are interchangeable
@@ -159,7 +159,7 @@ export function sharpened(history: readonly Operation<KeyInput, string>[]): Oper
   });
 }
 
-/** By a read or a swap; null: none. */
+/** The value that a read or a swap has returned; null: none. */
 function shownValue(output: string): string | null {
   return /^(?:swapped )?=(.*)$/s.exec(output)?.[1] ?? null;
 }
@@ -180,7 +180,7 @@ export function brief(value: unknown): string {
   return String(value).replace(/\.{3,}$/, "…");
 }
 
-/** A result in the words of the model; results the model does not know get words it never expects. */
+/** A result as an output of the model. Results that the model does not know get a text that it never expects. */
 export function describeResult(result: Result): string {
   switch (result.kind) {
     case "ok":

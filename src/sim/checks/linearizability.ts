@@ -39,7 +39,7 @@ export interface Model<State, Input, Output> {
   step(state: State, input: Input, output: Output | null): State | undefined;
   /** Different states have different texts. */
   describe(state: State): string;
-  /** Whether it never changes a state. */
+  /** Whether the operation never changes a state. */
   isRead(input: Input): boolean;
 }
 
@@ -63,7 +63,7 @@ interface Point {
   readonly operation: number;
   readonly isCall: boolean;
   readonly at: number;
-  /** For a call: its return. */
+  /** The return that belongs to a call; null for a return. */
   readonly match: Point | null;
   previous: Point;
   next: Point | null;
@@ -72,7 +72,7 @@ interface Point {
 /** A step of the search, with the data to undo it and to try the next choice. */
 interface Step<State> {
   readonly stateBefore: State;
-  /** For a returned operation its call, otherwise the return at which unknown ones were tried. */
+  /** The call of a returned operation, or the return at which unknown operations were tried. */
   readonly point: Point;
   /** Which unknown operation; -1 for a returned one. */
   readonly unknown: number;
@@ -86,14 +86,14 @@ class Search<State, Input, Output> {
   readonly #head: Point;
   /** Operations without a return, in the order of their calls. */
   readonly #unknown: readonly number[];
-  /** For each of these the previous identical one that is not ordered otherwise, or -1. */
+  /** For each unknown operation: the previous identical one that is not ordered otherwise, or -1. */
   readonly #twins: readonly number[];
   /** The unknown operations that have been used, one bit each. */
   #used = 0n;
   readonly #done: Uint8Array;
   readonly #before: readonly number[][];
   readonly #behind: readonly number[][];
-  /** Whether there is an unknown one that may not come after it. */
+  /** For each operation: whether an unknown one must not come after it. */
   readonly #followsUnknown: Uint8Array;
   /** By state and returned operations: the sets of unknown operations that had been used when it was tried. */
   readonly #tried = new Map<string, bigint[]>();

@@ -40,7 +40,7 @@ export class NodeChecker {
   readonly #nodes: readonly SimNode[];
   readonly #rules: RaftRules;
   readonly #states: StateWatch;
-  /** Of each node, by shard. */
+  /** The progress of each node, by shard. */
   readonly #progress = new Map<SimNode, Progress[]>();
   /** The last observed life of each node. */
   readonly #lives = new Map<SimNode, SimProcess | null>();
@@ -104,7 +104,9 @@ export class NodeChecker {
     return ofNode[shard];
   }
 
-  /** Once the leader's first entry is in its log: before that the disk may be behind the node's memory. */
+  /**
+   * Waits until the leader's first entry is in its log, because before that the disk may be behind the node's memory.
+   */
   #checkLeader(node: SimNode, { shard, role, term }: ShardStatus, progress: Progress): void {
     if (progress.checksLogOf === 0) return;
     const log = node.logOf(shard);

@@ -40,13 +40,13 @@ export class RaftRules {
   readonly violations: string[] = [];
   /** Checks the content of entries. */
   readonly writes = new CommittedWrites();
-  /** Of each shard, by index. */
+  /** The committed entries of each shard, by index. */
   readonly #committed = new Map<number, Committed[]>();
-  /** By shard, index and term. */
+  /** All appended entries, by shard, index and term. */
   readonly #entries = new Map<string, Entry>();
   /** Names of the members of configurations, by shard, index and term. */
   readonly #configurations = new Map<string, readonly string[]>();
-  /** By shard and term. */
+  /** The names of leaders, by shard and term. */
   readonly #leaders = new Map<string, string>();
 
   /** True if the node was not known as the leader of this term. */

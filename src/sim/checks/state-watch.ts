@@ -15,7 +15,7 @@ const INDEX_STEP = 16;
 export class StateWatch {
   readonly violations: string[] = [];
   readonly #rules: RaftRules;
-  /** By shard and index. */
+  /** The first state that was seen, by shard and index. */
   readonly #known = new Map<string, { readonly checksum: number; readonly by: string }>();
   /** Number of states that were compared with another one. */
   comparedCount = 0;

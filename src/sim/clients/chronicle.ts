@@ -64,7 +64,7 @@ export class Chronicle {
     }
   }
 
-  /** After the last fault it must get a moment, and reads its first one again. */
+  /** After the last fault a reader must get one more moment. Then it reads its first moment again. */
   *#read(): Task {
     while ((yield (node, waiter) => node.buckets.alter(KEPT.name, { historyMs: LONG_MS }, waiter, 0)).kind === "error");
     let first: Seen | null = null;

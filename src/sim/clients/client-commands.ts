@@ -110,7 +110,7 @@ const SHARES: readonly (readonly [number, ReadMode])[] = [
   [0.2, "stale"],
   [0.25, "linearizable"],
 ];
-/** From less than a message takes to several election timeouts. */
+/** These bounds range from less than a message's delay to several election timeouts. */
 const STALE_MS: readonly number[] = [0, 5, 20, 60, 150];
 
 export function chooseReadMode(random: Random): ReadChoice {

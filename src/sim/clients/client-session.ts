@@ -49,7 +49,7 @@ interface Command {
   /** 0: none. */
   readonly expiryMs: number;
   attemptCount: number;
-  /** The outcome in the first answer that told one. */
+  /** The outcome in the first definite answer. */
   output: string | null;
 }
 

@@ -29,7 +29,7 @@ export class ExpiringKeys {
   readonly #tasks: Tasks;
   /** The keys that each holder has created last. */
   readonly #held: (readonly Uint8Array[])[] = [];
-  /** For each key that was found absent, how. */
+  /** For each key that was found absent: the kind of request that found it so. */
   readonly #absent = new Map<string, string>();
   #createdCount = 0;
 

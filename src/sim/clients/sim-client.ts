@@ -72,7 +72,7 @@ interface Connection {
   readonly session: number;
   /** The read mode, unless a read has its own. */
   readonly choice: ReadChoice;
-  /** Later requests arrive later. */
+  /** The arrival time of the last request. No later request overtakes it. */
   arrivalMs: number;
 }
 
@@ -85,7 +85,7 @@ export class SimClient implements SessionHost<Connection> {
   readonly #workload: Workload;
   readonly #options: ClientOptions;
   readonly #resolved = new Set<number>();
-  /** By tag, in order. */
+  /** The open requests by tag, oldest first. */
   readonly #pending = new Map<number, Pending>();
   /** Requests of abandoned connections that still get their late answers. */
   readonly #forsaken = new Map<number, Expectation>();

@@ -231,7 +231,7 @@ export function fence(id: number): CommandDraft {
 export function catalogCommand(random: Random, scope: CommandScope): CommandDraft {
   const name = random.pick(BUCKET_NAMES);
   const dice = random.below(8);
-  // So short that many changes are refused.
+  // The limit is often so low that many changes are refused.
   if (dice === 7) {
     const limits = encodeLimits(random.between(8, random.chance(0.5) ? 100 : scope.valueBytesMax));
     return draft(CommandType.setLimits, SYSTEM_BUCKET, LIMITS_KEY, textOf(limits));

@@ -249,7 +249,7 @@ function valuesOf(random: Random): ValueOptions {
   };
 }
 
-/** With mapped tables. */
+/** Draws the options of a shard. Its tables are mapped. */
 function shapeOf(random: Random, fillsMemtables: boolean): ShardOptions {
   const shard = shardId(0);
   return {

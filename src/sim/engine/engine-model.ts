@@ -147,7 +147,7 @@ export class EngineModel {
     return isPut ? null : outcome;
   }
 
-  /** As set by the last command before this place. */
+  /** The limit that the last command before this place has set. */
   get #valueBytesMax(): number {
     const limits = this.get(SYSTEM, "limits", this.#place, 0);
     return limits === null ? this.#firstValueBytesMax : u32Of(limits.value);

@@ -73,7 +73,7 @@ function judgePage(read: PageRequest, result: Result, visible: readonly string[]
   return isRight ? null : `a page holds [${keys.map(short).join(", ")}], not [${wanted.map(short).join(", ")}]`;
 }
 
-/** For globs without classes and backslashes. */
+/** Converts a glob that has no classes and no backslashes. */
 function regularExpression(glob: string): RegExp {
   const source = glob
     .replaceAll(/[\\^$.|+(){}[\]]/g, "\\$&")

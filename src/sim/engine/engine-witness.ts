@@ -344,7 +344,7 @@ export class EngineWitness {
     return fences.map(({ value }) => u32Of(value));
   }
 
-  /** Whether `judge` accepts the place after the entry, or one within the next entry if that is committed. */
+  /** Reports a violation unless `judge` accepts the place after the entry, or one within the next committed entry. */
   #atSomePlace(index: number, judge: (place: number) => string | null): void {
     const committedNext = (): EngineEntry | undefined => {
       if (index >= Math.min(this.decidedIndex, this.log.acknowledgedIndex, this.log.lastIndex)) return undefined;

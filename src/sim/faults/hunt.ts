@@ -1,6 +1,6 @@
 /**
  * Isolates each new leader, and reconnects the previous one. So partly replicated entries of different terms meet, which is where
- * commitment may fail (Figure 8 of the Raft paper). Sometimes a voter loses power at the same moment. In the season `ballots`
+ * commitment may fail (Figure 8 of the Raft paper). Sometimes a voter loses power at the same moment. In the scenario `ballots`
  * that voter restarts during the same election.
  */
 import type { Random } from "../../core/random.ts";

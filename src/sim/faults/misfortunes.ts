@@ -4,7 +4,7 @@
  * consequences (which nodes run or lead) may still differ.
  */
 import { Random } from "../../core/random.ts";
-import type { Season } from "./season.ts";
+import type { Scenario } from "./scenario.ts";
 import type { Shortening } from "./shortening.ts";
 import type { NodeWorld, SimNode } from "../sim-node.ts";
 
@@ -39,7 +39,7 @@ const ORDINARY_RATES = {
   wipe: 2,
 };
 
-/** The other seasons with random faults have the ordinary rates. */
+/** The other scenarios with random faults have the ordinary rates. */
 const RATES = {
   // Leaders change while all nodes run: requests to a former leader are refused.
   renewals: { crashInsideDiskCall: 1, slowDisk: 4, muteLeader: 12, pause: 2 },
@@ -103,8 +103,8 @@ const RATES = {
 type KeysOfEach<Table> = Table extends unknown ? keyof Table : never;
 export type Misfortune = KeysOfEach<(typeof RATES)[keyof typeof RATES]>;
 
-export function chooseMisfortune(random: Random, season: Season): Misfortune {
-  const rates = season in RATES ? RATES[season as keyof typeof RATES] : ORDINARY_RATES;
+export function chooseMisfortune(random: Random, scenario: Scenario): Misfortune {
+  const rates = scenario in RATES ? RATES[scenario as keyof typeof RATES] : ORDINARY_RATES;
   return random.weighted(Object.entries(rates).map(([misfortune, rate]) => [rate, misfortune as Misfortune]));
 }
 

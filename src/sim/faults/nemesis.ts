@@ -9,7 +9,7 @@ import type { Random } from "../../core/random.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
-import { isStruck, type Season, SEASONS } from "./season.ts";
+import { isStruck, type Scenario, SCENARIOS } from "./scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Turnover } from "./turnover.ts";
 
@@ -45,29 +45,29 @@ type Freeze = (node: SimNode, ms: number) => void;
 
 export class Nemesis {
   readonly #stage: Stage;
-  /** For consequences of faults, and for the time between them. */
+  /** Draws the consequences of faults, and the time between them. */
   readonly #random: Random;
-  readonly #season: Season;
+  readonly #scenario: Scenario;
   readonly #turnover: Turnover;
   #spoiled: SimNode | null = null;
   /** True when there are no more faults. */
   isOver = false;
 
-  constructor(seed: number, stage: Stage, season: Season, recruit: (name: string) => SimNode) {
+  constructor(seed: number, stage: Stage, scenario: Scenario, recruit: (name: string) => SimNode) {
     this.#stage = stage;
     this.#random = chanceOf(seed, 0);
-    this.#season = season;
+    this.#scenario = scenario;
     this.#turnover = new Turnover(stage, (name) => this.#watched(recruit(name)));
     for (const node of stage.nodes) this.#watched(node);
-    if (isStruck(season)) this.#strikeLater();
+    if (isStruck(scenario)) this.#strikeLater();
   }
 
   /**
-   * Call this when a client has asked a node to empty a bucket. In the season for it that node may crash before it has fenced the
+   * Call this when a client has asked a node to empty a bucket. In the scenario for it that node may crash before it has fenced the
    * old id everywhere, while another node that clients use is too slow to learn of the new one.
    */
   emptying(process: SimProcess, usedNodes: readonly SimNode[]): void {
-    if (this.#season !== "renewals" || this.isOver) return;
+    if (this.#scenario !== "renewals" || this.isOver) return;
     const node = this.#stage.nodes.find((one) => one.process === process);
     const misfortune = this.#stage.misfortunes.next();
     if (node === undefined || misfortune === null || !misfortune.random.chance(EMPTYING_LOST_CHANCE)) return;
@@ -120,7 +120,7 @@ export class Nemesis {
   }
 
   #strikeLater(): void {
-    this.#stage.scheduler.schedule(drawn(this.#random, SEASONS[this.#season].betweenMs), null, () => {
+    this.#stage.scheduler.schedule(drawn(this.#random, SCENARIOS[this.#scenario].betweenMs), null, () => {
       if (this.isOver) return;
       const misfortune = this.#stage.misfortunes.next();
       if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);
@@ -129,7 +129,7 @@ export class Nemesis {
   }
 
   #strike(number: number, random: Random): void {
-    const misfortune = chooseMisfortune(random, this.#season);
+    const misfortune = chooseMisfortune(random, this.#scenario);
     const victim = random.pickIfAny(this.#running());
     if (victim === undefined) return;
     this.#stage.trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);

@@ -1,5 +1,5 @@
 /**
- * Members that join and leave a simulated cluster, in the season `members`. New nodes join through any running one. A leaving
+ * Members that join and leave a simulated cluster, in the scenario `members`. New nodes join through any running one. A leaving
  * node is retired by its operator, and moves its replicas by itself. A node may also lose its disk for good; then its operator
  * removes it and adds another one. There are only as many losses as a cluster must tolerate: one at a time, until the cluster has
  * removed the node, and none that would leave a group without a majority by any member's log.
@@ -62,7 +62,7 @@ export class Turnover {
     return censusOf(this.#stage.nodes);
   }
 
-  /** By all logs, including those of nodes that are down. */
+  /** Whether every group keeps a majority without the node, by the logs of all nodes, running or not. */
   #isSpare(victim: SimNode): boolean {
     const isGone = (name: string): boolean =>
       name === victim.name || this.#stage.nodes.some((node) => node.name === name && node.isRetired);

@@ -6,7 +6,7 @@
 import { History } from "../../../src/sim/checks/history.ts";
 import { RaftRules } from "../../../src/sim/checks/raft-rules.ts";
 import { Scheduler } from "../../../src/sim/world/scheduler.ts";
-import { clientOf, shapeOf, syncDelayOf, wireOf, workloadOf } from "../../../src/sim/faults/season.ts";
+import { clientOf, shapeOf, syncDelayOf, wireOf, workloadOf } from "../../../src/sim/faults/scenario.ts";
 import { SimClient } from "../../../src/sim/clients/sim-client.ts";
 import { Wire } from "../../../src/sim/world/sim-network.ts";
 import { SimNode } from "../../../src/sim/sim-node.ts";
@@ -16,7 +16,7 @@ import { judge } from "../../../src/sim/checks/verdict.ts";
 import { NodeChecker } from "../../../src/sim/checks/node-checker.ts";
 import { KeySpace, Workload } from "../../../src/sim/clients/workload.ts";
 
-const SEASON = "ordinary";
+const SCENARIO = "ordinary";
 const CLIENTS = 3;
 const FOUNDED_MS_MAX = 5_000;
 const WHOLE_MS = 800;
@@ -37,18 +37,18 @@ export function runWipedMajority(seed: number): WipedRun {
   const states = new StateWatch(rules);
   const history = new History(() => scheduler.nowMs);
   const memberNames = random.chance(0.3) ? ["n1", "n2", "n3", "n4", "n5"] : ["n1", "n2", "n3"];
-  const shape = { ...shapeOf(random, SEASON), memberNames, replicationFactor: memberNames.length };
-  const wire = new Wire(scheduler, wireOf(random, SEASON));
-  const syncDelayMs = syncDelayOf(random, SEASON);
+  const shape = { ...shapeOf(random, SCENARIO), memberNames, replicationFactor: memberNames.length };
+  const wire = new Wire(scheduler, wireOf(random, SCENARIO));
+  const syncDelayMs = syncDelayOf(random, SCENARIO);
   const nodes = memberNames.map((name) => new SimNode(name, { scheduler, wire, trace, rules, shape, syncDelayMs }));
   const watch = new NodeChecker(nodes, rules, states);
   for (const node of nodes) node.start();
-  const options = workloadOf(random, SEASON, shape.shardCount);
+  const options = workloadOf(random, SCENARIO, shape.shardCount);
   const keys = new KeySpace();
   const created = new Set<string>();
   const clients = Array.from({ length: CLIENTS }, (_, i) => {
     const workload = new Workload(`c${i}`, random, keys, options);
-    return new SimClient(`c${i}`, { scheduler, nodes, history, created }, workload, clientOf(random, SEASON));
+    return new SimClient(`c${i}`, { scheduler, nodes, history, created }, workload, clientOf(random, SCENARIO));
   });
   const violations: string[] = [];
   const advance = (ms: number, isDone = () => false): void => {

@@ -1,6 +1,6 @@
 /**
  * The parameters of a run apart from its faults (nemesis.ts): cluster, network, disks and clients. They are drawn from the seed's
- * random numbers after the season, the weather of that run.
+ * random numbers after the scenario, the weather of that run.
  */
 import type { Random } from "../../core/random.ts";
 import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
@@ -10,10 +10,10 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-export type Season = "ordinary" | Exclude<Weather, "mixed">;
+export type Scenario = "ordinary" | Exclude<Weather, "mixed">;
 
 /** Shares of the runs in mixed weather. */
-const SHARES: readonly (readonly [number, Season])[] = [
+const SHARES: readonly (readonly [number, Scenario])[] = [
   [0.2, "hunt"],
   [0.05, "ballots"],
   [0.1, "renewals"],
@@ -46,7 +46,7 @@ const ORDINARY = {
   timings: { heartbeatMs: 15, electionMs: 45, requestTimeoutMs: 600 },
 };
 
-export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
+export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = {
   ordinary: ORDINARY,
   renewals: {
     ...ORDINARY,
@@ -89,31 +89,31 @@ export const SEASONS: Readonly<Record<Season, Readonly<typeof ORDINARY>>> = {
   full: { ...ORDINARY, nodeCounts: [3, 3, 5], thinkMsMax: 10, giveUpMs: 600 },
 };
 
-/** Draws a number in every weather, so that a run of `mixed` equals the run of its season with the same seed. */
-export function seasonOf(weather: Weather, random: Random): Season {
-  const season = random.weighted(SHARES);
-  return weather === "mixed" ? season : weather;
+/** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
+export function scenarioOf(weather: Weather, random: Random): Scenario {
+  const scenario = random.weighted(SHARES);
+  return weather === "mixed" ? scenario : weather;
 }
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
-export function isStruck(season: Season): boolean {
-  return !isHunted(season) && season !== "full";
+export function isStruck(scenario: Scenario): boolean {
+  return !isHunted(scenario) && scenario !== "full";
 }
 
 /** Whether leaders are isolated: one shard, and no other faults. */
-export function isHunted(season: Season): boolean {
-  return season === "hunt" || season === "ballots";
+export function isHunted(scenario: Scenario): boolean {
+  return scenario === "hunt" || scenario === "ballots";
 }
 
-export function shapeOf(random: Random, season: Season): SimClusterShape {
-  const counts = SEASONS[season].nodeCounts;
+export function shapeOf(random: Random, scenario: Scenario): SimClusterShape {
+  const counts = SCENARIOS[scenario].nodeCounts;
   const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
-    shardCount: isHunted(season) ? 1 : season === "transfers" || season === "expiries" ? 3 : random.between(1, 2),
-    replicationFactor: season === "members" ? PLACED_REPLICAS : nodeCount,
-    hasExactClocks: season === "expiries",
-    ...SEASONS[season].timings,
+    shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
+    replicationFactor: scenario === "members" ? PLACED_REPLICAS : nodeCount,
+    hasExactClocks: scenario === "expiries",
+    ...SCENARIOS[scenario].timings,
   };
 }
 
@@ -135,14 +135,14 @@ const EXPIRIES_WIRE: WireOptions = {
   slowMs: { min: 10, max: 120 },
 };
 
-export function wireOf(random: Random, season: Season): WireOptions {
-  if (season === "expiries") return EXPIRIES_WIRE;
-  if (season === "ballots") return BALLOTS_WIRE;
+export function wireOf(random: Random, scenario: Scenario): WireOptions {
+  if (scenario === "expiries") return EXPIRIES_WIRE;
+  if (scenario === "ballots") return BALLOTS_WIRE;
   const isHard = random.chance(0.3);
   return {
     delayMs: { min: 0.1, max: random.between(1, 6) },
-    slowChance: season === "hunt" ? 0.05 : season === "renewals" ? 0.015 : random.chance(0.3) ? 0.02 : 0,
-    slowMs: { min: 10, max: season === "hunt" ? 200 : 80 },
+    slowChance: scenario === "hunt" ? 0.05 : scenario === "renewals" ? 0.015 : random.chance(0.3) ? 0.02 : 0,
+    slowMs: { min: 10, max: scenario === "hunt" ? 200 : 80 },
     cutChance: random.chance(0.3) ? 0.002 : 0,
     frames: isHard ? { loss: 0.03, reordering: 0.05, duplication: 0.05, standsAlone: isRaftOnly } : null,
     windowBytes: 1 << 20,
@@ -161,28 +161,28 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 }
 
 /** The bank is open in a third of the runs of every weather. */
-export function tellerCountOf(seed: number, season: Season): number {
-  if (season === "transfers") return 8;
+export function tellerCountOf(seed: number, scenario: Scenario): number {
+  if (scenario === "transfers") return 8;
   return seed % 3 === 0 ? 4 : 0;
 }
 
-export function syncDelayOf(random: Random, season: Season): Range {
-  return random.chance(0.2) && season !== "expiries" ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
+export function syncDelayOf(random: Random, scenario: Scenario): Range {
+  return random.chance(0.2) && scenario !== "expiries" ? { min: 5, max: 40 } : { min: 0.05, max: 3 };
 }
 
-export function workloadOf(random: Random, season: Season, shardCount: number): WorkloadOptions {
-  const isCrowded = season === "renewals";
-  const isMixed = !isCrowded && !isHunted(season);
+export function workloadOf(random: Random, scenario: Scenario, shardCount: number): WorkloadOptions {
+  const isCrowded = scenario === "renewals";
+  const isMixed = !isCrowded && !isHunted(scenario);
   const keyCount = random.between(6, 16);
   const named = keyCount % 2 === 0 ? SINGLE_BUCKET : "named";
   return {
     keyCount,
     paddingBytes: PADDING_BYTES,
-    paddingChance: isHunted(season) ? 0.7 : season === "rot" ? 0.8 : 0.2,
+    paddingChance: isHunted(scenario) ? 0.7 : scenario === "rot" ? 0.8 : 0.2,
     otherBuckets: isCrowded ? [keyCount % 5 === 0 ? SINGLE_BUCKET : "1"] : random.chance(0.4) ? ["1", named] : [],
     otherBucketChance: isCrowded ? 1 : 0.5,
     adminChance: isCrowded ? 0.06 : 0.1,
-    expiringChance: season === "clocks" ? 0.3 : isMixed ? 0.08 : 0,
+    expiringChance: scenario === "clocks" ? 0.3 : isMixed ? 0.08 : 0,
     setChance: isMixed ? 0.12 : 0,
     manyChance: isMixed ? 0.06 : 0,
     pairChance: isMixed ? 0.1 : 0,
@@ -190,15 +190,15 @@ export function workloadOf(random: Random, season: Season, shardCount: number): 
   };
 }
 
-export function clientOf(random: Random, season: Season): ClientOptions {
-  const isCrowded = season === "renewals";
+export function clientOf(random: Random, scenario: Scenario): ClientOptions {
+  const isCrowded = scenario === "renewals";
   const isPipelining = isCrowded || random.chance(0.4);
   return {
     depthMax: isPipelining ? random.between(2, 8) : 1,
-    thinkMs: { min: 0, max: SEASONS[season].thinkMsMax * (isPipelining ? 2 : 1) },
-    giveUpMs: SEASONS[season].giveUpMs,
-    leaderChance: isHunted(season) ? 0.8 : season === "leases" ? 0.5 : 0.2,
-    leaseChance: season === "leases" ? 0.4 : 0,
+    thinkMs: { min: 0, max: SCENARIOS[scenario].thinkMsMax * (isPipelining ? 2 : 1) },
+    giveUpMs: SCENARIOS[scenario].giveUpMs,
+    leaderChance: isHunted(scenario) ? 0.8 : scenario === "leases" ? 0.5 : 0.2,
+    leaseChance: scenario === "leases" ? 0.4 : 0,
     sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,
   };
 }

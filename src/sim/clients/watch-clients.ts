@@ -3,11 +3,11 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
 import type { Scheduler } from "../world/scheduler.ts";
-import type { Season } from "./season.ts";
+import type { Scenario } from "../faults/scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
 import { SimWatcher } from "../changes/sim-watcher.ts";
-import { submit, write, writing } from "../clients/requests.ts";
+import { submit, write, writing } from "./requests.ts";
 
 const PREFIXES = ["", "a", "b1"];
 const KEYS = ["a1", "a2", "a3", "b1", "b2", "c"];
@@ -17,10 +17,10 @@ const STEP_MS_MAX = 30;
 const KEPT_MS = 365 * 86_400_000;
 /** Long enough to be stored apart from its change. */
 const PADDING = ".".repeat(4200);
-/** The log tells the outcome. */
+/** Answers are ignored, because the log shows the outcome. */
 const UNHEEDED = { resolve: () => undefined };
 
-export class Audience {
+export class WatchClients {
   readonly violations: string[] = [];
   isClosing = false;
   readonly #scheduler: Scheduler;
@@ -31,11 +31,11 @@ export class Audience {
   readonly #log: WatchedLog;
   #writeCount = 0;
 
-  constructor(seed: number, season: Season, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
+  constructor(seed: number, scenario: Scenario, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
     this.#log = log;
     this.#scheduler = scheduler;
     this.#nodes = nodes;
-    this.#expiryChance = season === "clocks" ? 0 : 0.3;
+    this.#expiryChance = scenario === "clocks" ? 0 : 0.3;
     this.#watchers = seed % 5 === 2 ? PREFIXES.map((prefix) => new SimWatcher(scheduler, prefix, this.violations)) : [];
     if (this.#watchers.length > 0) this.#step();
   }

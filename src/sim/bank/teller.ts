@@ -33,7 +33,7 @@ const ACCOUNTS = Array.from({ length: ACCOUNT_COUNT }, (_, i) => ({
   bucket: BUCKETS[i % 2]!,
   key: utf8(`account/${i}`),
 }));
-/** Together more than one command may write, so that they are staged. */
+/** These values together exceed the size of one command, so that their writes are staged. */
 const REPORT_COUNT = 4;
 const REPORT_BYTES = 5000;
 const ROUND_MS = 150;
@@ -51,7 +51,7 @@ const BACKUP_PAGE_BYTES = 16 * 1024;
 const ONCE_TRIES = 4;
 const SESSION_MS = 600_000;
 
-export interface Desk {
+export interface Teller {
   readonly books: Books;
   readonly random: Random;
   nowMs(): number;
@@ -59,7 +59,7 @@ export interface Desk {
   once: Once | null;
 }
 
-export const ERRANDS: readonly ((desk: Desk) => Task<unknown>)[] = [
+export const TELLER_TASKS: readonly ((teller: Teller) => Task<unknown>)[] = [
   transfer,
   transfer,
   transferOnce,
@@ -79,28 +79,32 @@ export const ERRANDS: readonly ((desk: Desk) => Task<unknown>)[] = [
   report,
 ];
 
-function* transfer(desk: Desk): Task {
-  const { id, operations } = newTransfer(desk);
-  noteOutcome(desk, id, yield transact(BUCKETS[0], { conditions: [], operations }));
+function* transfer(teller: Teller): Task {
+  const { id, operations } = newTransfer(teller);
+  noteOutcome(teller, id, yield transact(BUCKETS[0], { conditions: [], operations }));
 }
 
 /** Repeats a transfer whose outcome is unknown. */
-function* transferOnce(desk: Desk): Task {
-  if (desk.once === null) {
+function* transferOnce(teller: Teller): Task {
+  if (teller.once === null) {
     const opened = yield (coordinator, waiter) => coordinator.clients.openSession("", SESSION_MS, waiter, 0);
     if (opened.kind !== "integer") return;
-    desk.once = { session: Number(opened.value), sequence: 0 };
+    teller.once = { session: Number(opened.value), sequence: 0 };
   }
-  desk.once = { session: desk.once.session, sequence: desk.once.sequence + 1 };
-  const { id, operations } = newTransfer(desk);
+  teller.once = { session: teller.once.session, sequence: teller.once.sequence + 1 };
+  const { id, operations } = newTransfer(teller);
   for (let tries = 0; tries < ONCE_TRIES; tries++) {
-    const result = yield transact(BUCKETS[0], { conditions: [], operations }, { once: desk.once, isVersioned: false });
-    if (result.kind !== "error") return desk.books.acknowledged(id);
+    const result = yield transact(
+      BUCKETS[0],
+      { conditions: [], operations },
+      { once: teller.once, isVersioned: false },
+    );
+    if (result.kind !== "error") return teller.books.acknowledged(id);
   }
 }
 
-function* transferIfUnchanged(desk: Desk): Task {
-  const { id, operations: appends } = newTransfer(desk);
+function* transferIfUnchanged(teller: Teller): Task {
+  const { id, operations: appends } = newTransfer(teller);
   const conditions: Condition[] = [];
   const operations: TransactionOperation[] = [];
   for (const { bucket, key, value } of appends) {
@@ -109,22 +113,22 @@ function* transferIfUnchanged(desk: Desk): Task {
     conditions.push({ ...unchanged(key, found), bucket });
     operations.push(writingTo({ bucket, key }, CommandType.put, textOf(found) + text(value)));
   }
-  noteOutcome(desk, id, yield transact(BUCKETS[0], { conditions, operations }));
+  noteOutcome(teller, id, yield transact(BUCKETS[0], { conditions, operations }));
 }
 
-function* transferLocked(desk: Desk): Task {
-  const { id, operations } = newTransfer(desk);
+function* transferLocked(teller: Teller): Task {
+  const { id, operations } = newTransfer(teller);
   const work: LockedWork = {
     keys: operations.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
     run: (workspace) => ({ kind: "results", results: operations.map((one) => workspace.execute(one.bucket, one)) }),
   };
-  noteOutcome(desk, id, yield (node, waiter, tag, ordering) => node.transactLocked(ordering, work, waiter, tag));
+  noteOutcome(teller, id, yield (node, waiter, tag, ordering) => node.transactLocked(ordering, work, waiter, tag));
 }
 
 /** Reads all accounts in an interactive transaction, by key or as a range, and then makes a transfer in it. */
-function* transferInteractively(desk: Desk): Task {
-  const { books, random } = desk;
-  const { id, operations } = newTransfer(desk);
+function* transferInteractively(teller: Teller): Task {
+  const { books, random } = teller;
+  const { id, operations } = newTransfer(teller);
   const reads = ACCOUNTS.map(readingOf);
   const askedAt = books.now();
   const result = yield ({ interactive }, waiter) => {
@@ -142,30 +146,30 @@ function* transferInteractively(desk: Desk): Task {
     transaction.execute(BUCKETS[0], [{ conditions: [], operations }], 1 << 20, () => undefined);
     transaction.commit(undefined, (outcome) => waiter.resolve(0, outcome));
   };
-  noteOutcome(desk, id, result);
+  noteOutcome(teller, id, result);
 }
 
 /** Pipelines up to two transfers and an audit, which must show them. */
-function* transferByScripts(desk: Desk): Task {
-  const transfers = Array.from({ length: desk.random.below(3) }, () => newTransfer(desk));
+function* transferByScripts(teller: Teller): Task {
+  const transfers = Array.from({ length: teller.random.below(3) }, () => newTransfer(teller));
   const call = (source: string, args: string[]) => ({ source, bucket: BUCKETS[0], keys: ["account/0"], args });
-  const askedAt = desk.books.now();
+  const askedAt = teller.books.now();
   const postings = transfers.map(({ operations }) => operations.flatMap((one) => [...namesOf(one), text(one.value)]));
   const calls = postings.map((args) => call(TRANSFER_SCRIPT, args));
   const answer = yield pipeline([...calls, call(AUDIT_SCRIPT, ACCOUNTS.flatMap(namesOf))]);
   if (answer.kind !== "results") return;
-  for (const [i, { id }] of transfers.entries()) noteOutcome(desk, id, answer.results[i]!);
+  for (const [i, { id }] of transfers.entries()) noteOutcome(teller, id, answer.results[i]!);
   const audited = answer.results.at(-1)!;
   if (audited.kind !== "bytes") return;
   const journals = text(audited.bytes).split("\r\n")[1]!.split("|");
-  desk.books.checkTotal(journals, askedAt, "a script");
+  teller.books.checkTotal(journals, askedAt, "a script");
   const isMissed = transfers.some(
     ({ id }, i) => answer.results[i]!.kind !== "error" && !`;${journals.join("")}`.includes(`;${id}:`),
   );
-  if (isMissed) desk.books.violations.push("a script does not see the one before it in its pipeline");
+  if (isMissed) teller.books.violations.push("a script does not see the one before it in its pipeline");
 }
 
-function* takeRoundByScript({ books, random, nowMs }: Desk): Task {
+function* takeRoundByScript({ books, random, nowMs }: Teller): Task {
   const round = Math.floor(nowMs() / ROUND_MS);
   const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
   const answer = yield pipeline([
@@ -176,14 +180,14 @@ function* takeRoundByScript({ books, random, nowMs }: Desk): Task {
 }
 
 /** A write outside of any transaction. */
-function* postAlone(desk: Desk): Task {
-  const account = desk.random.below(ACCOUNT_COUNT);
-  const id = desk.books.begin([account]);
+function* postAlone(teller: Teller): Task {
+  const account = teller.random.below(ACCOUNT_COUNT);
+  const id = teller.books.begin([account]);
   const posting = writingTo(ACCOUNTS[account]!, CommandType.append, `${id}:0;`);
-  noteOutcome(desk, id, yield write(posting.bucket, posting));
+  noteOutcome(teller, id, yield write(posting.bucket, posting));
 }
 
-function* readAccount({ books, random }: Desk): Task {
+function* readAccount({ books, random }: Teller): Task {
   const account = random.below(ACCOUNT_COUNT);
   const { bucket, key } = ACCOUNTS[account]!;
   const askedAt = books.now();
@@ -192,7 +196,7 @@ function* readAccount({ books, random }: Desk): Task {
 }
 
 /** Reads all accounts in one transaction. False if that has failed. */
-export function* audit({ books }: Desk): Task<boolean> {
+export function* audit({ books }: Teller): Task<boolean> {
   const askedAt = books.now();
   const journals = yield* readAll(ACCOUNTS);
   if (journals !== null) books.checkTotal(journals, askedAt, "a transaction");
@@ -200,7 +204,7 @@ export function* audit({ books }: Desk): Task<boolean> {
 }
 
 /** Takes a moment, and scans all accounts as of it through another node. */
-function* scanMoment({ books }: Desk): Task {
+function* scanMoment({ books }: Teller): Task {
   const askedAt = books.now();
   const stamp = (yield* takeMoment({ leaseMs: MOMENT_MS }))?.stamp;
   if (stamp === undefined) return;
@@ -222,7 +226,7 @@ function* scanMoment({ books }: Desk): Task {
 }
 
 /** Takes a whole backup of the accounts and then an incremental one. Each must restore a total of zero. */
-function* backUp({ books }: Desk): Task {
+function* backUp({ books }: Teller): Task {
   const journals = new Map<string, string>();
   const pins: Moment[] = [];
   for (const how of ["a backup", "an incremental backup"]) {
@@ -267,7 +271,7 @@ function accountsIn(journals: ReadonlyMap<string, string>): string[] {
 }
 
 /** Writes one of two keys if neither exists, by conditions on the keys or on their range. */
-function* takeRound({ books, random, nowMs }: Desk): Task {
+function* takeRound({ books, random, nowMs }: Teller): Task {
   const round = Math.floor(nowMs() / ROUND_MS);
   const keys = [utf8(`round/${round}/a`), utf8(`round/${round}/b`)];
   const operations = [writingTo({ bucket: BUCKETS[0], key: random.pick(keys) }, CommandType.put, String(books.now()))];
@@ -281,7 +285,7 @@ function* takeRound({ books, random, nowMs }: Desk): Task {
 }
 
 /** Writes several long values that are equal, like MSET, or reads them, like MGET. */
-function* report({ books, random }: Desk): Task {
+function* report({ books, random }: Teller): Task {
   const places = Array.from({ length: REPORT_COUNT }, (_, i) => ({ bucket: BUCKETS[0], key: utf8(`report/${i}`) }));
   if (random.chance(0.3)) {
     const value = String(books.now()).padEnd(REPORT_BYTES, ".");
@@ -310,7 +314,7 @@ function namesOf({ bucket, key }: Place): string[] {
   return [bucket, text(key)];
 }
 
-function newTransfer({ books, random }: Desk): { readonly id: number; readonly operations: readonly Writing[] } {
+function newTransfer({ books, random }: Teller): { readonly id: number; readonly operations: readonly Writing[] } {
   const from = random.below(ACCOUNT_COUNT);
   const to = (from + random.between(1, ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
   const id = books.begin([from, to]);
@@ -320,7 +324,7 @@ function newTransfer({ books, random }: Desk): { readonly id: number; readonly o
   return { id, operations: [debit, credit] };
 }
 
-function noteOutcome({ books }: Desk, id: number, result: Result): void {
+function noteOutcome({ books }: Teller, id: number, result: Result): void {
   if (result.kind !== "error") books.acknowledged(id);
   // A damaged leader refuses a command that the other replicas execute.
   else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);
