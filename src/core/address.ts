@@ -22,8 +22,8 @@ export function splitAddress(address: string): { hostname: string; port: number 
   return { hostname, port };
 }
 
-// The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1 of cluster
-// orders. No name server has to know it.
+// The host name by which a certificate identifies a node: one of its alternative names must be `n1.orders` for node n1
+// of cluster orders. No name server has to know it.
 
 export function nodeHost(node: string, cluster: string): string {
   return `${node}.${cluster}`.toLowerCase();

@@ -1,6 +1,6 @@
 /**
- * How large a memtable arena has to be for a command, and how large a command may be for an arena. A shard stops at a command
- * that no empty arena can take, and stops at it again after each start.
+ * How large a memtable arena has to be for a command, and how large a command may be for an arena. A shard stops at a
+ * command that no empty arena can take, and stops at it again after each start.
  */
 
 /** The share of an arena's bytes that nodes can use. The rest may be its hash directory. */

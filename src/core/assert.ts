@@ -1,6 +1,6 @@
 /**
- * Assertions guard what this code guarantees by itself. They stay on in production and end the process, so that a broken
- * guarantee never becomes an answer. A fault of disk, network or caller is an EnvelopeError instead.
+ * Assertions guard what this code guarantees by itself. They stay on in production and end the process, so that a
+ * broken guarantee never becomes an answer. A fault of disk, network or caller is an EnvelopeError instead.
  */
 
 export class AssertionError extends Error {

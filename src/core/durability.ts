@@ -1,12 +1,13 @@
 /**
- * The durability of a write when it is answered, as one number: the milliseconds after which it is on disk at the latest.
+ * The durability of a write when it is answered, as one number: the milliseconds after which it is on disk at the
+ * latest.
  *
  *   0           sync              on disk before the answer
  *   1 … 60,000  interval:<ms>     with the operating system before the answer, on disk that many milliseconds later
  *   65,535      os                with the operating system, which decides
  *
- * Data in the operating system survives a crash of the process but not a power cut. A smaller number is a stronger promise, so
- * the promise of several writes together is the minimum. Persisted in entry headers.
+ * Data in the operating system survives a crash of the process but not a power cut. A smaller number is a stronger
+ * promise, so the promise of several writes together is the minimum. Persisted in entry headers.
  */
 export const SYNC = 0;
 export const OS_DECIDES = 0xffff;

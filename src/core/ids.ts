@@ -1,6 +1,6 @@
 /**
- * The ids of the system. Each is a number with its own brand and is created only here, so that a term cannot be passed as an
- * index. Any thread.
+ * The ids of the system. Each is a number with its own brand and is created only here, so that a term cannot be passed
+ * as an index. Any thread.
  */
 import { assert } from "./assert.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Items by prefix: finds all whose prefix begins a key. It hashes the key once (FNV-1a) and looks into a map at each length that
- * some prefix has, so the cost does not grow with the number of prefixes. Any thread.
+ * Items by prefix: finds all whose prefix begins a key. It hashes the key once (FNV-1a) and looks into a map at each
+ * length that some prefix has, so the cost does not grow with the number of prefixes. Any thread.
  */
 const FNV_OFFSET = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;

@@ -1,6 +1,6 @@
 /**
- * A seeded generator for all randomness that must be reproducible: election timeouts, simulations, sampling. xoshiro128**
- * (Blackman and Vigna, "Scrambled Linear Pseudorandom Number Generators", 2018), seeded by splitmix32.
+ * A seeded generator for all randomness that must be reproducible: election timeouts, simulations, sampling.
+ * xoshiro128** (Blackman and Vigna, "Scrambled Linear Pseudorandom Number Generators", 2018), seeded by splitmix32.
  */
 import { assert } from "./assert.ts";
 

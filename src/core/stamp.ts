@@ -23,7 +23,10 @@ export function stampMilliseconds(high: number, low: number): number {
   return high * 0x10000 + (low >>> 16);
 }
 
-/** The leader's clock. `next` is strictly increasing even if the wall clock goes back; `high` and `low` hold the last stamp. */
+/**
+ * The leader's clock. `next` is strictly increasing even if the wall clock goes back; `high` and `low` hold the last
+ * stamp.
+ */
 export class HybridClock {
   high = 0;
   low = 0;
@@ -36,7 +39,9 @@ export class HybridClock {
     }
   }
 
-  /** Advances to the next stamp, in `high` and `low`. If the counter is full, the stamp moves to the next millisecond. */
+  /**
+   * Advances to the next stamp, in `high` and `low`. If the counter is full, the stamp moves to the next millisecond.
+   */
   next(wallMilliseconds: number): void {
     const high = Math.floor(wallMilliseconds / 0x10000);
     // `%` on a number above 2^31 would call the C library.

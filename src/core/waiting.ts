@@ -1,6 +1,6 @@
 /**
- * The ways to wait for work that answers through callbacks. Promises would not do, because the simulator and synchronous
- * embedded reads run turns without the event loop. Any thread.
+ * The ways to wait for work that answers through callbacks. Promises would not do, because the simulator and
+ * synchronous embedded reads run turns without the event loop. Any thread.
  */
 
 /** Starts something and calls back when it has ended, possibly during the call. */
@@ -64,8 +64,8 @@ export function gather<Value = void>(
 }
 
 /**
- * Work that serves every caller that asked before it began, for example a scan of the catalog. One run is under way at a
- * time. Callers that come meanwhile share the next run: the one under way may have looked too early for them.
+ * Work that serves every caller that asked before it began, for example a scan of the catalog. One run is under way at
+ * a time. Callers that come meanwhile share the next run: the one under way may have looked too early for them.
  */
 export class SharedRun<Answer> {
   readonly #begin: (done: (answer: Answer) => void) => void;

@@ -1,8 +1,9 @@
 /**
- * Decides when a thread asks for a collection of young objects. JavaScriptCore starts one by itself when as much has been
- * allocated as the heap is large, and it counts mapped files and shared memory as heap. With 1 GB of tables mapped, 1.4 GB of
- * small dead objects gathered between two collections, each of which took 2 to 4 ms. Collections after a fixed amount of work
- * take 0.1 to 0.4 ms, and the freed memory is still in the caches when it is used again. Old objects add no cost. One per thread.
+ * Decides when a thread asks for a collection of young objects. JavaScriptCore starts one by itself when as much has
+ * been allocated as the heap is large, and it counts mapped files and shared memory as heap. With 1 GB of tables
+ * mapped, 1.4 GB of small dead objects gathered between two collections, each of which took 2 to 4 ms. Collections
+ * after a fixed amount of work take 0.1 to 0.4 ms, and the freed memory is still in the caches when it is used again.
+ * Old objects add no cost. One per thread.
  */
 
 /** Each byte of commands or replies leaves 10 to 20 bytes of garbage. */

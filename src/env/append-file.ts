@@ -1,10 +1,13 @@
-/** A file of lines that only grows. Writes do not block the calling thread. A file that has grown large is put aside. */
+/**
+ * A file of lines that only grows. Writes do not block the calling thread. A file that has grown large is put aside.
+ */
 export interface AppendFile {
   /** Bytes in it. */
   readonly size: number;
   /**
-   * Resolves when the bytes are durable. After a rejection either none of them are in the file, or every later call fails. False:
-   * another process has removed, replaced or changed the file since the last call; the bytes are in the present file.
+   * Resolves when the bytes are durable. After a rejection either none of them are in the file, or every later call
+   * fails. False: another process has removed, replaced or changed the file since the last call; the bytes are in the
+   * present file.
    */
   append(bytes: Uint8Array): Promise<boolean>;
   /** Overwrites the small record beside the file, which always has the same length. Resolves when it is durable. */

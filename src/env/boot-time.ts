@@ -1,6 +1,6 @@
 /**
- * Milliseconds since the machine was started, including suspension. JavaScript's own clocks (CLOCK_MONOTONIC) stop during a
- * suspension, so this asks the C library. A call costs about as much as `performance.now()`. Any thread.
+ * Milliseconds since the machine was started, including suspension. JavaScript's own clocks (CLOCK_MONOTONIC) stop
+ * during a suspension, so this asks the C library. A call costs about as much as `performance.now()`. Any thread.
  */
 import { FFIType, ptr } from "bun:ffi";
 import { cFunctions } from "./c-library.ts";

@@ -1,6 +1,6 @@
 /**
- * The interface to time for all code outside this folder. Two implementations: `real-clock.ts` and the simulator's. `wallMs` may
- * jump. `monotonicMs` never goes back, and only differences of its values have a meaning.
+ * The interface to time for all code outside this folder. Two implementations: `real-clock.ts` and the simulator's.
+ * `wallMs` may jump. `monotonicMs` never goes back, and only differences of its values have a meaning.
  */
 export interface Timer {
   cancel(): void;
@@ -9,7 +9,10 @@ export interface Timer {
 export interface Clock {
   /** Milliseconds since 1970, an integer. */
   wallMs(): number;
-  /** Milliseconds with a fraction, including the time for which the machine is suspended unless `missesSuspension` is true. */
+  /**
+   * Milliseconds with a fraction, including the time for which the machine is suspended unless `missesSuspension` is
+   * true.
+   */
   monotonicMs(): number;
   /** True: this clock stops while the machine is suspended, so no lease may be based on it. */
   readonly missesSuspension?: boolean;

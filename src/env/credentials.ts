@@ -1,6 +1,6 @@
 /**
- * Certificate, key and trusted authorities for TLS, as PEM texts. A server keeps them in a `Credentials`, whose material may be
- * replaced while connections are open: new connections use the new material, old ones continue.
+ * Certificate, key and trusted authorities for TLS, as PEM texts. A server keeps them in a `Credentials`, whose
+ * material may be replaced while connections are open: new connections use the new material, old ones continue.
  */
 
 export interface TlsMaterial {

@@ -1,16 +1,17 @@
 /**
  * The interface of storage to the disk. It is synchronous, because a shard owns its thread. Three implementations:
- * `real-disk.ts`, `memory-disk.ts` and the simulator's. Every failure is an EnvelopeError of code IO, DISKFULL, MISSING_FILE or
- * DIRECTORY_IN_USE with the path in its message. Written data is durable only after a sync of the file, and a name (created,
- * renamed, removed) only after `syncDirectory`.
+ * `real-disk.ts`, `memory-disk.ts` and the simulator's. Every failure is an EnvelopeError of code IO, DISKFULL,
+ * MISSING_FILE or DIRECTORY_IN_USE with the path in its message. Written data is durable only after a sync of the file,
+ * and a name (created, renamed, removed) only after `syncDirectory`.
  */
 import type { EnvelopeError } from "../core/errors.ts";
 import type { DirectoryHold } from "./disk/directory-hold.ts";
 
 /**
- * `create` fails if the file exists; the others fail with MISSING_FILE if it does not. `writeDirect` writes past the page cache,
- * in whole blocks of 4096 bytes; a write may then be durable by itself. It needs a directory without a `directWriteObstacle`.
- * `readDirect` reads any range past the page cache, and needs one without a `directReadObstacle`.
+ * `create` fails if the file exists; the others fail with MISSING_FILE if it does not. `writeDirect` writes past the
+ * page cache, in whole blocks of 4096 bytes; a write may then be durable by itself. It needs a directory without a
+ * `directWriteObstacle`. `readDirect` reads any range past the page cache, and needs one without a
+ * `directReadObstacle`.
  */
 export type OpenMode = "read" | "readDirect" | "write" | "writeDirect" | "create";
 
@@ -25,8 +26,8 @@ export interface DiskFile {
   /** Durable on return: data and the size needed to read it back (fdatasync). */
   sync(): void;
   /**
-   * Starts a sync of everything written so far. `done` gets null or the failure, during this call or later. After a failed sync
-   * no data written through this file may ever be counted as durable.
+   * Starts a sync of everything written so far. `done` gets null or the failure, during this call or later. After a
+   * failed sync no data written through this file may ever be counted as durable.
    */
   beginSync(done: (failure: EnvelopeError | null) => void): void;
   /**
@@ -52,8 +53,8 @@ export interface Disk {
   /** The whole file in memory. */
   readWhole(path: string): Uint8Array;
   /**
-   * Maps an immutable file into memory (the simulator copies it). An empty file gives an empty view. Call `unmap` when nothing
-   * reads the view any more.
+   * Maps an immutable file into memory (the simulator copies it). An empty file gives an empty view. Call `unmap` when
+   * nothing reads the view any more.
    */
   map(path: string, access?: MapAccess): Uint8Array<ArrayBuffer>;
   /** Tells the kernel that this range of a mapping will be read soon, so that it can read ahead. */
@@ -78,6 +79,9 @@ export interface Disk {
   directWriteObstacle(directory: string): string | null;
   /** Why files of this directory cannot be opened for direct reads; null if they can. */
   directReadObstacle(directory: string): string | null;
-  /** Locks the directory for this process, or throws DIRECTORY_IN_USE. The lock ends with its release or with the process. */
+  /**
+   * Locks the directory for this process, or throws DIRECTORY_IN_USE. The lock ends with its release or with the
+   * process.
+   */
   lock(directory: string): DirectoryLock;
 }

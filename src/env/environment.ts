@@ -1,4 +1,6 @@
-/** All access of a node to the world outside its memory. The real node and the simulator implement the same interface. */
+/**
+ * All access of a node to the world outside its memory. The real node and the simulator implement the same interface.
+ */
 import type { YoungGarbage } from "../core/young-garbage.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";

@@ -1,7 +1,8 @@
 /**
- * Standard error as a target for log lines that must neither end nor block the process. A line is written before the call
- * returns, so the last one before a crash is there. If the reader is slow, lines wait in a bounded queue. A line that cannot be
- * written at all (a full disk, a closed pipe) is lost, and the next successful line reports how many were lost. Any thread.
+ * Standard error as a target for log lines that must neither end nor block the process. A line is written before the
+ * call returns, so the last one before a crash is there. If the reader is slow, lines wait in a bounded queue. A line
+ * that cannot be written at all (a full disk, a closed pipe) is lost, and the next successful line reports how many
+ * were lost. Any thread.
  */
 import { writeSync } from "node:fs";
 import { isMainThread } from "node:worker_threads";
@@ -64,7 +65,10 @@ class LogOutput {
     if (this.#lostCount > 0) this.#tellLoss();
   }
 
-  /** Returns the bytes taken. A line that cannot be written counts as taken and is lost. Null if the reader has no room now. */
+  /**
+   * Returns the bytes taken. A line that cannot be written counts as taken and is lost. Null if the reader has no room
+   * now.
+   */
   #attempt(bytes: Uint8Array): number | null {
     try {
       return writeSync(STANDARD_ERROR, bytes);

@@ -1,4 +1,7 @@
-/** Gives each module of a node its own log, and passes lines of level info and above to the list of recent events. Any thread. */
+/**
+ * Gives each module of a node its own log, and passes lines of level info and above to the list of recent events. Any
+ * thread.
+ */
 import type { LogModule } from "../core/text/log-line.ts";
 import type { NodeEvent } from "../core/reports/node-figures.ts";
 import { PinoLog } from "./pino-log.ts";

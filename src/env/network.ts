@@ -1,6 +1,6 @@
 /**
- * The interface to stream sockets. Three implementations: `real-network.ts`, the same under TLS (`tls-network.ts`), and the
- * simulator's. Addresses are `host:port`. All callbacks run on the thread that called `listen` or `dial`.
+ * The interface to stream sockets. Three implementations: `real-network.ts`, the same under TLS (`tls-network.ts`), and
+ * the simulator's. Addresses are `host:port`. All callbacks run on the thread that called `listen` or `dial`.
  */
 
 export interface Connection {
@@ -12,8 +12,8 @@ export interface Connection {
   /** The host names in that certificate; empty without one. */
   readonly certificateHosts: readonly string[];
   /**
-   * Passes bytes to the system and returns how many it took. 0: the buffer is full, wait for `onDrain`. −1: closed. The bytes
-   * taken are copied before the call returns, so the caller may reuse its buffer.
+   * Passes bytes to the system and returns how many it took. 0: the buffer is full, wait for `onDrain`. −1: closed. The
+   * bytes taken are copied before the call returns, so the caller may reuse its buffer.
    */
   write(bytes: Uint8Array, start: number, byteCount: number): number;
   /** Stops and restarts reading, which applies back-pressure to the peer. */
@@ -30,8 +30,8 @@ export interface ConnectionHandler {
   onData(bytes: Uint8Array): void;
   onDrain(): void;
   /**
-   * The other side sends nothing more, but may still read. A handler with this method must close the connection itself. Without
-   * it the connection closes by itself.
+   * The other side sends nothing more, but may still read. A handler with this method must close the connection itself.
+   * Without it the connection closes by itself.
    */
   onEnd?(): void;
   /** Called exactly once, whichever side closed. No callback follows it. */
@@ -46,7 +46,9 @@ export interface Listener {
 }
 
 export interface Network {
-  /** Port 0: any free one. Throws CONFIG if the address is unusable. `accept` returns the handler of a new connection. */
+  /**
+   * Port 0: any free one. Throws CONFIG if the address is unusable. `accept` returns the handler of a new connection.
+   */
   listen(address: string, accept: Accept): Listener;
   /** Connects; on success `opened` returns the handler, otherwise `failed` is called once. */
   dial(address: string, opened: Accept, failed: (reason: string) => void): void;

@@ -46,7 +46,10 @@ export class PinoLog implements Logger {
   }
 }
 
-/** Wraps a log that the user provides: if it throws, the error and the line go to standard error instead of to the caller. */
+/**
+ * Wraps a log that the user provides: if it throws, the error and the line go to standard error instead of to the
+ * caller.
+ */
 export function unfailingLog(log: Logger): Logger {
   const telling =
     (level: "debug" | "info" | "warn" | "error"): Logger["info"] =>

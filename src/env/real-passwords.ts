@@ -1,6 +1,6 @@
 /**
- * argon2id (RFC 9106) with 19 MiB and two passes, the minimum of OWASP's Password Storage Cheat Sheet: about 40 ms of one core.
- * More memory would cost a node under a flood of logins as much as it costs an attacker.
+ * argon2id (RFC 9106) with 19 MiB and two passes, the minimum of OWASP's Password Storage Cheat Sheet: about 40 ms of
+ * one core. More memory would cost a node under a flood of logins as much as it costs an attacker.
  */
 import type { Passwords } from "./passwords.ts";
 

@@ -1,7 +1,8 @@
 /**
- * Timers that also run while a test framework replaces those of the runtime (`useFakeTimers` of bun:test, jest and vitest), so
- * that a database opened by such a test continues in real time. Bun fakes its timers internally, so a saved reference to the
- * function is faked too. A wait on shared memory is not. These timers do not keep the process alive either.
+ * Timers that also run while a test framework replaces those of the runtime (`useFakeTimers` of bun:test, jest and
+ * vitest), so that a database opened by such a test continues in real time. Bun fakes its timers internally, so a saved
+ * reference to the function is faked too. A wait on shared memory is not. These timers do not keep the process alive
+ * either.
  */
 import type { Timer } from "./clock.ts";
 

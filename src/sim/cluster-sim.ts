@@ -1,6 +1,6 @@
 /**
- * One run of a simulated cluster, identified by its seed: production nodes on simulated machines, clients, and a nemesis that
- * causes faults. After the last fault the cluster must come to rest. Then it must hold that
+ * One run of a simulated cluster, identified by its seed: production nodes on simulated machines, clients, and a
+ * nemesis that causes faults. After the last fault the cluster must come to rest. Then it must hold that
  *
  *   - every client's history is linearizable, key by key: nothing acknowledged is lost, nothing stale is read
  *   - every replica of a shard shows the same state, having applied the same entries

@@ -1,6 +1,6 @@
 /**
- * Campaigns: one weather, many seeds, for the command `sim` and for tests. Each seed runs independently, so the result does not
- * depend on the number of threads (src/cli/sim/sim-pool.ts).
+ * Campaigns: one weather, many seeds, for the command `sim` and for tests. Each seed runs independently, so the result
+ * does not depend on the number of threads (src/cli/sim/sim-pool.ts).
  */
 import { type ClusterRun, runClusterSim } from "./cluster-sim.ts";
 import type { Shortening } from "./faults/shortening.ts";

@@ -1,6 +1,6 @@
 /**
- * One member of a simulated cluster over all its lives. A life is the production node (the cluster layer, and shards with direct
- * links) in a process of the scheduler. The disk survives from life to life.
+ * One member of a simulated cluster over all its lives. A life is the production node (the cluster layer, and shards
+ * with direct links) in a process of the scheduler. The disk survives from life to life.
  */
 
 import type { ShardReply } from "../bridge/shard-protocol.ts";
@@ -356,8 +356,9 @@ export class SimNode {
   }
 
   /**
-   * The applied state of a shard of this node at the last applied stamp: `bucket/key` → value, without fenced buckets, and with
-   * the client sessions. Null if the node is down, is in the middle of the next entry, or reports damaged files.
+   * The applied state of a shard of this node at the last applied stamp: `bucket/key` → value, without fenced buckets,
+   * and with the client sessions. Null if the node is down, is in the middle of the next entry, or reports damaged
+   * files.
    */
   state(shard: number, stamp: Stamp, buckets: ReadonlySet<number>): ReplicaState | null {
     const reader = this.#life?.shards[shard]?.reader;

@@ -2,16 +2,17 @@
  * The weathers of a simulated cluster:
  *
  *   mixed      each of the others in a part of the runs, and in most of them ordinary ones: one fault after another
- *   renewals   all clients pipeline through the same few nodes, in one bucket that is emptied (FLUSHDB) again and again,
- *              while leaders change often and disks are slow; the node that empties the bucket may crash before it has finished
+ *   renewals   all clients pipeline through the same few nodes, in one bucket that is emptied (FLUSHDB) again and
+ *              again, while leaders change often and disks are slow; the node that empties the bucket may crash before
+ *              it has finished
  *   clocks     clocks of nodes are set forward and back by up to an hour while leaders change and nodes restart
  *   leases     leaders are paused or isolated until others lead, and get lease reads all the time
  *   rot        bits of one node's tables and sealed segments are flipped repeatedly
  *   hunt       every new leader is isolated at once
- *   ballots    like hunt; a voter also loses power at the same moment and restarts at once, and many messages take as long as
- *              an election
- *   members    nodes join and leave the cluster, and some lose their disks for good and are replaced, while leaders change and
- *              nodes restart; groups are partitioned while their members change
+ *   ballots    like hunt; a voter also loses power at the same moment and restarts at once, and many messages take as
+ *              long as an election
+ *   members    nodes join and leave the cluster, and some lose their disks for good and are replaced, while leaders
+ *              change and nodes restart; groups are partitioned while their members change
  *   full       all disks are full, as writes alone fill them, while leaders change: reads must still be answered
  *   transfers  three shards and many transactions over them (bank/), with the ordinary faults
  *   expiries   three shards and exact clocks; keys are kept alive at the last moment while messages are late

@@ -1,7 +1,7 @@
 /**
  * The counterpart of `byte-writer.ts`: reads little-endian fields one after the other. A read past the end throws an
- * EnvelopeError with the code given at construction. A decoder can therefore read field after field, and its caller catches that
- * one error. A reader is reused over many messages (`over`). Any thread, one at a time.
+ * EnvelopeError with the code given at construction. A decoder can therefore read field after field, and its caller
+ * catches that one error. A reader is reused over many messages (`over`). Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
 import { EMPTY_BYTES, getU64, text, viewOf } from "./bytes.ts";
@@ -97,7 +97,10 @@ export class ByteReader {
     return text(this.blob());
   }
 
-  /** A u32 count of items of at least `bytesEach` bytes. A count that cannot fit is refused before anything is allocated. */
+  /**
+   * A u32 count of items of at least `bytesEach` bytes. A count that cannot fit is refused before anything is
+   * allocated.
+   */
   count(bytesEach: number): number {
     const value = this.u32();
     if (value * bytesEach > this.remaining) throw this.invalid(`a count of ${value} in ${this.remaining} bytes`);

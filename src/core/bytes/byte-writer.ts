@@ -1,7 +1,7 @@
 /**
- * A growable array of little-endian bytes, for all encoders of messages. A writer is reused over many messages (`reset`), so that
- * a steady state allocates nothing. It grows by doubling; the caller's limits bound the length. Formats with fixed offsets write
- * through a DataView instead. Any thread, one at a time.
+ * A growable array of little-endian bytes, for all encoders of messages. A writer is reused over many messages
+ * (`reset`), so that a steady state allocates nothing. It grows by doubling; the caller's limits bound the length.
+ * Formats with fixed offsets write through a DataView instead. Any thread, one at a time.
  */
 import { assert } from "../assert.ts";
 import { setU64, utf8 } from "./bytes.ts";

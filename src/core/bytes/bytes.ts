@@ -19,7 +19,10 @@ export function text(bytes: Uint8Array): string {
   return DECODER.decode(bytes);
 }
 
-/** One character for each byte, to use bytes as the key of a Map. Short strings are reused, which saves creating and hashing them. */
+/**
+ * One character for each byte, to use bytes as the key of a Map. Short strings are reused, which saves creating and
+ * hashing them.
+ */
 export function byteString(bytes: Uint8Array, start = 0, end = bytes.length): string {
   const length = end - start;
   if (length === 0 || length > RECENT_BYTES_MAX) return newByteString(bytes, start, end);
@@ -97,9 +100,9 @@ export function readU32(bytes: Uint8Array, offset: number): number {
 }
 
 /**
- * Copies `source[start, end)` to `target` at `offset`; the caller has made room. Measured on Bun 1.4.4 for 100 bytes: this 17 ns,
- * `set` with a subarray 47 ns, a loop 82 ns. Unlike `set` it allocates no object. Any thread, any mix of shared and private
- * memory. The two ranges must not overlap.
+ * Copies `source[start, end)` to `target` at `offset`; the caller has made room. Measured on Bun 1.4.4 for 100 bytes:
+ * this 17 ns, `set` with a subarray 47 ns, a loop 82 ns. Unlike `set` it allocates no object. Any thread, any mix of
+ * shared and private memory. The two ranges must not overlap.
  */
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): void {
   if (end - start > LOOP_BYTES_MAX) copy.call(source, target, offset, start, end);

@@ -1,8 +1,9 @@
 /**
  * CRC-32 (IEEE 802.3, as in zlib) as a u32. `seed` chains the checksum of a preceding range.
  *
- * Bun's own function needs a view of exactly these bytes. A new view costs more than the checksum of a command, and has to be
- * collected. So a short range is copied to scratch memory, of which there is one view for each length. Any thread.
+ * Bun's own function needs a view of exactly these bytes. A new view costs more than the checksum of a command, and has
+ * to be collected. So a short range is copied to scratch memory, of which there is one view for each length. Any
+ * thread.
  */
 import { copyBytes } from "./bytes.ts";
 

@@ -1,7 +1,8 @@
 /** Byte arrays whose memory is managed by hand, to spare the garbage collector. Any thread. */
 
-// Short-lived byte arrays, cut from shared slabs. A small array gets its own ArrayBuffer at its first DataView or subarray, which
-// costs far more than a view of an existing one. A slab lives as long as any array that was cut from it.
+// Short-lived byte arrays, cut from shared slabs. A small array gets its own ArrayBuffer at its first DataView or
+// subarray, which costs far more than a view of an existing one. A slab lives as long as any array that was cut from
+// it.
 
 const SLAB_BYTES = 16 * 1024;
 
@@ -32,9 +33,9 @@ export function slabCopy(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-// Large arrays that one owner grows and frees. JavaScriptCore frees an object that has survived one collection only after it has
-// allocated as much as the heap is large, mapped files included. A transferred buffer is freed at once. No other part of the
-// program may still have a view of such an array.
+// Large arrays that one owner grows and frees. JavaScriptCore frees an object that has survived one collection only
+// after it has allocated as much as the heap is large, mapped files included. A transferred buffer is freed at once. No
+// other part of the program may still have a view of such an array.
 
 /** The same bytes with more room. The old array is empty afterwards. */
 export function grownBytes(bytes: Uint8Array, byteCount: number): Uint8Array {

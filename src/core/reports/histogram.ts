@@ -1,6 +1,6 @@
 /**
- * Counts durations in the fixed buckets of LATENCY_BOUNDS_MS. Its numbers may lie in shared memory, with one writing thread. The
- * total is computed from the buckets, so a reader on another thread always sees the two agree.
+ * Counts durations in the fixed buckets of LATENCY_BOUNDS_MS. Its numbers may lie in shared memory, with one writing
+ * thread. The total is computed from the buckets, so a reader on another thread always sees the two agree.
  */
 import { LATENCY_BOUNDS_MS, type Latencies } from "./node-figures.ts";
 

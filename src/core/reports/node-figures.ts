@@ -1,6 +1,7 @@
 /**
- * The documents in which nodes report on themselves: figures, slow operations, events and settings. They travel as JSON to other
- * nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the start of the node.
+ * The documents in which nodes report on themselves: figures, slow operations, events and settings. They travel as JSON
+ * to other nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the
+ * start of the node.
  */
 
 /** Upper bounds of the buckets of every histogram. */

@@ -13,7 +13,9 @@ export interface TraceContext {
   readonly state: string;
 }
 
-/** Null if `traceparent` is invalid: the request is then served without a trace. An unusable `tracestate` is dropped. */
+/**
+ * Null if `traceparent` is invalid: the request is then served without a trace. An unusable `tracestate` is dropped.
+ */
 export function parseTraceContext(traceparent: string, tracestate: string): TraceContext | null {
   const match = traceparent.length > TRACE_TEXT_LENGTH_MAX ? null : TRACEPARENT.exec(traceparent);
   if (match === null) return null;

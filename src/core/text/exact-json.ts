@@ -1,6 +1,6 @@
 /**
- * JSON whose numbers keep their digits. A double would lose those of 64-bit ids, 1e400 and 1.50. Such a number becomes an object
- * that JSON.stringify writes unchanged (JSON.rawJSON).
+ * JSON whose numbers keep their digits. A double would lose those of 64-bit ids, 1e400 and 1.50. Such a number becomes
+ * an object that JSON.stringify writes unchanged (JSON.rawJSON).
  */
 
 interface NumberSource {
@@ -21,8 +21,9 @@ export interface RawNumber {
 const EXACT = JSON as unknown as ExactJson;
 
 /**
- * Matches every text with a number that a double could change: 16 digits, 17 with a point among them, an exponent, a trailing
- * zero of a fraction, a negative zero, a fraction below 10⁻⁶. Other texts need no reviver, which is many times slower.
+ * Matches every text with a number that a double could change: 16 digits, 17 with a point among them, an exponent, a
+ * trailing zero of a fraction, a negative zero, a fraction below 10⁻⁶. Other texts need no reviver, which is many times
+ * slower.
  */
 const MAY_CHANGE = /\d{16}|[\d.]{17}|\d[eE]|\.\d*0(?!\d)|-0(?![.\d])|0\.0{6}/;
 

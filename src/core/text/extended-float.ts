@@ -1,8 +1,8 @@
 /**
- * Sums of decimal texts with the same result as in Redis, which uses the x87's 80-bit floating point. JavaScript does not have
- * it. A number is mantissa · 2^exponent with a mantissa of at most 64 bits. Reading (strtold of glibc), adding and writing
- * ("%.17Lf" without trailing zeros) are computed exactly in integers and rounded once, to the nearest, ties to even. So the same
- * texts give the same text on every machine. Any thread.
+ * Sums of decimal texts with the same result as in Redis, which uses the x87's 80-bit floating point. JavaScript does
+ * not have it. A number is mantissa · 2^exponent with a mantissa of at most 64 bits. Reading (strtold of glibc), adding
+ * and writing ("%.17Lf" without trailing zeros) are computed exactly in integers and rounded once, to the nearest, ties
+ * to even. So the same texts give the same text on every machine. Any thread.
  *
  *   bits of the mantissa           64
  *   largest                        (2^64 − 1) · 2^16320

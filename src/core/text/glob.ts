@@ -1,10 +1,10 @@
 /**
- * Redis's glob over bytes: `*`, `?`, `[a-z]`, `[^…]`, `\x`. As in Redis (util.c, stringmatchlen), an unclosed class extends to
- * the end of the pattern, and a single backslash at the end matches itself.
+ * Redis's glob over bytes: `*`, `?`, `[a-z]`, `[^…]`, `\x`. As in Redis (util.c, stringmatchlen), an unclosed class
+ * extends to the end of the pattern, and a single backslash at the end matches itself.
  *
- * Backtracking returns to the last star only. The text between two stars is best matched as far left as possible, so an earlier
- * star never needs another try (Krauss, "Matching Wildcards: An Algorithm", 2008). The cost is at most pattern × text, whatever
- * the number of stars. Any thread.
+ * Backtracking returns to the last star only. The text between two stars is best matched as far left as possible, so an
+ * earlier star never needs another try (Krauss, "Matching Wildcards: An Algorithm", 2008). The cost is at most pattern
+ * × text, whatever the number of stars. Any thread.
  */
 const STAR = 0x2a;
 const DASH = 0x2d;

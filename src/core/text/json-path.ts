@@ -1,6 +1,6 @@
 /**
- * One field of a JSON document: `name`, `address.city`, `tags[0]`, `["any.name"]`. Each step is an own property or an index. A
- * leading `$` or `$.` stands for the document. Numbers keep their digits (exact-json.ts).
+ * One field of a JSON document: `name`, `address.city`, `tags[0]`, `["any.name"]`. Each step is an own property or an
+ * index. A leading `$` or `$.` stands for the document. Numbers keep their digits (exact-json.ts).
  */
 import { isRawNumber, parseExact, parseIfJson } from "./exact-json.ts";
 

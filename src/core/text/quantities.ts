@@ -1,4 +1,7 @@
-/** Numbers for people: about three digits and a unit. Null stands for a figure that is not known. Any thread, and the console. */
+/**
+ * Numbers for people: about three digits and a unit. Null stands for a figure that is not known. Any thread, and the
+ * console.
+ */
 
 export const UNKNOWN = "–";
 

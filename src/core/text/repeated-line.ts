@@ -1,6 +1,6 @@
 /**
- * Limits a log line whose condition may occur many times a second. It is written once per interval, with the number of lines that
- * were left out since. Any thread.
+ * Limits a log line whose condition may occur many times a second. It is written once per interval, with the number of
+ * lines that were left out since. Any thread.
  */
 
 const PERIOD_MS = 1000;

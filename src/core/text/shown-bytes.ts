@@ -1,6 +1,6 @@
 /**
- * Keys and values as text that is safe to show in a terminal or a page. A shown key can be typed again: it has the escapes of
- * visible-text.ts, and `\xff` for bytes that are not UTF-8. Any thread, and the console.
+ * Keys and values as text that is safe to show in a terminal or a page. A shown key can be typed again: it has the
+ * escapes of visible-text.ts, and `\xff` for bytes that are not UTF-8. Any thread, and the console.
  */
 import { isJson } from "./exact-json.ts";
 import { visibleJson, visibleText } from "./visible-text.ts";

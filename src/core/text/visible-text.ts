@@ -1,7 +1,7 @@
 /**
- * Escapes characters that are invisible, look like a blank or change the direction of text. So two names that differ look
- * different, and a name cannot rearrange the line in which it is shown. Joiners stay where they shape visible text: within an
- * emoji, and after letters of scripts that join them.
+ * Escapes characters that are invisible, look like a blank or change the direction of text. So two names that differ
+ * look different, and a name cannot rearrange the line in which it is shown. Joiners stay where they shape visible
+ * text: within an emoji, and after letters of scripts that join them.
  */
 
 /** Controls, formats, ignorable characters, separators and all blanks but U+0020. */

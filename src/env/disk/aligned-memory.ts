@@ -1,6 +1,6 @@
 /**
- * Memory for direct reads and writes. Linux requires position, length and memory address to be multiples of the device's block
- * size; 4096 is a multiple of all of these. Any thread.
+ * Memory for direct reads and writes. Linux requires position, length and memory address to be multiples of the
+ * device's block size; 4096 is a multiple of all of these. Any thread.
  */
 import { ptr } from "bun:ffi";
 

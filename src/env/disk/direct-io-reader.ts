@@ -1,7 +1,7 @@
 /**
- * Reads past the page cache (O_DIRECT), any range into any memory. It reads the aligned blocks that contain the range into a
- * buffer, and copies the range from there. The copy costs a microsecond for each 10 KiB, a read from the disk fifty or more.
- * `probe` tells whether a file system supports it. Any thread; objects are not shared.
+ * Reads past the page cache (O_DIRECT), any range into any memory. It reads the aligned blocks that contain the range
+ * into a buffer, and copies the range from there. The copy costs a microsecond for each 10 KiB, a read from the disk
+ * fifty or more. `probe` tells whether a file system supports it. Any thread; objects are not shared.
  */
 import { closeSync, constants, openSync, readSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -41,7 +41,9 @@ export class DirectIoReader {
     return openSync(path, FLAGS);
   }
 
-  /** Fills `into` from `position`. Returns the bytes read, fewer only at the end of the file. Throws the system's error. */
+  /**
+   * Fills `into` from `position`. Returns the bytes read, fewer only at the end of the file. Throws the system's error.
+   */
   read(fd: number, into: Uint8Array, position: number): number {
     let done = 0;
     while (done < into.length) {

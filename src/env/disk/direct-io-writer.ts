@@ -1,7 +1,8 @@
 /**
- * Writes past the page cache (O_DIRECT), each durable when it returns (O_DSYNC). Position and length must be multiples of 4096.
- * The bytes may lie anywhere: they are copied to an aligned buffer, which costs microseconds where a sync costs a hundred.
- * `probe` tells whether a file system supports it (tmpfs and some overlays do not). Any thread; objects are not shared.
+ * Writes past the page cache (O_DIRECT), each durable when it returns (O_DSYNC). Position and length must be multiples
+ * of 4096. The bytes may lie anywhere: they are copied to an aligned buffer, which costs microseconds where a sync
+ * costs a hundred. `probe` tells whether a file system supports it (tmpfs and some overlays do not). Any thread;
+ * objects are not shared.
  */
 import { closeSync, constants, openSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";

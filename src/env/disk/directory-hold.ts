@@ -1,19 +1,21 @@
 /**
- * Holds a directory on a file system without locks (NFS without a lock service, some container volumes). The file `LOCK.owner`
- * names the owner by a random id. The owner changes its first line every second: the heartbeat. Every process uses clocks only to
- * measure durations, so the clocks of several machines need not agree.
+ * Holds a directory on a file system without locks (NFS without a lock service, some container volumes). The file
+ * `LOCK.owner` names the owner by a random id. The owner changes its first line every second: the heartbeat. Every
+ * process uses clocks only to measure durations, so the clocks of several machines need not agree.
  *
  *   owner      trusts its ownership for VALID_MS from the start of a heartbeat, if the file still had its id after it
  *   contender  sees no new heartbeat for SILENCE_MS, then replaces the file by its own (rename), and owns the directory
  *              if the file still has its id SETTLE_MS later
  *
- * The owner writes heartbeats to the file that it created, never to the current file of that name, so it cannot undo a takeover.
- * If two contenders replace the file, the last one wins. This requires that the rename follows soon after the last look at the
- * old file. A contender that was frozen in between waits another SILENCE_MS; by then an owner that it replaced has noticed.
+ * The owner writes heartbeats to the file that it created, never to the current file of that name, so it cannot undo a
+ * takeover. If two contenders replace the file, the last one wins. This requires that the rename follows soon after the
+ * last look at the old file. A contender that was frozen in between waits another SILENCE_MS; by then an owner that it
+ * replaced has noticed.
  *
- * An owner that was frozen for too long (a stopped process, a suspended machine, a disk that hung) has to prove its ownership
- * like a contender: it writes one heartbeat, and SETTLE_MS later the file must still have its id. `isHeld` does this before any
- * operation of this process takes effect. The kernel can still carry out an old write after a freeze, but it is never acknowledged.
+ * An owner that was frozen for too long (a stopped process, a suspended machine, a disk that hung) has to prove its
+ * ownership like a contender: it writes one heartbeat, and SETTLE_MS later the file must still have its id. `isHeld`
+ * does this before any operation of this process takes effect. The kernel can still carry out an old write after a
+ * freeze, but it is never acknowledged.
  */
 import {
   closeSync,
@@ -48,7 +50,9 @@ const BEAT_DIGITS = 16;
 const OWNER_LINE = 2;
 const ID_BYTES = 16;
 const MODE = 0o600;
-/** In the shared word: another process owns the directory. Other values: until when this one may trust its ownership. */
+/**
+ * In the shared word: another process owns the directory. Other values: until when this one may trust its ownership.
+ */
 const LOST = -1n;
 
 /** The state that other threads of the process need for `isHeld`. */
@@ -81,7 +85,8 @@ export function findOwner(path: string): FoundOwner {
   const runs = owner === null || owner.thread === null ? null : isRunning(owner.thread);
   if (runs === false) return { kind: "gone", text };
   if (runs === true) return { kind: "held", by: describe(owner) };
-  // Counts looks instead of time: if the whole machine is suspended meanwhile, the owner still gets the same number of chances.
+  // Counts looks instead of time: if the whole machine is suspended meanwhile, the owner still gets the same number of
+  // chances.
   for (let looks = 0; looks < SILENCE_MS / LOOK_MS; looks++) {
     pause(LOOK_MS);
     const next = readText(path);
@@ -140,8 +145,8 @@ export class DirectoryHold {
   }
 
   /**
-   * Whether an operation of this process may take effect now. Normally this only reads the clock. After a freeze it blocks for
-   * SETTLE_MS, and longer while the file cannot be read. Any thread.
+   * Whether an operation of this process may take effect now. Normally this only reads the clock. After a freeze it
+   * blocks for SETTLE_MS, and longer while the file cannot be read. Any thread.
    */
   isHeld(): boolean {
     if (this.#isTrusted) return true;

@@ -1,11 +1,12 @@
 /**
- * One process per data directory. The kernel's lock on the file `LOCK` (flock) ends with its owner in every case, and excludes
- * two locks inside one process too. On a file system without such locks a heartbeat replaces it (directory-hold.ts).
+ * One process per data directory. The kernel's lock on the file `LOCK` (flock) ends with its owner in every case, and
+ * excludes two locks inside one process too. On a file system without such locks a heartbeat replaces it
+ * (directory-hold.ts).
  *
- * Every kind of lock is checked, whichever one is taken, because two processes may see the same directory through different
- * mounts. Releases up to commit eb7339e do not know heartbeats. Without flock they respect only the number of a running process
- * in `LOCK.pid`, and their own server writes nothing else. So an owner by heartbeat writes 1 there, the number of a process that
- * runs on every machine, in a form that those releases read and never write.
+ * Every kind of lock is checked, whichever one is taken, because two processes may see the same directory through
+ * different mounts. Releases up to commit eb7339e do not know heartbeats. Without flock they respect only the number of
+ * a running process in `LOCK.pid`, and their own server writes nothing else. So an owner by heartbeat writes 1 there,
+ * the number of a process that runs on every machine, in a form that those releases read and never write.
  */
 import {
   closeSync,
@@ -47,8 +48,8 @@ interface Taker {
 }
 
 /**
- * Locks the directory, or throws DIRECTORY_IN_USE. Blocks for some seconds if only a missing heartbeat can show that the last
- * owner is gone.
+ * Locks the directory, or throws DIRECTORY_IN_USE. Blocks for some seconds if only a missing heartbeat can show that
+ * the last owner is gone.
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = join(directory, LOCK_FILE);
@@ -63,9 +64,9 @@ export function lockDirectory(directory: string): DirectoryLock {
 }
 
 /**
- * Keeps other processes from using the directory while this one reads it, or throws DIRECTORY_IN_USE. Several readers may hold
- * this lock at once. It writes nothing: a shared lock needs only a file open for reading. A directory without a lock file has
- * never been locked, and then this does not lock it either.
+ * Keeps other processes from using the directory while this one reads it, or throws DIRECTORY_IN_USE. Several readers
+ * may hold this lock at once. It writes nothing: a shared lock needs only a file open for reading. A directory without
+ * a lock file has never been locked, and then this does not lock it either.
  */
 export function lockForReading(directory: string): DirectoryLock {
   requireNoHolder(directory);
@@ -151,7 +152,10 @@ function isWrittenTo(directory: string): boolean | null {
   return isKnown ? false : null;
 }
 
-/** A thread of this process may have ended without unlocking, as terminated Workers do. True if its lock has been released. */
+/**
+ * A thread of this process may have ended without unlocking, as terminated Workers do. True if its lock has been
+ * released.
+ */
 function closeAbandoned(path: string): boolean {
   const taker = recordIn<Taker>(readText(path) ?? "", 1);
   if (taker?.thread.process !== process.pid || isRunning(taker.thread) !== false) return false;

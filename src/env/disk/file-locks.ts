@@ -1,6 +1,6 @@
 /**
- * Two questions to the kernel that need the C library: a lock on a whole file (flock(2)), and whether a process of this machine
- * has a file open for writing. Any thread.
+ * Two questions to the kernel that need the C library: a lock on a whole file (flock(2)), and whether a process of this
+ * machine has a file open for writing. Any thread.
  */
 import { FFIType, read } from "bun:ffi";
 import { cFunctions } from "../c-library.ts";
@@ -50,8 +50,9 @@ export function lockFile(
 }
 
 /**
- * Whether a process of this machine, in any container, has the file open for writing; `fd` is open for reading only. The kernel
- * grants a read lease (fcntl(2), F_SETLEASE) only if no process has. Null if the kernel gives no answer. Linux only.
+ * Whether a process of this machine, in any container, has the file open for writing; `fd` is open for reading only.
+ * The kernel grants a read lease (fcntl(2), F_SETLEASE) only if no process has. Null if the kernel gives no answer.
+ * Linux only.
  */
 export function isOpenForWriting(fd: number): boolean | null {
   library ??= openLibrary();

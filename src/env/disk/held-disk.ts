@@ -1,7 +1,7 @@
 /**
- * The disk of a process that holds its directory by a heartbeat (directory-hold.ts). Another process may take the directory over
- * while this one is frozen. So each change first checks that the directory is still held. A sync checks again afterwards: only
- * then is it certain that the synced data was durable before a next owner started. Any thread.
+ * The disk of a process that holds its directory by a heartbeat (directory-hold.ts). Another process may take the
+ * directory over while this one is frozen. So each change first checks that the directory is still held. A sync checks
+ * again afterwards: only then is it certain that the synced data was durable before a next owner started. Any thread.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { DirectoryHold, type HoldShare } from "./directory-hold.ts";

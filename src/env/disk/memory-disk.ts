@@ -1,6 +1,6 @@
 /**
- * A disk in the memory of the process, for databases that end with it. It never fails, and a sync does nothing. Each instance has
- * its own files; releasing the lock frees their memory. One thread only.
+ * A disk in the memory of the process, for databases that end with it. It never fails, and a sync does nothing. Each
+ * instance has its own files; releasing the lock frees their memory. One thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { DirectoryLock, Disk, DiskFile, OpenMode } from "../disk.ts";

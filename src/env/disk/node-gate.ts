@@ -1,8 +1,9 @@
 /**
- * A gate between a node and its clients, for cases where the process outlives the node's right to answer. The gate closes
+ * A gate between a node and its clients, for cases where the process outlives the node's right to answer. The gate
+ * closes
  *
- *   - when an event of the node (a timer, bytes, a reply of a shard) ends with an error: half-finished work must never become an
- *     answer. A program with a top-level await continues after an uncaught exception (oven-sh/bun#9843).
+ *   - when an event of the node (a timer, bytes, a reply of a shard) ends with an error: half-finished work must never
+ *     become an answer. A program with a top-level await continues after an uncaught exception (oven-sh/bun#9843).
  *   - while a heartbeat holds the directory and another process may have taken it over (directory-hold.ts).
  *
  * A closed gate passes no events to the node and no output from it. Main thread.

@@ -2,9 +2,9 @@
 import { FFIType, ptr } from "bun:ffi";
 import { cFunctions } from "../c-library.ts";
 
-// Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128 KiB for
-// every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects speed only:
-// without the library it is skipped.
+// Tells the kernel how mapped files will be read (madvise(2), through the C library). By default the kernel reads 128
+// KiB for every missing page. For scattered reads of more data than memory, this evicts as much as it reads. It affects
+// speed only: without the library it is skipped.
 
 const MADV_RANDOM = 1;
 const MADV_WILLNEED = 3;
@@ -40,8 +40,9 @@ const FUNCTIONS = {
 let symbols: ReturnType<typeof cFunctions<typeof FUNCTIONS>> | undefined;
 
 /**
- * Starts to write a range of a file to the disk without waiting for it (sync_file_range(2) on Linux, nothing elsewhere). Without
- * its flags for waiting, the call does not consume write errors, so the next sync still reports them.
+ * Starts to write a range of a file to the disk without waiting for it (sync_file_range(2) on Linux, nothing
+ * elsewhere). Without its flags for waiting, the call does not consume write errors, so the next sync still reports
+ * them.
  */
 export function startWriteback(fd: number, start: number, end: number): void {
   if (symbols === undefined) symbols = cFunctions(FUNCTIONS);

@@ -1,7 +1,8 @@
 /**
- * A data directory holds password hashes and the key that signs tokens, so only the user of the process may access it: 0700, and
- * 0600 for its files. A group that an operator chose on purpose, for backups say, keeps its rights. The sign of this is a
- * directory that is closed to all others and has another group than the process, or a group that is inherited (setgid).
+ * A data directory holds password hashes and the key that signs tokens, so only the user of the process may access it:
+ * 0700, and 0600 for its files. A group that an operator chose on purpose, for backups say, keeps its rights. The sign
+ * of this is a directory that is closed to all others and has another group than the process, or a group that is
+ * inherited (setgid).
  */
 import { chmodSync, readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
@@ -42,8 +43,9 @@ function hasChosenGroup({ mode, gid }: Stats): boolean {
 }
 
 /**
- * Removes other users' rights to an existing data directory, and logs a warning if they had any. A directory that also holds
- * files of no node keeps its own mode: it may be a user's directory. Some mounts refuse every change, which is logged too.
+ * Removes other users' rights to an existing data directory, and logs a warning if they had any. A directory that also
+ * holds files of no node keeps its own mode: it may be a user's directory. Some mounts refuse every change, which is
+ * logged too.
  */
 export function closeToOthers(directory: string, log: Logger): void {
   const names = readdirSync(directory).filter((name) => name !== LOST_AND_FOUND);

@@ -1,6 +1,6 @@
 /**
- * A file of lines that only grows, on the file system. A crash may leave an incomplete line at the end, which was never reported
- * as durable; opening the file cuts it off. A failed write is undone. If that fails too, all later calls fail.
+ * A file of lines that only grows, on the file system. A crash may leave an incomplete line at the end, which was never
+ * reported as durable; opening the file cuts it off. A failed write is undone. If that fails too, all later calls fail.
  *
  *   audit.log      the current file        audit.log.1, .2 …   older files, the newest first
  *   audit.head     the record that `note` overwrites in place

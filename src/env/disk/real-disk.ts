@@ -2,7 +2,8 @@
  * The disk of a real node: node:fs, synchronous. Every failure is translated here, once, into the closed set of
  * `disk.ts`. A file whose sync has failed is poisoned: the kernel may have thrown the dirty pages away and would report
  * the next sync as a success (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020), so no later
- * sync of that file ever succeeds. New files are private (private-files.ts). Any thread; objects are not shared between threads.
+ * sync of that file ever succeeds. New files are private (private-files.ts). Any thread; objects are not shared between
+ * threads.
  */
 import {
   closeSync,
@@ -256,7 +257,8 @@ class DirectFile extends RealFile {
       this.#writer.write(this.fd, this.path, bytes, position);
     } catch (cause) {
       const failure = translate(this.path, "write", cause);
-      // A failed write counts as a failed sync. A write that found no room left nothing in a cache, and may be repeated.
+      // A failed write counts as a failed sync. A write that found no room left nothing in a cache, and may be
+      // repeated.
       if (!isDiskFull(failure)) this.syncFailure = failure;
       throw failure;
     }
@@ -280,7 +282,10 @@ class DirectlyReadFile extends RealFile {
   }
 }
 
-/** Blocks are counted in `frsize`. `bsize` is the best length of a write, much larger on some network and FUSE file systems. */
+/**
+ * Blocks are counted in `frsize`. `bsize` is the best length of a write, much larger on some network and FUSE file
+ * systems.
+ */
 export function availableBytes(stats: {
   readonly bavail: number;
   readonly frsize: number;

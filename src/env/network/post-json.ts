@@ -3,7 +3,9 @@ import { messageOf } from "../system-error.ts";
 
 const ANSWER_MS_MAX = 10_000;
 
-/** Resolves to the reason of a failure, or null. Redirects count as failures, and the body of the answer is not read. */
+/**
+ * Resolves to the reason of a failure, or null. Redirects count as failures, and the body of the answer is not read.
+ */
 export async function postJson(url: string, body: string): Promise<string | null> {
   try {
     const headers = { "content-type": "application/json" };

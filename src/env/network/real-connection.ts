@@ -2,8 +2,8 @@
  * One socket of a real node, with or without TLS. It handles the cases that Bun leaves to its users:
  *
  *   - `write` always passes its length, and returns how much the system took;
- *   - an orderly close is `shutdown` (a FIN after everything accepted), never `end`, which may drop bytes; a peer that does not
- *     close in turn is disconnected after a while;
+ *   - an orderly close is `shutdown` (a FIN after everything accepted), never `end`, which may drop bytes; a peer that
+ *     does not close in turn is disconnected after a while;
  *   - `onClose` runs exactly once, never within a call of the connection, and no callback follows it.
  *
  * All traffic that leaves garbage on this thread passes through here, so this file also decides when to collect it.
@@ -19,7 +19,10 @@ import { THREAD_GARBAGE } from "../threads/thread-garbage.ts";
 import { realQueueMicrotask, realSetImmediate } from "../unfaked-timer.ts";
 
 const LINGER_MS = 5000;
-/** A long write is mostly values that were copied to a reused buffer, so only a part of it counts as work that leaves garbage. */
+/**
+ * A long write is mostly values that were copied to a reused buffer, so only a part of it counts as work that leaves
+ * garbage.
+ */
 const LONG_WRITE_SHARE = 1 / 4;
 const SHORT_WRITE_BYTES = 512;
 /** After so much silence the system probes the other side, and closes the connection if there is no answer. */

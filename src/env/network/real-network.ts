@@ -1,6 +1,6 @@
 /**
- * The network of a real node without TLS, over Bun.listen and Bun.connect. `real-connection.ts` handles the sockets. Bun passes
- * an exception of a handler to the socket's `error` callback, which throws it again outside of the callback.
+ * The network of a real node without TLS, over Bun.listen and Bun.connect. `real-connection.ts` handles the sockets.
+ * Bun passes an exception of a handler to the socket's `error` callback, which throws it again outside of the callback.
  *
  * Main thread only.
  */

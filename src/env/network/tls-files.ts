@@ -1,7 +1,8 @@
 /**
- * Certificate, key and authority from files. They are read at the start and checked for changes every few seconds, and on `look`.
- * Files that are incomplete, or that would cut this node off from others, are not used. The log and the status give the reason,
- * the previous material stays in use, and the next look checks the files again. Main thread only.
+ * Certificate, key and authority from files. They are read at the start and checked for changes every few seconds, and
+ * on `look`. Files that are incomplete, or that would cut this node off from others, are not used. The log and the
+ * status give the reason, the previous material stays in use, and the next look checks the files again. Main thread
+ * only.
  */
 import { createPrivateKey, type X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
@@ -52,7 +53,10 @@ export class FileCredentials implements Credentials {
   #noticedMs: number;
   #timer: Timer | null = null;
 
-  /** Throws CONFIG for files that are missing, unreadable or do not belong together, and for an objection to the certificate. */
+  /**
+   * Throws CONFIG for files that are missing, unreadable or do not belong together, and for an objection to the
+   * certificate.
+   */
   constructor(paths: TlsPaths, clock: Clock, log: Logger, rules: CertificateRules) {
     this.#paths = paths;
     this.#clock = clock;
@@ -148,7 +152,8 @@ export class FileCredentials implements Credentials {
     this.#timer = this.#clock.after(LOOK_MS, () => {
       const before = this.#refusal;
       this.#refusal = this.#renew();
-      // Certificate and key are replaced one after the other, so an error at the first look may be gone at the next one.
+      // Certificate and key are replaced one after the other, so an error at the first look may be gone at the next
+      // one.
       if (this.#refusal === before) this.#tell();
       if (this.#clock.wallMs() - this.#noticedMs >= DAY_MS) this.#notice();
       this.#lookLater();
@@ -191,7 +196,9 @@ export class FileCredentials implements Credentials {
     }
   }
 
-  /** Whether all peers trust the certificate: those that have changed their authorities, and those that have not yet. */
+  /**
+   * Whether all peers trust the certificate: those that have changed their authorities, and those that have not yet.
+   */
   #isKnownToPeers(read: TlsMaterial): boolean {
     if (!this.#rules.isForPeers || !this.#isInForce) return true;
     const isSettled = this.#clock.monotonicMs() - this.#authorityMs >= HEAD_START_MS;
@@ -205,7 +212,10 @@ export class FileCredentials implements Credentials {
     return isInTime && this.#isTrusted(this.#current, authority);
   }
 
-  /** Whether a peer with these authorities trusts the certificate. Without authorities this is unknown and counts as trusted. */
+  /**
+   * Whether a peer with these authorities trusts the certificate. Without authorities this is unknown and counts as
+   * trusted.
+   */
   #isTrusted({ certificate }: TlsMaterial, authority: string | null): boolean {
     if (authority === null || this.#paths.authority === null) return true;
     const nowMs = this.#clock.wallMs();

@@ -1,10 +1,11 @@
 /**
- * The network of a real node under TLS 1.3 and no older version. `real-connection.ts` handles the sockets. A protocol gets a
- * connection only when the handshake is done and the certificate of the other side has been verified, so it never sees untrusted
- * input before.
+ * The network of a real node under TLS 1.3 and no older version. `real-connection.ts` handles the sockets. A protocol
+ * gets a connection only when the handshake is done and the certificate of the other side has been verified, so it
+ * never sees untrusted input before.
  *
  *   - Bun accepts certificates that it has found invalid and only reports the problem, so each one is checked here;
- *   - handshakes are limited in number and time, so a client that connects and sends nothing occupies a place only briefly;
+ *   - handshakes are limited in number and time, so a client that connects and sends nothing occupies a place only
+ *     briefly;
  *   - a listener replaces its certificate without an interruption. Only node:tls can do this to a listener of Bun
  *     (`setSecureContext`), so a node:tls server gets our listener as its handle.
  *

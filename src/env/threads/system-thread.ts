@@ -3,9 +3,9 @@ import { readFileSync, readlinkSync } from "node:fs";
 import { hostname, setPriority } from "node:os";
 import { errnoOf, nullOn } from "../system-error.ts";
 
-// Identifies a thread of the operating system, so that another process can tell later whether it still runs. Process numbers are
-// valid only within one process namespace (a container has its own) and are reused, so the namespace and the start time belong to
-// it. Linux only (/proc).
+// Identifies a thread of the operating system, so that another process can tell later whether it still runs. Process
+// numbers are valid only within one process namespace (a container has its own) and are reused, so the namespace and
+// the start time belong to it. Linux only (/proc).
 
 export interface SystemThread {
   /** The machine since its last start, and its process namespace. */
@@ -65,8 +65,8 @@ function startOf(pid: number, thread: number): number | null {
   return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
 }
 
-// The priority of threads when more of them are ready than there are cores. Linux has a nice value per thread, and sets that of
-// the calling one (setpriority(2), "C library/kernel differences").
+// The priority of threads when more of them are ready than there are cores. Linux has a nice value per thread, and sets
+// that of the calling one (setpriority(2), "C library/kernel differences").
 
 const BEHIND_OTHERS = 10;
 

@@ -1,14 +1,14 @@
 /**
- * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its source file. A bundler follows
- * imports but not the file names of threads. So a bundled application and the compiled program contain each thread as an asset:
- * one file that `bun run build:threads` makes in dist/threads.
+ * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its source file. A
+ * bundler follows imports but not the file names of threads. So a bundled application and the compiled program contain
+ * each thread as an asset: one file that `bun run build:threads` makes in dist/threads.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { messageOf } from "../system-error.ts";
 
 /**
- * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset` an import
- * of the built file. Throws CONFIG in a bundle that was made without the asset.
+ * `from` is the `import.meta.url` of the calling module, `source` the thread's source file relative to it, and `asset`
+ * an import of the built file. Throws CONFIG in a bundle that was made without the asset.
  */
 export async function threadFile(
   from: string,

@@ -1,15 +1,16 @@
 /**
- * The garbage collections of this thread. core/young-garbage.ts decides when one is due. A buffer that survives a young collection
- * is freed only by a full one, and JavaScriptCore begins that when the heap has grown by a large part of its size, mapped tables
- * and memtables included. So a full collection is requested here when the heap has grown by the size of its objects alone, which
- * determines the cost of the collection. Each thread has its own instance of this module.
+ * The garbage collections of this thread. core/young-garbage.ts decides when one is due. A buffer that survives a young
+ * collection is freed only by a full one, and JavaScriptCore begins that when the heap has grown by a large part of its
+ * size, mapped tables and memtables included. So a full collection is requested here when the heap has grown by the
+ * size of its objects alone, which determines the cost of the collection. Each thread has its own instance of this
+ * module.
  */
 import { fullGC } from "bun:jsc";
 import { YoungGarbage } from "../../core/young-garbage.ts";
 
 /**
- * The least growth that is worth a full collection. That takes 10 to 20 ms on a node's main thread; other threads have fewer
- * objects.
+ * The least growth that is worth a full collection. That takes 10 to 20 ms on a node's main thread; other threads have
+ * fewer objects.
  */
 const GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
 const COLLECTIONS_PER_CHECK = 4;

@@ -1,6 +1,6 @@
 /**
- * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part, because a run
- * that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
+ * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part,
+ * because a run that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";

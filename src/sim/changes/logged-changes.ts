@@ -1,4 +1,6 @@
-/** The events that the watches of a simulation must get, computed from the committed commands by a model of their own. */
+/**
+ * The events that the watches of a simulation must get, computed from the committed commands by a model of their own.
+ */
 import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import { stampMs, stampNumber, stampOf } from "../../core/stamp.ts";
 import { settingsKey } from "../../record/system/bucket-settings-format.ts";

@@ -1,4 +1,6 @@
-/** A client with one watch. It reads slowly at times, and resumes on another node after a failure or without a reason. */
+/**
+ * A client with one watch. It reads slowly at times, and resumes on another node after a failure or without a reason.
+ */
 import { PREFIX_FIELDS } from "../../cluster/changes/token-format.ts";
 import type { RunningWatch, WatchedChange } from "../../cluster/changes/watching.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";

@@ -1,17 +1,19 @@
 /**
- * Checks the order of writes in the logs, where violations cannot be hidden: reads show only the newest values, and while a
- * bucket is being emptied a history proves little. Every value is written once, and every increment of a key adds a different
- * bit. So each committed write can be identified, and a read's place follows from the value that it returned.
+ * Checks the order of writes in the logs, where violations cannot be hidden: reads show only the newest values, and
+ * while a bucket is being emptied a history proves little. Every value is written once, and every increment of a key
+ * adds a different bit. So each committed write can be identified, and a read's place follows from the value that it
+ * returned.
  *
- *   - a write has one place; a session command, which may be sent several times, is in one shard only, and its first place counts
- *   - an operation is not placed before an earlier one of its connection on the same key, if that one was answered or still
- *     awaited when this one was answered; and a read does not return a value that was sent after it
+ *   - a write has one place; a session command, which may be sent several times, is in one shard only, and its first
+ *     place counts
+ *   - an operation is not placed before an earlier one of its connection on the same key, if that one was answered or
+ *     still awaited when this one was answered; and a read does not return a value that was sent after it
  *   - a write that was sent after a bucket was emptied does not have an older id of the bucket
  *   - an acknowledged write has a place
  *   - stamps rise along the log of a shard
  *
- * Places are ordered by the bucket's id first: the ids of a name only grow, and a later id holds later writes. All writes to a
- * key with one id are in one shard, where entry and ordinal order them.
+ * Places are ordered by the bucket's id first: the ids of a name only grow, and a later id holds later writes. All
+ * writes to a key with one id are in one shard, where entry and ordinal order them.
  */
 import { assert } from "../../core/assert.ts";
 import { text, viewOf } from "../../core/bytes/bytes.ts";

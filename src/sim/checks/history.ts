@@ -1,18 +1,18 @@
 /**
- * The calls of a run's clients and the answers. Calls and returns are numbered in the order in which they happened, which in one
- * thread is the real-time order of linearizability.
+ * The calls of a run's clients and the answers. Calls and returns are numbered in the order in which they happened,
+ * which in one thread is the real-time order of linearizability.
  *
- * A *session* is one connection. Its operations on one key take effect in the order in which they were sent, even if several are
- * open: a read sees the writes that its connection sent before, answered or not, or something newer, and never a later one. A
- * write with an unknown outcome is ordered only while its client waited for it: it may not come after an operation that was sent
- * later and answered meanwhile.
+ * A *session* is one connection. Its operations on one key take effect in the order in which they were sent, even if
+ * several are open: a read sees the writes that its connection sent before, answered or not, or something newer, and
+ * never a later one. A write with an unknown outcome is ordered only while its client waited for it: it may not come
+ * after an operation that was sent later and answered meanwhile.
  *
- * A read that may show older values is modelled as an ordinary read that was called earlier by its bound, in its
- * own session.
+ * A read that may show older values is modelled as an ordinary read that was called earlier by its bound, in its own
+ * session.
  *
- * A command of a client session (client-session.ts) is one call, however often it was sent. It takes effect once, between its
- * first call and the answer to one of its attempts. If it is sent again, later operations of its connection may come before it.
- * If its session ends first, its outcome stays unknown, but it cannot take effect any more.
+ * A command of a client session (client-session.ts) is one call, however often it was sent. It takes effect once,
+ * between its first call and the answer to one of its attempts. If it is sent again, later operations of its connection
+ * may come before it. If its session ends first, its outcome stays unknown, but it cannot take effect any more.
  */
 import type { OrderedPair } from "./linearizability.ts";
 import { isRead, type KeyInput } from "./key-model.ts";
@@ -159,8 +159,8 @@ export interface KeyHistory {
 }
 
 /**
- * The order in which these calls on one key must take effect, because a connection sent them in that order, or because one was
- * known to have ended before the other was sent.
+ * The order in which these calls on one key must take effect, because a connection sent them in that order, or because
+ * one was known to have ended before the other was sent.
  */
 export function sessionOrder(
   calls: readonly Pick<Call, "session" | "outcome" | "calledAt" | "forsakenAt" | "wasSentAgain" | "goneAt">[],

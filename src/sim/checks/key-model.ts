@@ -128,7 +128,8 @@ function listOutput(members: readonly string[]): string {
  * Returns an equivalent history that is quicker to search. Every value is written once and every increment adds its own
  * bit, so the answers show which writes took effect:
  *
- *   - a write of unknown outcome whose value or bit appears in an answer did happen, before the first such answer returned
+ *   - a write of unknown outcome whose value or bit appears in an answer did happen, before the first such answer
+ *     returned
  *   - those whose value or bit appears in no answer can only explain why a key existed, so they are interchangeable
  */
 export function sharpened(history: readonly Operation<KeyInput, string>[]): Operation<KeyInput, string>[] {

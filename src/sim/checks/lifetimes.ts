@@ -1,7 +1,7 @@
 /**
- * Checks the lifetimes of keys when everything else is at rest: they must be as requested, whichever nodes write and read them,
- * and whatever their clocks show. While the first key lives, the clock of a node is set wrong; while the second one lives, it is
- * set right again. Keys may end early only after a clock was set forward.
+ * Checks the lifetimes of keys when everything else is at rest: they must be as requested, whichever nodes write and
+ * read them, and whatever their clocks show. While the first key lives, the clock of a node is set wrong; while the
+ * second one lives, it is set right again. Keys may end early only after a clock was set forward.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
@@ -11,8 +11,8 @@ import { atNode, readAtOnce, type Request, submit, write, writing } from "../cli
 
 const LIFE_MS = 5000;
 /**
- * Clocks run up to 5 % fast or slow. A node corrects its time only after three consistent reports, a second apart: 450 ms. The
- * lifetime itself is 250 ms longer or shorter by such a clock. The rest is for repeated requests.
+ * Clocks run up to 5 % fast or slow. A node corrects its time only after three consistent reports, a second apart: 450
+ * ms. The lifetime itself is 250 ms longer or shorter by such a clock. The rest is for repeated requests.
  */
 const BOUND_MS = 2000;
 /** Within this time every node has learned the cluster's time. */

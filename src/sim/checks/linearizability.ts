@@ -1,22 +1,23 @@
 /**
- * Checks whether a history of concurrent operations on one object is linearizable. This is the search of Wing and Gong ("Testing
- * and Verifying Concurrent Objects", 1993) with Lowe's memory of tried configurations ("Testing for Linearizability", 2017), over
- * an undoable list of calls and returns. Histories of independent objects are checked separately (P-compositionality: Horn and
- * Kroening, "Faster Linearizability Checking via P-Compositionality", 2015): the caller splits them by key.
+ * Checks whether a history of concurrent operations on one object is linearizable. This is the search of Wing and Gong
+ * ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memory of tried configurations ("Testing for
+ * Linearizability", 2017), over an undoable list of calls and returns. Histories of independent objects are checked
+ * separately (P-compositionality: Horn and Kroening, "Faster Linearizability Checking via P-Compositionality", 2015):
+ * the caller splits them by key.
  *
- * An operation with an unknown outcome has no return: it may take effect at any time after its call, or never. Such operations
- * make a search long. These rules shorten it without changing the result:
+ * An operation with an unknown outcome has no return: it may take effect at any time after its call, or never. Such
+ * operations make a search long. These rules shorten it without changing the result:
  *
  *   - they are tried last, when no returned operation can come next
  *   - one without an effect is not tried, nor one before its twin: the same operation, called earlier
- *   - a configuration is skipped if one with the same state and returned operations has been tried that used no unknown operation
- *     beyond those used here: every continuation of this one is also one of that one
+ *   - a configuration is skipped if one with the same state and returned operations has been tried that used no unknown
+ *     operation beyond those used here: every continuation of this one is also one of that one
  *
- * One more rule: a returned read that can come next is taken now and never later, unless an operation with an unknown outcome may
- * only come before it. Every later order with the read also exists with the read here.
+ * One more rule: a returned read that can come next is taken now and never later, unless an operation with an unknown
+ * outcome may only come before it. Every later order with the read also exists with the read here.
  *
- * In addition to real time the caller may require an order, such as that of one connection's operations: pairs (a, b) in which a
- * may not take effect after b.
+ * In addition to real time the caller may require an order, such as that of one connection's operations: pairs (a, b)
+ * in which a may not take effect after b.
  */
 
 /** The operation took effect before `returnedAt`. */
@@ -35,7 +36,9 @@ export interface Operation<Input, Output> {
 
 export interface Model<State, Input, Output> {
   readonly initial: State;
-  /** The state after the operation, or undefined if this output is impossible. A null output is unknown and always fits. */
+  /**
+   * The state after the operation, or undefined if this output is impossible. A null output is unknown and always fits.
+   */
   step(state: State, input: Input, output: Output | null): State | undefined;
   /** Different states have different texts. */
   describe(state: State): string;
@@ -226,8 +229,8 @@ class Search<State, Input, Output> {
   }
 
   /**
-   * Identifies the returned operations that still have to take effect: the first return in the list and the calls before it. All
-   * later calls still have to, and all others are done.
+   * Identifies the returned operations that still have to take effect: the first return in the list and the calls
+   * before it. All later calls still have to, and all others are done.
    */
   #remaining(): string {
     let names = "";

@@ -1,9 +1,9 @@
 /**
- * Checks a node after every event of its process, and after every start: its leadership, that certain values never fall, and that
- * replicas which have applied the same entries have the same state.
+ * Checks a node after every event of its process, and after every start: its leadership, that certain values never
+ * fall, and that replicas which have applied the same entries have the same state.
  *
- *   - within one life of a node neither commit index nor applied index falls, unless it gives up its log, and applied never
- *     exceeds commit
+ *   - within one life of a node neither commit index nor applied index falls, unless it gives up its log, and applied
+ *     never exceeds commit
  *   - a node's term never falls
  *   - a node that restarted with an empty disk learns no term and leads no shard
  */

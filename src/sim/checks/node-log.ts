@@ -1,6 +1,6 @@
 /**
- * The log of one shard of one node over all its lives, as seen in the requests to its disk and the replies: terms by index, and
- * what was reported durable. A start must find everything that was reported:
+ * The log of one shard of one node over all its lives, as seen in the requests to its disk and the replies: terms by
+ * index, and what was reported durable. A start must find everything that was reported:
  *
  *   - no entry that was reported durable is missing or different, unless a later append superseded it
  *   - no entry exists that was never written

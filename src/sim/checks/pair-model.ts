@@ -1,7 +1,7 @@
 /**
- * Two keys whose values add up to zero, as one object of a history. Only transactions change them: one key gains
- * what the other loses, and each answer shows both. So if a transaction is executed partly, sees a part of another one, or does
- * not see its own changes, its answer fits no order.
+ * Two keys whose values add up to zero, as one object of a history. Only transactions change them: one key gains what
+ * the other loses, and each answer shows both. So if a transaction is executed partly, sees a part of another one, or
+ * does not see its own changes, its answer fits no order.
  */
 import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";

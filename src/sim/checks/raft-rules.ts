@@ -1,9 +1,11 @@
 /**
- * Checks the invariants of Raft (Ongaro and Ousterhout, 2014, Figure 3) on the data that the nodes of a run write to their disks:
+ * Checks the invariants of Raft (Ongaro and Ousterhout, 2014, Figure 3) on the data that the nodes of a run write to
+ * their disks:
  *
  *   election safety         a term has at most one leader per shard
  *   leader append-only      the leader of a term supersedes no entry of its own log in that term
- *   log matching            entries with the same index and term have the same bytes, and follow entries of the same term
+ *   log matching            entries with the same index and term have the same bytes, and follow entries of the same
+ *                           term
  *   leader completeness     an entry that was committed in a term is in the log of the leader of every later term
  *   state machine safety    all nodes commit the same entry at an index
  *   membership              a log is given up only by a node that a committed configuration does not name

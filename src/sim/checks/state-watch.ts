@@ -1,7 +1,7 @@
 /**
- * Checks that replicas which have applied the same entries have the same state: the newest versions that are neither fenced nor
- * expired at the last applied stamp, and the system bucket. When a node stops at one of the selected indexes, the checksum of its
- * state must equal that of every other node that stopped there.
+ * Checks that replicas which have applied the same entries have the same state: the newest versions that are neither
+ * fenced nor expired at the last applied stamp, and the system bucket. When a node stops at one of the selected
+ * indexes, the checksum of its state must equal that of every other node that stopped there.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

@@ -1,13 +1,13 @@
 /**
- * Checks the history of a run, key by key. A key whose bucket is never emptied must be linearizable, with the order of every
- * connection (see history.ts).
+ * Checks the history of a run, key by key. A key whose bucket is never emptied must be linearizable, with the order of
+ * every connection (see history.ts).
  *
- * Emptying a bucket (FLUSHDB) gives its name a new id and then fences the old one in every shard. Meanwhile some nodes know the
- * new id and others do not, so a key is not one object. The guarantees, which are checked, are:
+ * Emptying a bucket (FLUSHDB) gives its name a new id and then fences the old one in every shard. Meanwhile some nodes
+ * know the new id and others do not, so a key is not one object. The guarantees, which are checked, are:
  *
  *   - a read sent after a bucket was emptied never shows a value from before that began
- *   - between two such times the key is linearizable again, and initially empty; it may or may not contain writes that were sent
- *     while the bucket was being emptied
+ *   - between two such times the key is linearizable again, and initially empty; it may or may not contain writes that
+ *     were sent while the bucket was being emptied
  *
  * The second one is checked only up to the first emptying with an unknown end, which may happen at any time.
  */

@@ -1,8 +1,10 @@
 /**
- * The simulator's check of snapshots and history. One writer makes numbered steps, each after the answer to the one before: step n
- * sets a bit of key n mod 8, which can be repeated safely. Half of the keys are in a bucket with a history. Readers check that
+ * The simulator's check of snapshots and history. One writer makes numbered steps, each after the answer to the one
+ * before: step n sets a bit of key n mod 8, which can be repeated safely. Half of the keys are in a bucket with a
+ * history. Readers check that
  *
- *   - a moment shows the steps up to some n and no others, with all that were acknowledged before it and none begun after it
+ *   - a moment shows the steps up to some n and no others, with all that were acknowledged before it and none begun
+ *     after it
  *   - it shows the same later, by get and by scan, and a durable one is never gone
  *   - the history shows the same at the stamp of a released moment, and is never gone
  *   - a read at the present time gives the same when it is repeated

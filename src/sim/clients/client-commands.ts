@@ -1,6 +1,6 @@
 /**
- * Converts operations of a simulated client to requests to the coordinator, and decides from the answers whether they were
- * executed.
+ * Converts operations of a simulated client to requests to the coordinator, and decides from the answers whether they
+ * were executed.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { isErrorCode, retryOf } from "../../core/errors.ts";
@@ -67,7 +67,8 @@ export function outcomeOf(result: Result, input: KeyInput): Outcome {
 }
 
 /**
- * Like `outcomeOf`, for an attempt at a session command. A refusal proves nothing about earlier attempts. Unknown: send it again.
+ * Like `outcomeOf`, for an attempt at a session command. A refusal proves nothing about earlier attempts. Unknown: send
+ * it again.
  */
 export function onceOutcomeOf(result: Result, isFirst: boolean): Outcome {
   if (isDefinite(result)) return "returned";

@@ -1,8 +1,8 @@
 /**
- * The session of a simulated client (record/system/session-format.ts), and its unanswered commands. A command is identical in every
- * attempt, so that a shard recognizes it. It is sent again, often through another node, until an answer tells its outcome or the
- * end of its session. All answers to its attempts, including late ones, must tell the same outcome. A session is sometimes closed
- * while commands are open.
+ * The session of a simulated client (record/system/session-format.ts), and its unanswered commands. A command is
+ * identical in every attempt, so that a shard recognizes it. It is sent again, often through another node, until an
+ * answer tells its outcome or the end of its session. All answers to its attempts, including late ones, must tell the
+ * same outcome. A session is sometimes closed while commands are open.
  */
 import type { Result } from "../../record/result.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
@@ -86,7 +86,9 @@ export class ClientSession<Connection> {
     else if (this.#scheduler.random.chance(CLOSE_CHANCE)) this.#close(connection, this.#number);
   }
 
-  /** Sends a write as a command of the session. False if no session is open, or if it has too many unanswered commands. */
+  /**
+   * Sends a write as a command of the session. False if no session is open, or if it has too many unanswered commands.
+   */
   write(connection: Connection, call: Call, input: WriteInput, expiryMs: number): boolean {
     const session = this.#number;
     const sequence = this.#lastSequence + 1;

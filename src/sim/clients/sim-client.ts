@@ -1,8 +1,8 @@
 /**
- * A client of the simulated cluster. It has one connection at a time, to any node, with up to `depthMax` open operations; with a
- * depth of one it chooses a node for every operation. The answers go into the history. If an answer takes too long, or the node
- * is gone, it abandons the connection with all its operations, whose outcomes stay unknown. Commands of a session are sent again
- * (client-session.ts).
+ * A client of the simulated cluster. It has one connection at a time, to any node, with up to `depthMax` open
+ * operations; with a depth of one it chooses a node for every operation. The answers go into the history. If an answer
+ * takes too long, or the node is gone, it abandons the connection with all its operations, whose outcomes stay unknown.
+ * Commands of a session are sent again (client-session.ts).
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
@@ -275,7 +275,9 @@ export class SimClient implements SessionHost<Connection> {
     return this.#history.call(bucket, key, input, inOrder);
   }
 
-  /** Reads, then writes a new value as a separate request. The whole counts as one operation at the place of the write. */
+  /**
+   * Reads, then writes a new value as a separate request. The whole counts as one operation at the place of the write.
+   */
   #swap(connection: Connection, call: Call, value: string, finish: (outcome: Outcome, result: Result) => void): void {
     const key = utf8(call.key);
     const replace = (found: Result): void => {

@@ -1,4 +1,7 @@
-/** In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log has. */
+/**
+ * In a fifth of the runs of every weather, a writer changes keys, and three watches must report exactly what the log
+ * has.
+ */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";

@@ -1,15 +1,15 @@
 /**
- * The operations of a client, mostly on few keys, so that clients interact. In bucket 0 even keys are counters and odd ones
- * registers; in buckets that are sometimes emptied all are registers. All may be deleted. Bucket 0 also has
+ * The operations of a client, mostly on few keys, so that clients interact. In bucket 0 even keys are counters and odd
+ * ones registers; in buckets that are sometimes emptied all are registers. All may be deleted. Bucket 0 also has
  *
  *   - registers with values that may expire: long ago, much later, or soon, depending on the clocks
  *   - sets: a few keys with a common prefix that are created and removed, and pages of them from one shard
  *   - several registers written together, as by MSET, which guarantees only that each is written
  *   - pairs of keys in transactions: one key gains what the other loses
  *
- * Some registers are written on condition that the version read before still exists. Every value is written once, and every
- * increment of a key adds a different bit, so a read shows which writes took effect. A key is used for a limited number of
- * operations and then replaced by a new one, so that the history to check stays short.
+ * Some registers are written on condition that the version read before still exists. Every value is written once, and
+ * every increment of a key adds a different bit, so a read shows which writes took effect. A key is used for a limited
+ * number of operations and then replaced by a new one, so that the history to check stays short.
  */
 import type { Random } from "../../core/random.ts";
 import { TokenTable } from "../../core/token-table.ts";

@@ -1,7 +1,8 @@
 /**
- * Flips one bit. After a stop or a power cut one bit of one file is changed. The kind of file is chosen first, so that the few
- * small ones are hit often enough. The shard may then refuse to open or fail, with a code for damage. Otherwise every answer must
- * be right, even after a complete compaction and another read of everything. A wrong answer is never allowed.
+ * Flips one bit. After a stop or a power cut one bit of one file is changed. The kind of file is chosen first, so that
+ * the few small ones are hit often enough. The shard may then refuse to open or fail, with a code for damage. Otherwise
+ * every answer must be right, even after a complete compaction and another read of everything. A wrong answer is never
+ * allowed.
  */
 import { DIRECTORY } from "./engine-host.ts";
 import type { EngineSim } from "./engine-sim.ts";

@@ -1,6 +1,7 @@
 /**
- * The commands of a simulated engine's log: chosen at random in a form for the model, and encoded into entries for the engine.
- * Keys and values are strings with one character per byte, so that they can be keys of a `Map` and sort like bytes.
+ * The commands of a simulated engine's log: chosen at random in a form for the model, and encoded into entries for the
+ * engine. Keys and values are strings with one character per byte, so that they can be keys of a `Map` and sort like
+ * bytes.
  */
 import { at } from "../../core/assert.ts";
 import {

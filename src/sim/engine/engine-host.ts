@@ -1,7 +1,7 @@
 /**
- * The production shard with all its lives on one simulated disk. All limits are small, so that a few hundred operations cause
- * rotations, recycling, flushes, compactions and several levels. A life ends by a stop, by a failure that the shard reports, or
- * by a crash within a disk call. Any other exception is a violation.
+ * The production shard with all its lives on one simulated disk. All limits are small, so that a few hundred operations
+ * cause rotations, recycling, flushes, compactions and several levels. A life ends by a stop, by a failure that the
+ * shard reports, or by a crash within a disk call. Any other exception is a violation.
  */
 import { createShardMemory, type ShardMemory } from "../../bridge/shard-memory.ts";
 import { SharedState } from "../../bridge/shared-state.ts";
@@ -113,7 +113,10 @@ export class EngineHost {
     });
   }
 
-  /** Opens another shard of this process in its own directory. Null if that fails; `onReply` or `condition` has the reason. */
+  /**
+   * Opens another shard of this process in its own directory. Null if that fails; `onReply` or `condition` has the
+   * reason.
+   */
   openBeside(
     directory: string,
     onReply: (reply: ShardReply) => void,
@@ -183,8 +186,8 @@ export class EngineHost {
   get isExcused(): boolean {
     const { condition } = this;
     if (condition.kind !== "failed") return condition.kind === "dead";
-    // A full disk may prevent an opening, but must not end an open shard. Reading existing data needs no space. After a failed
-    // sync the content of the file is unknown.
+    // A full disk may prevent an opening, but must not end an open shard. Reading existing data needs no space. After a
+    // failed sync the content of the file is unknown.
     const isLasting = /cannot (?:open|map|read|sync)/.test(condition.message);
     const isFull = condition.code === "DISKFULL" || condition.message.includes("planned DISKFULL");
     if (condition.wasOpen && isFull && !isLasting) return false;

@@ -1,6 +1,6 @@
 /**
- * Plays Raft's part for a simulated engine: saves hard states, appends and commits entries, causes conflicts, and after a restart
- * sends lost entries again. It has one of two roles:
+ * Plays Raft's part for a simulated engine: saves hard states, appends and commits entries, causes conflicts, and after
+ * a restart sends lost entries again. It has one of two roles:
  *
  *   alone      a single voter: a durable entry is committed, and so is the whole log after a restart
  *   follower   entries are committed when the leader says so, even before they are durable here; others may

@@ -1,7 +1,8 @@
 /**
- * The sent and the acknowledged entries of a simulated engine's log: the append requests of a life, in order, after a log that
- * is certain. After a crash the engine must restart with the log as it was after one of these requests, not before the last
- * acknowledged one. After a power cut it may lose everything since the last acknowledged request that asked for a sync.
+ * The sent and the acknowledged entries of a simulated engine's log: the append requests of a life, in order, after a
+ * log that is certain. After a crash the engine must restart with the log as it was after one of these requests, not
+ * before the last acknowledged one. After a power cut it may lose everything since the last acknowledged request that
+ * asked for a sync.
  *
  * An index has one content per term, so (index, term) of the last entry identifies such a state.
  */

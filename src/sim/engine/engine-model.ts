@@ -1,7 +1,7 @@
 /**
- * A minimal model of the engine's state: for every key all its versions with their places in the log, so that the state at any
- * index is available, even after a crash. It evaluates commands over strings and shares no code with the engine's own apply. It
- * gets only entries that can never be superseded, in order.
+ * A minimal model of the engine's state: for every key all its versions with their places in the log, so that the state
+ * at any index is available, even after a crash. It evaluates commands over strings and shares no code with the
+ * engine's own apply. It gets only entries that can never be superseded, in order.
  */
 import { type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -314,8 +314,8 @@ function sumOf(old: string, delta: string): bigint | string {
   return BigInt.asIntN(64, sum) === sum ? sum : "error OVERFLOW";
 }
 
-// A minimal model of commands about users and roles: an entry is "id revision enabled", the census "version users roles". Shares
-// no code with the shard's own apply (engine-model.ts).
+// A minimal model of commands about users and roles: an entry is "id revision enabled", the census "version users
+// roles". Shares no code with the shard's own apply (engine-model.ts).
 
 interface Change {
   readonly expected: number;

@@ -1,6 +1,6 @@
 /**
- * Compares the answer to a read with the model at a place of the log. A page may end anywhere, because the engine also counts
- * invisible keys. Between its ends it must contain exactly the visible keys.
+ * Compares the answer to a read with the model at a place of the log. A page may end anywhere, because the engine also
+ * counts invisible keys. Between its ends it must contain exactly the visible keys.
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import type { Result } from "../../record/result.ts";

@@ -1,8 +1,8 @@
 /**
- * A second shard beside the simulated engine, in the same process and on the same disk: a member that is far behind. It gets
- * committed entries, or installs a snapshot of the engine in pieces, over any number of lives. At every start it must have
- * exactly the state at some committed index, not before the one that it has acknowledged or installed, with the saved hard state
- * and the right configurations.
+ * A second shard beside the simulated engine, in the same process and on the same disk: a member that is far behind. It
+ * gets committed entries, or installs a snapshot of the engine in pieces, over any number of lives. At every start it
+ * must have exactly the state at some committed index, not before the one that it has acknowledged or installed, with
+ * the saved hard state and the right configurations.
  *
  * It gets nothing that the engine could lose again, so its state can always be compared with the engine's model.
  */

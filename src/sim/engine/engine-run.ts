@@ -46,8 +46,8 @@ export function runEngineSim(seed: number, profile: EngineProfile, listener: Tra
   return reportOf(seed, sim);
 }
 
-// Makes every disk call of one short life fail in turn: the life runs once without a fault to count its calls, and then once for
-// each call. The seed selects both the life and the kind of fault, so consecutive seeds cover all.
+// Makes every disk call of one short life fail in turn: the life runs once without a fault to count its calls, and then
+// once for each call. The seed selects both the life and the kind of fault, so consecutive seeds cover all.
 
 const STEP_COUNT = 24;
 const FAULTS: readonly PlannedFault[] = [

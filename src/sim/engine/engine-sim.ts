@@ -1,7 +1,8 @@
 /**
- * One run of a simulated engine, identified by its seed and profile: the production shard on a simulated disk, with random
- * operations, crashes, faults and stops, and a witness that compares all replies with a model. At the end there are no more
- * faults, and the engine must come to rest with everything that was sent. Then it is stopped, opened again and read completely.
+ * One run of a simulated engine, identified by its seed and profile: the production shard on a simulated disk, with
+ * random operations, crashes, faults and stops, and a witness that compares all replies with a model. At the end there
+ * are no more faults, and the engine must come to rest with everything that was sent. Then it is stopped, opened again
+ * and read completely.
  *
  * `engine-witness.ts` has the invariants. Durations are not checked, except that all work must end.
  */
@@ -145,7 +146,10 @@ export class EngineSim {
     return { sector: random.chance(0.3) ? 0 : random.chance(0.3) ? 1 : random.fraction() };
   }
 
-  /** A clean stop, after which everything that was sent must be there. There must be no more faults, or the engine may fail. */
+  /**
+   * A clean stop, after which everything that was sent must be there. There must be no more faults, or the engine may
+   * fail.
+   */
   stop(): void {
     const { host } = this;
     this.trace.note("stop");

@@ -1,14 +1,15 @@
 /**
  * Observes a simulated engine and compares all its replies with the model:
  *
- *   opened       the log is one that was sent, and no acknowledged entry is missing; hard state, terms, stamps, system bucket
+ *   opened       the log is one that was sent, and no acknowledged entry is missing; hard state, terms, stamps, system
+ *                bucket
  *   persisted    identifies a state of the sent log
  *   applied      durable and committed entries only, in order, and each command's result is the model's
  *   readResult   the model's value at exactly the index of the read
  *   entriesRead  the bytes that were sent
  *
- * An engine that waits for a memtable may have applied a part of the next entry. That entry is committed then, and a read may see
- * any prefix of it.
+ * An engine that waits for a memtable may have applied a part of the next entry. That entry is committed then, and a
+ * read may see any prefix of it.
  */
 import type {
   CommandResult,

@@ -1,6 +1,6 @@
 /**
- * A minimal model of commands about members: a record is "id incarnation address rack state", the census "version next staying
- * factor". Shares no code with the shard's own apply (engine-model.ts).
+ * A minimal model of commands about members: a record is "id incarnation address rack state", the census "version next
+ * staying factor". Shares no code with the shard's own apply (engine-model.ts).
  */
 import { decode } from "@msgpack/msgpack";
 import { CommandType } from "../../record/command-format.ts";

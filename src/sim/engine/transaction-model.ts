@@ -1,6 +1,6 @@
 /**
- * A minimal model of transactions: executes their operations one by one on the model's own state, and undoes them if they are too
- * large. Shares no code with the shard's own apply (engine-model.ts).
+ * A minimal model of transactions: executes their operations one by one on the model's own state, and undoes them if
+ * they are too large. Shares no code with the shard's own apply (engine-model.ts).
  */
 import { combineValues } from "./part-model.ts";
 import { decodeCombinedBits } from "../../record/strings/bit-combination-format.ts";

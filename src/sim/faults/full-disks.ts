@@ -1,7 +1,7 @@
 /**
- * All disks are full, as writes alone fill them, and leaders change: they are killed or partitioned, or all nodes lose power at
- * once. Writes may be refused. But as soon as all nodes run and are connected, every node must answer linearizable reads,
- * although there is no more space than before.
+ * All disks are full, as writes alone fill them, and leaders change: they are killed or partitioned, or all nodes lose
+ * power at once. Writes may be refused. But as soon as all nodes run and are connected, every node must answer
+ * linearizable reads, although there is no more space than before.
  */
 import type { Random } from "../../core/random.ts";
 import { gather } from "../../core/waiting.ts";

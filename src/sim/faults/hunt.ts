@@ -1,7 +1,7 @@
 /**
- * Isolates each new leader, and reconnects the previous one. So partly replicated entries of different terms meet, which is where
- * commitment may fail (Figure 8 of the Raft paper). Sometimes a voter loses power at the same moment. In the scenario `ballots`
- * that voter restarts during the same election.
+ * Isolates each new leader, and reconnects the previous one. So partly replicated entries of different terms meet,
+ * which is where commitment may fail (Figure 8 of the Raft paper). Sometimes a voter loses power at the same moment. In
+ * the scenario `ballots` that voter restarts during the same election.
  */
 import type { Random } from "../../core/random.ts";
 import type { Stage } from "./misfortunes.ts";
@@ -81,8 +81,8 @@ export class Hunt {
   }
 
   /**
-   * The restarted voter should get the requests of the running election only when it votes again: once its peers have found it,
-   * everything sent to it is delayed for the rest of its quiet time.
+   * The restarted voter should get the requests of the running election only when it votes again: once its peers have
+   * found it, everything sent to it is delayed for the rest of its quiet time.
    */
   #holdBack(voter: SimNode, random: Random): void {
     const others = this.#stage.nodes.filter((node) => node !== voter);

@@ -1,7 +1,7 @@
 /**
- * The faults of a run as a numbered list. Each has its own random numbers, from its number and the run's seed. So a run without
- * some of them (shortening.ts) has the others unchanged, which makes it possible to search for the few that matter. Their
- * consequences (which nodes run or lead) may still differ.
+ * The faults of a run as a numbered list. Each has its own random numbers, from its number and the run's seed. So a run
+ * without some of them (shortening.ts) has the others unchanged, which makes it possible to search for the few that
+ * matter. Their consequences (which nodes run or lead) may still differ.
  */
 import { Random } from "../../core/random.ts";
 import type { Scenario } from "./scenario.ts";

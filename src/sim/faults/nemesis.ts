@@ -1,7 +1,7 @@
 /**
- * Causes the faults of a run: chosen by the seed, one after another, each repaired after a while. At the end everything is
- * repaired, so that remaining problems are those of the database. Only nodes with permanent damage, by bit rot or a new disk, are
- * removed.
+ * Causes the faults of a run: chosen by the seed, one after another, each repaired after a while. At the end everything
+ * is repaired, so that remaining problems are those of the database. Only nodes with permanent damage, by bit rot or a
+ * new disk, are removed.
  *
  * A run damages one node at most, because acknowledged data of that node may be lost and the others must be a majority.
  */
@@ -63,8 +63,8 @@ export class Nemesis {
   }
 
   /**
-   * Call this when a client has asked a node to empty a bucket. In the scenario for it that node may crash before it has fenced the
-   * old id everywhere, while another node that clients use is too slow to learn of the new one.
+   * Call this when a client has asked a node to empty a bucket. In the scenario for it that node may crash before it
+   * has fenced the old id everywhere, while another node that clients use is too slow to learn of the new one.
    */
   emptying(process: SimProcess, usedNodes: readonly SimNode[]): void {
     if (this.#scenario !== "renewals" || this.isOver) return;
@@ -193,8 +193,9 @@ export class Nemesis {
   }
 
   /**
-   * The node restarts under its name with an empty disk, and must be rejected. Only if it and the others know each other: a node
-   * that was never heard cannot be recognized as another one, and the others do not work without its answer.
+   * The node restarts under its name with an empty disk, and must be rejected. Only if it and the others know each
+   * other: a node that was never heard cannot be recognized as another one, and the others do not work without its
+   * answer.
    */
   #wipe(victim: SimNode, random: Random): void {
     const others = this.#stage.nodes.filter((node) => node !== victim);
@@ -291,7 +292,10 @@ export class Nemesis {
     this.#healLater(random);
   }
 
-  /** Messages between a node and another one, or all others, take about as long as an election, in one or both directions. */
+  /**
+   * Messages between a node and another one, or all others, take about as long as an election, in one or both
+   * directions.
+   */
   #slowLinks(victim: SimNode, random: Random): void {
     const isAll = random.chance(0.3);
     const isBoth = random.chance(0.5);

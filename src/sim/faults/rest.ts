@@ -1,7 +1,7 @@
 /**
- * Decides when a simulated cluster is at rest: all remaining nodes run, every shard has a leader, and every replica has applied
- * all committed entries. If members change, every shard's replicas must also be on the right members, leaving members must have
- * left, and removed replicas must be empty.
+ * Decides when a simulated cluster is at rest: all remaining nodes run, every shard has a leader, and every replica has
+ * applied all committed entries. If members change, every shard's replicas must also be on the right members, leaving
+ * members must have left, and removed replicas must be empty.
  */
 
 import type { ShardStatus } from "../../cluster/health/status.ts";

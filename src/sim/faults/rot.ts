@@ -1,7 +1,7 @@
 /**
- * Bit rot on one node of a cluster: flips bits of tables and of sealed segments of the log. Segments that may still be written,
- * and the one before them, are skipped: damage to bytes without a later proof of durability cannot be distinguished from a torn
- * write, and no protocol protects against a voter that loses acknowledged data.
+ * Bit rot on one node of a cluster: flips bits of tables and of sealed segments of the log. Segments that may still be
+ * written, and the one before them, are skipped: damage to bytes without a later proof of durability cannot be
+ * distinguished from a torn write, and no protocol protects against a voter that loses acknowledged data.
  */
 import type { Random } from "../../core/random.ts";
 import type { SimDisk } from "../world/sim-disk.ts";

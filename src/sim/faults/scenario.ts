@@ -1,6 +1,6 @@
 /**
- * The parameters of a run apart from its faults (nemesis.ts): cluster, network, disks and clients. They are drawn from the seed's
- * random numbers after the scenario, the weather of that run.
+ * The parameters of a run apart from its faults (nemesis.ts): cluster, network, disks and clients. They are drawn from
+ * the seed's random numbers after the scenario, the weather of that run.
  */
 import type { Random } from "../../core/random.ts";
 import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";

@@ -1,7 +1,7 @@
 /**
- * Partitions a group at the worst moment for membership changes: its leader is isolated when it has just proposed a change, and
- * the next leader, which may not know of that, keeps only a few followers. So two leaders change the same group one after the
- * other without knowing of each other, which Raft's rules for changes must handle.
+ * Partitions a group at the worst moment for membership changes: its leader is isolated when it has just proposed a
+ * change, and the next leader, which may not know of that, keeps only a few followers. So two leaders change the same
+ * group one after the other without knowing of each other, which Raft's rules for changes must handle.
  */
 import type { Random } from "../../core/random.ts";
 import type { Stage } from "./misfortunes.ts";

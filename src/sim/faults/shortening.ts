@@ -1,6 +1,6 @@
 /**
- * A reduced form of a run: the same seed without some of its faults, with fewer clients, or with an earlier end. The search for
- * the smallest failing run (shrink.ts) changes it, and its result is replayed with it.
+ * A reduced form of a run: the same seed without some of its faults, with fewer clients, or with an earlier end. The
+ * search for the smallest failing run (shrink.ts) changes it, and its result is replayed with it.
  */
 export interface Shortening {
   /** Numbers of the omitted faults (misfortunes.ts). */

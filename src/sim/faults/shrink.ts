@@ -1,7 +1,8 @@
 /**
- * Searches the smallest run that still fails: a failing run is repeated with less time, without some of its faults, or with fewer
- * clients, and replaced by any that still fails. Faults are omitted in ever smaller groups, as in Zeller and Hildebrandt,
- * "Simplifying and Isolating Failure-Inducing Input" (2002). Any violation counts, not only the first one seen.
+ * Searches the smallest run that still fails: a failing run is repeated with less time, without some of its faults, or
+ * with fewer clients, and replaced by any that still fails. Faults are omitted in ever smaller groups, as in Zeller and
+ * Hildebrandt, "Simplifying and Isolating Failure-Inducing Input" (2002). Any violation counts, not only the first one
+ * seen.
  */
 import type { ClusterRun } from "../cluster-sim.ts";
 import type { Shortening } from "./shortening.ts";

@@ -1,8 +1,9 @@
 /**
- * Members that join and leave a simulated cluster, in the scenario `members`. New nodes join through any running one. A leaving
- * node is retired by its operator, and moves its replicas by itself. A node may also lose its disk for good; then its operator
- * removes it and adds another one. There are only as many losses as a cluster must tolerate: one at a time, until the cluster has
- * removed the node, and none that would leave a group without a majority by any member's log.
+ * Members that join and leave a simulated cluster, in the scenario `members`. New nodes join through any running one. A
+ * leaving node is retired by its operator, and moves its replicas by itself. A node may also lose its disk for good;
+ * then its operator removes it and adds another one. There are only as many losses as a cluster must tolerate: one at a
+ * time, until the cluster has removed the node, and none that would leave a group without a majority by any member's
+ * log.
  */
 import type { Random } from "../../core/random.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";

@@ -1,12 +1,12 @@
 /**
- * Virtual time. Every event of a simulation is in this one queue, ordered by time and then by the order of scheduling, and all
- * random numbers come from one seeded generator. So a seed replays a run exactly.
+ * Virtual time. Every event of a simulation is in this one queue, ordered by time and then by the order of scheduling,
+ * and all random numbers come from one seeded generator. So a seed replays a run exactly.
  *
  * A process is one life of a node. When it ends, by a crash or a stop, all its waiting events are void.
  *
- * A process may be paused in the middle of an event. No other event can affect it meanwhile, so the rest of the event runs at
- * once, but with a later time: `nowMs` returns that time, and new events are scheduled after it. Effects on others that are not
- * scheduled must be delayed by their sender as long as `isAhead`.
+ * A process may be paused in the middle of an event. No other event can affect it meanwhile, so the rest of the event
+ * runs at once, but with a later time: `nowMs` returns that time, and new events are scheduled after it. Effects on
+ * others that are not scheduled must be delayed by their sender as long as `isAhead`.
  */
 import { Random } from "../../core/random.ts";
 import type { Timer } from "../../env/clock.ts";

@@ -1,7 +1,8 @@
 /**
- * The clocks of one simulated node. Both have their own rate (drift), and the wall clock can jump. Timers follow the monotonic
- * clock and end with their process, but stop while the machine is suspended, like those of the system. A process can be paused
- * directly after it has read a clock, which is the worst moment, because it then acts on an old time.
+ * The clocks of one simulated node. Both have their own rate (drift), and the wall clock can jump. Timers follow the
+ * monotonic clock and end with their process, but stop while the machine is suspended, like those of the system. A
+ * process can be paused directly after it has read a clock, which is the worst moment, because it then acts on an old
+ * time.
  */
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Scheduler, SimProcess } from "./scheduler.ts";

@@ -1,11 +1,11 @@
 /**
- * A disk with realistic crashes. Written data is visible at once, but survives a power cut only after a completed sync of the
- * file, and a name only after a sync of its directory. Everything else survives at random. Names change by an ordered journal per
- * directory, so a rename is atomic.
+ * A disk with realistic crashes. Written data is visible at once, but survives a power cut only after a completed sync
+ * of the file, and a name only after a sync of its directory. Everything else survives at random. Names change by an
+ * ordered journal per directory, so a rename is atomic.
  *
- * Calls are counted in total and by kind. The n-th can be made to fail, to find the disk full, to crash the process, or to stop
- * in the middle of a write. The disk survives its node: `crash` or `kill` closes all files and locks, and the next process finds
- * what is left.
+ * Calls are counted in total and by kind. The n-th can be made to fail, to find the disk full, to crash the process, or
+ * to stop in the middle of a write. The disk survives its node: `crash` or `kill` closes all files and locks, and the
+ * next process finds what is left.
  *
  * Length: one method for each call of a disk.
  */
@@ -16,7 +16,9 @@ import { Namespace } from "./sim-namespace.ts";
 import { Inode, type Survival } from "./sim-inode.ts";
 import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
 
-/** Thrown at a planned crash, and by all calls of a dead process. No EnvelopeError: production code must not catch it. */
+/**
+ * Thrown at a planned crash, and by all calls of a dead process. No EnvelopeError: production code must not catch it.
+ */
 export class SimulatedCrash extends Error {
   override readonly name = "SimulatedCrash";
 }

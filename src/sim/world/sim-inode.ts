@@ -1,6 +1,7 @@
 /**
- * The content of one simulated file: what readers see, what is durable, and the changes between the two in order. In a crash each
- * 512-byte sector of an unsynced write survives or not, at random. So a torn write can keep its end and lose its beginning.
+ * The content of one simulated file: what readers see, what is durable, and the changes between the two in order. In a
+ * crash each 512-byte sector of an unsynced write survives or not, at random. So a torn write can keep its end and lose
+ * its beginning.
  */
 import type { Random } from "../../core/random.ts";
 import { FileContent } from "../../env/disk/memory-disk.ts";

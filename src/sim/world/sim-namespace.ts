@@ -1,7 +1,7 @@
 /**
- * The names of a simulated disk: a tree of directories, each with its visible entries, its durable entries, and an ordered
- * journal of the changes between the two. `syncDirectory` makes the journal durable. A crash keeps a prefix of it, which
- * simulates file systems that commit early as well as those that do not.
+ * The names of a simulated disk: a tree of directories, each with its visible entries, its durable entries, and an
+ * ordered journal of the changes between the two. `syncDirectory` makes the journal durable. A crash keeps a prefix of
+ * it, which simulates file systems that commit early as well as those that do not.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";

@@ -1,10 +1,10 @@
 /**
  * Streams between simulated hosts. One `SimNetwork` is a host's view of the `Wire` that all share.
  *
- * A stream delivers data in order after a delay. A blocked direction delays it, and a stream that is delayed too long breaks on
- * both sides. In `frames` mode each chunk (the bytes of one `write`) is separately delivered, lost, duplicated or reordered,
- * unlike in real streams. This is the harder network of the Raft papers, for protocols whose writes are complete frames. The
- * first chunks of a stream, with the hello, are not affected.
+ * A stream delivers data in order after a delay. A blocked direction delays it, and a stream that is delayed too long
+ * breaks on both sides. In `frames` mode each chunk (the bytes of one `write`) is separately delivered, lost,
+ * duplicated or reordered, unlike in real streams. This is the harder network of the Raft papers, for protocols whose
+ * writes are complete frames. The first chunks of a stream, with the hello, are not affected.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Accept, Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";

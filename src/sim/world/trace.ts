@@ -1,6 +1,6 @@
 /**
- * The events of a run: the last lines as text, and a checksum over all of them. Two runs of one seed must have the same checksum,
- * which proves that a simulation is deterministic.
+ * The events of a run: the last lines as text, and a checksum over all of them. Two runs of one seed must have the same
+ * checksum, which proves that a simulation is deterministic.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
