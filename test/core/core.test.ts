@@ -59,3 +59,23 @@ test("one seed gives one sequence, another seed another, and both are even", () 
     expect(share).toBeLessThan(1100);
   }
 });
+
+test("a weighted choice follows the weights, and never takes an item without weight", () => {
+  const random = new Random(7);
+  const counts = { rare: 0, never: 0, often: 0 };
+  const choices = [
+    [1, "rare"],
+    [0, "never"],
+    [3, "often"],
+  ] as const;
+  for (let i = 0; i < 4000; i++) counts[random.weighted(choices)] += 1;
+  expect(counts.never).toBe(0);
+  expect(Math.abs(counts.rare - 1000)).toBeLessThan(100);
+});
+
+test("picking from an empty list consumes a number too, so that the later draws stay the same", () => {
+  const [empty, full] = [new Random(7), new Random(7)];
+  expect(empty.pickIfAny([])).toBeUndefined();
+  expect(full.pickIfAny(["only"])).toBe("only");
+  expect(empty.u32()).toBe(full.u32());
+});
