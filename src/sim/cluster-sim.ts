@@ -49,7 +49,7 @@ import { SimClient } from "./clients/sim-client.ts";
 import { Wire } from "./world/sim-network.ts";
 import { SimNode } from "./sim-node.ts";
 import { StateWatch } from "./checks/state-watch.ts";
-import { Tasks } from "./clients/tasks.ts";
+import { Tasks } from "./tasks.ts";
 import { Trace, type TraceListener } from "./world/trace.ts";
 import { judge } from "./checks/verdict.ts";
 import { NodeChecker } from "./checks/node-checker.ts";
@@ -149,7 +149,8 @@ class ClusterSim {
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(scenario, usedNodes, shortening.clientsMax);
     this.#tasks = this.#newTasks(scenario);
-    this.#watchClients = new WatchClients(seed, scenario, this.#scheduler, this.#nodes, this.#rules.writes.watched);
+    const { watched } = this.#rules.writes;
+    this.#watchClients = new WatchClients(seed, scenario === "clocks", this.#scheduler, this.#nodes, watched);
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
     this.#misfortunes = new Misfortunes(seed, shortening);
     this.#nemesis = this.#newNemesis(scenario, { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes });

@@ -3,7 +3,7 @@
  * After the last fault every teller must complete an audit, and no lock may be left.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
-import type { Task, Tasks } from "../clients/tasks.ts";
+import type { Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";

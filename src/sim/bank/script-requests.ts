@@ -11,7 +11,7 @@ import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
-import type { Request } from "../clients/requests.ts";
+import type { Request } from "../requests.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `

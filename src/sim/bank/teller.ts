@@ -22,8 +22,8 @@ import {
   type WriteOperation,
   writing,
   atNode,
-} from "../clients/requests.ts";
-import { type Task, takeMoment } from "../clients/tasks.ts";
+} from "../requests.ts";
+import { type Task, takeMoment } from "../tasks.ts";
 import { gather } from "../../core/waiting.ts";
 
 const ACCOUNT_COUNT = 8;

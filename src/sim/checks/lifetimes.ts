@@ -7,7 +7,7 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import type { SimNode } from "../sim-node.ts";
-import { atNode, readAtOnce, type Request, submit, write, writing } from "../clients/requests.ts";
+import { atNode, readAtOnce, type Request, submit, write, writing } from "../requests.ts";
 
 const LIFE_MS = 5000;
 /**

@@ -7,7 +7,7 @@ import { unreachable } from "../../core/assert.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import { i64Bytes, reading, writing } from "../clients/requests.ts";
+import { i64Bytes, reading, writing } from "../requests.ts";
 
 export type PairInput =
   /** The gain of the first key, on condition that the pair exists or not. */

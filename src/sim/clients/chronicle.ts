@@ -19,8 +19,8 @@ import { gather } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
-import { takeMoment, type Task, type Tasks } from "./tasks.ts";
-import { write, writing } from "./requests.ts";
+import { takeMoment, type Task, type Tasks } from "../tasks.ts";
+import { write, writing } from "../requests.ts";
 
 const PLAIN = { name: "12" };
 const KEPT = { name: "13" };

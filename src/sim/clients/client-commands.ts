@@ -12,7 +12,7 @@ import { isRead, type KeyInput } from "../checks/key-model.ts";
 import { isPairInput, type PairInput, pairTransaction } from "../checks/pair-model.ts";
 import { EPOCH_MS } from "../world/sim-clock.ts";
 import type { ReadMode } from "../../cluster/api/request.ts";
-import { i64Bytes, type Request, transact, write, type WriteOperation, writing } from "./requests.ts";
+import { i64Bytes, type Request, transact, write, type WriteOperation, writing } from "../requests.ts";
 import type { WriteOptions } from "../../cluster/api/write.ts";
 
 /** Longer than all clock jumps together. */

@@ -10,7 +10,7 @@ import { isDefinite, isError, onceOutcomeOf, type Outcome, requestOf, type Write
 import type { Call } from "../checks/history.ts";
 import { describeResult } from "../checks/key-model.ts";
 import type { Range, Scheduler } from "../world/scheduler.ts";
-import type { Request } from "./requests.ts";
+import type { Request } from "../requests.ts";
 
 const SEND_AGAIN_MS: Range = { min: 0, max: 60 };
 /** Chance that commands are sent again through another node. */

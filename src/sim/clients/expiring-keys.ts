@@ -13,8 +13,8 @@ import { stampNumber, stampOf, stampOfNumber } from "../../core/stamp.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import type { Task, Tasks } from "./tasks.ts";
-import { atNode, readAtOnce, reading, type Request, transact, transactBulk, write, writing } from "./requests.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import { atNode, readAtOnce, reading, type Request, transact, transactBulk, write, writing } from "../requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = { name: "10" };

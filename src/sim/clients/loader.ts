@@ -5,8 +5,8 @@
  */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
-import type { Task, Tasks } from "./tasks.ts";
-import { reading, type Request, transact, writing } from "./requests.ts";
+import type { Task, Tasks } from "../tasks.ts";
+import { reading, type Request, transact, writing } from "../requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = "11";

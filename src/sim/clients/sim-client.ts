@@ -28,7 +28,7 @@ import { describeResult, type KeyInput, swapOutput } from "../checks/key-model.t
 import type { Range, Scheduler, SimProcess } from "../world/scheduler.ts";
 import { CLOCK_DRIFT_MAX, type SimNode } from "../sim-node.ts";
 import { SINGLE_BUCKET, type PlannedCall, type Workload } from "./workload.ts";
-import { read, readPage, readStamped, type Request, transact, unchanged, writing } from "./requests.ts";
+import { read, readPage, readStamped, type Request, transact, unchanged, writing } from "../requests.ts";
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { CommandType } from "../../record/command-format.ts";
 

@@ -6,11 +6,10 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../record/command-format.ts";
 import type { Scheduler } from "../world/scheduler.ts";
-import type { Scenario } from "../faults/scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { loggedChanges, WATCHED_BUCKET, type WatchedLog } from "../changes/logged-changes.ts";
 import { SimWatcher } from "../changes/sim-watcher.ts";
-import { submit, write, writing } from "./requests.ts";
+import { submit, write, writing } from "../requests.ts";
 
 const PREFIXES = ["", "a", "b1"];
 const KEYS = ["a1", "a2", "a3", "b1", "b2", "c"];
@@ -34,11 +33,11 @@ export class WatchClients {
   readonly #log: WatchedLog;
   #writeCount = 0;
 
-  constructor(seed: number, scenario: Scenario, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
+  constructor(seed: number, areClocksSet: boolean, scheduler: Scheduler, nodes: readonly SimNode[], log: WatchedLog) {
     this.#log = log;
     this.#scheduler = scheduler;
     this.#nodes = nodes;
-    this.#expiryChance = scenario === "clocks" ? 0 : 0.3;
+    this.#expiryChance = areClocksSet ? 0 : 0.3;
     this.#watchers = seed % 5 === 2 ? PREFIXES.map((prefix) => new SimWatcher(scheduler, prefix, this.violations)) : [];
     if (this.#watchers.length > 0) this.#step();
   }

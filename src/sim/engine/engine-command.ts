@@ -35,7 +35,7 @@ import { encodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
 import { encodeAdmission, encodeMemberList, encodeRetirement } from "../../record/system/member-format.ts";
 import { encodeBit, encodeRange } from "../../record/strings/part-format.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, emptyEntry, sealEntry } from "../../record/entry-format.ts";
-import { i64Bytes } from "../clients/requests.ts";
+import { i64Bytes } from "../requests.ts";
 
 export interface EngineCommand {
   readonly type: CommandType;

@@ -10,7 +10,7 @@ import type { Nemesis } from "./nemesis.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
 import { SEGMENT_BYTES } from "../sim-shard.ts";
-import { readPage, submit } from "../clients/requests.ts";
+import { readPage, submit } from "../requests.ts";
 
 /** Free space on a disk: from where a leader refuses writes down to where followers accept only urgent entries. */
 const ROOM_SEGMENTS: Range = { min: 1.25, max: 1.6 };

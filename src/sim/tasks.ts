@@ -1,9 +1,9 @@
 /** Runs clients that are written as generators. Each of their requests goes to a random node. */
-import type { Moment, Moments } from "../../cluster/moments/moments.ts";
-import type { Random } from "../../core/random.ts";
-import { errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import type { Scheduler } from "../world/scheduler.ts";
-import type { SimNode } from "../sim-node.ts";
+import type { Moment, Moments } from "../cluster/moments/moments.ts";
+import type { Random } from "../core/random.ts";
+import { errorResult, NIL, OK, type Result } from "../record/result.ts";
+import type { Scheduler } from "./world/scheduler.ts";
+import type { SimNode } from "./sim-node.ts";
 import { type Request, submit } from "./requests.ts";
 
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the client has given up");

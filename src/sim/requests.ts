@@ -1,11 +1,11 @@
 /** The requests that simulated clients make to a node, and the operations of their transactions. */
-import type { BucketRef, Ordering, ReadMode, ShardPage, Waiter } from "../../cluster/api/request.ts";
-import { Write, type WriteOptions } from "../../cluster/api/write.ts";
-import type { Coordinator, Keys } from "../../cluster/coordinator.ts";
-import { EMPTY_BYTES, viewOf } from "../../core/bytes/bytes.ts";
-import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
-import type { Condition, Transaction, TransactionOperation } from "../../record/transaction-format.ts";
+import type { BucketRef, Ordering, ReadMode, ShardPage, Waiter } from "../cluster/api/request.ts";
+import { Write, type WriteOptions } from "../cluster/api/write.ts";
+import type { Coordinator, Keys } from "../cluster/coordinator.ts";
+import { EMPTY_BYTES, viewOf } from "../core/bytes/bytes.ts";
+import { type CommandType, rangeOf } from "../record/command-format.ts";
+import type { Result } from "../record/result.ts";
+import type { Condition, Transaction, TransactionOperation } from "../record/transaction-format.ts";
 
 /** `ordering` stands for the client's connection. The node answers `waiter` once, with `tag`. */
 export type Request = (node: Coordinator, waiter: Waiter, tag: number, ordering: Ordering) => void;
