@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { plugin } from "bun";
 
-const TEXT = "isFounded: members.length === 1,";
+const TEXT = "isFounded: joins || members.length === 1,";
 
 plugin({
   name: "plant a bug",
