@@ -15,7 +15,7 @@ import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 import { type BinaryServices, BinarySession } from "../server/binary/binary-session.ts";
 import { detachedResult } from "../server/binary/replies.ts";
-import type { ReplySink as SessionSink } from "../server/binary/reply-sink.ts";
+import type { ReplySink as SessionSink } from "../server/binary/pending-requests.ts";
 import { OWN_PROCESS } from "../server/binary/guard.ts";
 import { BINARY_VERSION_MAX, BINARY_VERSION_MIN } from "../wire/binary-format.ts";
 import {

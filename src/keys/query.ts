@@ -9,7 +9,7 @@
  */
 import { text } from "../core/bytes/bytes.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { caught } from "../core/errors.ts";
 import { isReadRow, type NamedRow, readRow } from "./command-table.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import type { ErrorResult, Result } from "../record/result.ts";
@@ -104,13 +104,10 @@ export function finishQuery({ run }: Query, read: Result): Result {
 /** Null if this build cannot run the query. */
 function decodeQuery(encoded: Uint8Array): ReadFunction | null {
   const from = READER.over(encoded);
-  try {
+  const run = caught(() => {
     const call = readRow(from.u8())?.call;
     const words = new WordList(Array.from({ length: from.count(BLOB_BYTES_MIN) }, () => from.blob()));
-    const run = call !== undefined && fitsArity(call, words) ? call.parse(words, ANY_VALUE_BYTES) : null;
-    return typeof run === "function" ? run : null;
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return null;
-    throw cause;
-  }
+    return call !== undefined && fitsArity(call, words) ? call.parse(words, ANY_VALUE_BYTES) : null;
+  });
+  return typeof run === "function" ? run : null;
 }

@@ -7,7 +7,7 @@ import { OpenWrites } from "../../src/embedded/open-writes.ts";
 import { NodeGate } from "../../src/env/disk/node-gate.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import type { ByteRange } from "../../src/record/command-format.ts";
-import { binaryServices } from "../../src/server/binary/binary-services.ts";
+import { binaryServices } from "../../src/server/binary/binary-session.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryReply } from "../../src/wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";

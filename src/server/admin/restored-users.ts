@@ -6,7 +6,7 @@
 import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { decodeRows } from "../../core/reports/backup-row-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
-import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { EnvelopeError, invalidArgument, caught } from "../../core/errors.ts";
 import type { AccessRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
@@ -39,12 +39,10 @@ function commit(access: Access, steps: readonly Step[], done: Done<string[]>): v
 
 function decodeSaved(rows: Uint8Array): AccessContent | null {
   const saved = new AccessContent();
-  try {
+  const failure = caught(() => {
     for (const { key, value } of decodeRows(rows, "the request")) saved.set(text(key), value);
-  } catch (cause) {
-    if (cause instanceof EnvelopeError) return null;
-    throw cause;
-  }
+  });
+  if (failure instanceof EnvelopeError) return null;
   return [...BUILT_IN_ROLES.keys(), LEAVES_DEFAULT_OPEN].some((name) => saved.roles.has(name)) ? null : saved;
 }
 

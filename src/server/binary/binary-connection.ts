@@ -28,7 +28,7 @@ import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
 import { errorReply } from "../command/texts.ts";
 import { type OwedReplies, PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
-import type { ReplySink } from "./reply-sink.ts";
+import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
 import { bytesIn, failure } from "./replies.ts";

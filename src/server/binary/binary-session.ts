@@ -31,12 +31,13 @@ import { ClientScans } from "./client-scans.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
-import type { ReplySink } from "./reply-sink.ts";
+import { type PendingRequest, PendingRequests, type ReplySink } from "./pending-requests.ts";
 import type { Guard } from "./guard.ts";
-import { type PendingRequest, PendingRequests } from "./pending-requests.ts";
 import { mayWrite } from "./rights.ts";
-import { failure, readRetry } from "./replies.ts";
-import type { TopologyWatch } from "./topology-watch.ts";
+import { failure } from "./replies.ts";
+import { TopologyWatch } from "./topology-watch.ts";
+import { type ClientPortSettings, respLimits } from "../port/settings.ts";
+import type { Waiter } from "../../cluster/api/request.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
@@ -74,12 +75,13 @@ export class BinarySession {
     this.#guard = guard;
     this.#coordinator = services.coordinator;
     this.#sink = sink;
-    this.#pending = new PendingRequests(services.clock, (pending) => this.#expire(pending));
-    this.transactions = new TransactionRequests(services.coordinator, services.limits, this.#pending, sink, guard);
-    this.watches = new ClientWatches(services.coordinator, this.#pending, sink, guard);
-    this.#past = new PastRequests(services.coordinator, services.limits, this.#pending, sink);
-    this.keys = new KeyRequests(services, this.#pending, sink, guard);
-    this.scans = new ClientScans(services.coordinator, this.#pending, sink, guard);
+    this.#pending = new PendingRequests(services.clock, sink);
+    const parts = { ...services, pending: this.#pending, sink, guard };
+    this.transactions = new TransactionRequests(parts);
+    this.watches = new ClientWatches(parts);
+    this.#past = new PastRequests(parts);
+    this.keys = new KeyRequests(parts);
+    this.scans = new ClientScans(parts);
   }
 
   /** Whether the client is identified or need not be. */
@@ -112,7 +114,7 @@ export class BinarySession {
       this.watches.grant(request.target, request.credits);
       return this.scans.grant(request.target, request.credits);
     }
-    if (request.type === "cancel") return this.#cancel(request.target);
+    if (request.type === "cancel") return this.#pending.cancel(request.target);
     if (request.type === "trace") return;
     if (id === NO_REQUEST) throw new EnvelopeError("PROTOCOL", "a request with the id 0");
     if (this.#pending.find(id) !== null) throw new EnvelopeError("PROTOCOL", `a second request with the id ${id}`);
@@ -154,7 +156,7 @@ export class BinarySession {
     this.#guard.admit(hello.credentials, (problem) => {
       this.#greeting = problem === null ? "done" : "due";
       if (problem === null) this.#welcome(pending, hello, version);
-      else this.#pending.finish(pending, this.#sink, problem);
+      else this.#pending.finish(pending, problem);
       this.#sink.eased();
     });
   }
@@ -165,35 +167,10 @@ export class BinarySession {
     this.clientName = shown(hello.clientName);
     this.clientVersion = shown(hello.clientVersion);
     const node = this.#coordinator.status.nodeName;
-    const now = topology.current();
-    this.#pending.finish(pending, this.#sink, {
-      type: "welcome",
-      version,
-      serverVersion,
-      node,
-      compression,
-      limits,
-      topology: now,
-    });
+    const facts = { version, serverVersion, node, compression, limits, topology: topology.current() };
+    this.#pending.finish(pending, { type: "welcome", ...facts });
     this.#sink.agreed(compression);
     if (hello.watchesTopology) topology.add(this.#tellTopology);
-  }
-
-  #expire(pending: PendingRequest): void {
-    this.#answerEarly(pending, "DEADLINE_EXCEEDED", "the deadline has passed");
-  }
-
-  #cancel(target: number): void {
-    const pending = this.#pending.find(target);
-    if (pending !== null) this.#answerEarly(pending, "CANCELLED", "it was cancelled");
-  }
-
-  /** Answers a request whose operation is still under way. */
-  #answerEarly(pending: PendingRequest, code: "DEADLINE_EXCEEDED" | "CANCELLED", message: string): void {
-    if (!this.#pending.answer(pending)) return;
-    const { id, mayWrite } = pending;
-    const text = mayWrite ? `${message}; it may have been executed` : message;
-    this.#sink.reply(id, failure(code, text, mayWrite ? "unknown" : readRetry(code)));
   }
 
   #carryOut(id: number, request: Exclude<BinaryRequest, Untimed>, deadlineMs: number): void {
@@ -218,9 +195,7 @@ export class BinarySession {
       case "openSession":
       case "closeSession": {
         const pending = this.#pending.beginOther(id, deadlineMs, true);
-        const waiter = {
-          resolve: (_: number, result: Result) => this.#pending.finish(pending, this.#sink, sessionReply(result)),
-        };
+        const waiter: Waiter = { resolve: (_, result) => this.#pending.finish(pending, sessionReply(result)) };
         const { sessionOwner } = this.#guard;
         if (request.type === "openSession")
           this.#coordinator.clients.openSession(sessionOwner, request.ttlMs, waiter, 0);
@@ -236,7 +211,7 @@ export class BinarySession {
 
   #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
     const pending = this.#pending.beginOther(id, deadlineMs, mayWrite(request));
-    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
+    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, reply);
     const isAnswered = (): boolean => pending.isAnswered;
     bucketRequest({ coordinator: this.#coordinator, guard: this.#guard, isAnswered, answer }, request);
   }
@@ -260,4 +235,26 @@ function sessionReply(result: Result): BinaryReply {
   return result.kind === "integer"
     ? { type: "session", session: Number(result.value) }
     : { type: "done", durability: "sync" };
+}
+
+const OPERATIONS_MAX = 65_536;
+/** Room in a frame besides one value of the largest size. */
+const FRAME_SLACK_BYTES = 128 * 1024;
+
+/** What all clients of the binary protocol share: services and the node's limits. */
+export function binaryServices(coordinator: Coordinator, clock: Clock, settings: ClientPortSettings): BinaryServices {
+  const { keyBytesMax, valueBytesMax, requestsInflightMax, version } = settings;
+  return {
+    coordinator,
+    clock,
+    topology: new TopologyWatch(coordinator, clock),
+    serverVersion: version,
+    limits: {
+      keyBytesMax,
+      valueBytesMax,
+      frameBytesMax: respLimits(settings).frameBytesMax + keyBytesMax + FRAME_SLACK_BYTES,
+      requestsInflightMax,
+      operationsMax: OPERATIONS_MAX,
+    },
+  };
 }

@@ -18,6 +18,7 @@ import {
   emptyBucket,
   listBuckets,
   measureBucket,
+  type CountedBucket,
 } from "../admin/buckets.ts";
 import type { Guard } from "./guard.ts";
 import { failure } from "./replies.ts";
@@ -54,6 +55,8 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
     (outcome) =>
       call.answer(outcome instanceof EnvelopeError ? errorReply(outcome) : shape(outcome));
   const done = reply<null>(() => ({ type: "done", durability: "sync" }));
+  const oneBucket = reply<BucketRef>((bucket) => described([bucket]));
+  const counted = reply<CountedBucket>(({ bucket, keys }) => described([bucket], keys));
   const set = (creates: boolean, bucket: string, given: GivenSettings): void =>
     (creates ? createBucket : alterBucket)(actor, bucket, given, done);
   switch (request.type) {
@@ -75,22 +78,10 @@ export function bucketRequest(call: BucketCall, request: BucketRequest): void {
     case "emptyBucket":
       return emptyBucket(actor, request.bucket, done, request.ifId);
     case "listBuckets":
-      return listBuckets(
-        actor,
-        reply((buckets) => described(buckets)),
-      );
+      return listBuckets(actor, reply<readonly BucketRef[]>(described));
     case "describeBucket":
-      if (!request.countKeys)
-        return describeBucket(
-          actor,
-          request.bucket,
-          reply((bucket) => described([bucket])),
-        );
-      return measureBucket(
-        actor,
-        request.bucket,
-        reply(({ bucket, keys }) => described([bucket], keys)),
-      );
+      if (request.countKeys) return measureBucket(actor, request.bucket, counted);
+      return describeBucket(actor, request.bucket, oneBucket);
     default:
       unreachable(request);
   }

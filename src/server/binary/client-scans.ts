@@ -2,15 +2,12 @@
  * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and holds a
  * page of every shard. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { viewAt, whenOf } from "../scan/past-points.ts";
-import type { Guard } from "./guard.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
-import type { ReplySink } from "./reply-sink.ts";
+import type { SessionParts } from "./pending-requests.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
-import type { PendingRequests } from "./pending-requests.ts";
 import { failure, readRetry } from "./replies.ts";
 import { type ScanSource, ScanStream } from "./scan-stream.ts";
 
@@ -18,19 +15,13 @@ const TOO_MANY = failure("OVERLOADED", `a connection has at most ${SCANS_OF_CONN
 const ENDING = failure("SHUTTING_DOWN", "this connection is closing; continue the scan on another one", "safe");
 
 export class ClientScans {
-  readonly #coordinator: Coordinator;
-  readonly #pending: PendingRequests;
-  readonly #sink: ReplySink;
-  readonly #guard: Guard;
+  readonly #session: SessionParts;
   readonly #streams = new Map<number, ScanStream>();
   /** Includes scans that have ended while a shard still owes an answer. */
   #count = 0;
 
-  constructor(coordinator: Coordinator, pending: PendingRequests, sink: ReplySink, guard: Guard) {
-    this.#coordinator = coordinator;
-    this.#pending = pending;
-    this.#sink = sink;
-    this.#guard = guard;
+  constructor(session: SessionParts) {
+    this.#session = session;
   }
 
   /** Bytes of memory that they hold. */
@@ -42,29 +33,29 @@ export class ClientScans {
 
   start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number): void {
     const problem = bucketNameProblem(request.bucket);
-    if (problem !== null) return this.#sink.reply(id, problem);
-    if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#sink.reply(id, TOO_MANY);
-    const pending = this.#pending.beginOther(id, deadlineMs, false);
-    const bucket = this.#coordinator.buckets.ref(request.bucket);
+    if (problem !== null) return this.#session.sink.reply(id, problem);
+    if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#session.sink.reply(id, TOO_MANY);
+    const pending = this.#session.pending.beginOther(id, deadlineMs, false);
+    const bucket = this.#session.coordinator.buckets.ref(request.bucket);
     const source = this.#sourceOf(request);
     const scan = detachedRange(request);
     const stream = new ScanStream(source, bucket, scan, {
-      mayLeave: () => !this.#sink.isFull,
+      mayLeave: () => !this.#session.sink.isFull,
       page: (entries, isLast) => {
         // The user may have lost the right since the scan began.
-        const objection = this.#guard.objection(scan);
+        const objection = this.#session.guard.objection(scan);
         if (objection !== null) return this.#end(id, objection);
-        if (!isLast || this.#pending.answer(pending)) this.#sink.reply(id, { type: "page", entries, isLast });
+        if (isLast) this.#session.pending.answerEarly(pending, { type: "page", entries, isLast });
+        else this.#session.sink.reply(id, { type: "page", entries, isLast });
       },
-      failed: ({ code, message }) => {
-        if (this.#pending.answer(pending)) this.#sink.reply(id, failure(code, message, readRetry(code)));
-      },
+      failed: ({ code, message }) =>
+        this.#session.pending.answerEarly(pending, failure(code, message, readRetry(code))),
       starved: () => this.#end(id),
       ended: () => {
         if (source instanceof OneMomentScan) source.end();
-        this.#pending.end(pending.tag);
+        this.#session.pending.end(pending.tag);
         this.#count -= 1;
-        this.#sink.eased();
+        this.#session.sink.eased();
       },
     });
     this.#streams.set(id, stream);
@@ -73,7 +64,7 @@ export class ClientScans {
       this.#streams.delete(id);
       stream.stop();
     };
-    stream.start();
+    stream.resume();
   }
 
   grant(target: number, credits: number): void {
@@ -97,21 +88,21 @@ export class ClientScans {
   }
 
   #sourceOf(request: ScanRequest | ScanAtRequest): ScanSource {
-    const { moments, status, buckets } = this.#coordinator;
+    const { moments, status, buckets } = this.#session.coordinator;
     if (request.type === "scan") {
-      if (moments.isLocal) return new OneMomentScan(this.#coordinator, request.limit);
-      const keys = this.#coordinator.keysOf(buckets.ref(request.bucket));
+      if (moments.isLocal) return new OneMomentScan(this.#session.coordinator, request.limit);
+      const keys = this.#session.coordinator.keysOf(buckets.ref(request.bucket));
       return { shardCount: status.shardCount, scan: keys.scan.bind(keys) };
     }
     const { at, since } = request;
     return since === null
-      ? viewAt(moments, at, this.#guard.sessionOwner)
+      ? viewAt(moments, at, this.#session.guard.sessionOwner)
       : moments.differences(whenOf(since), whenOf(at));
   }
 
   #end(id: number, reply = ENDING): void {
-    const pending = this.#pending.find(id);
-    if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, reply);
+    const { pending } = this.#session;
+    pending.answerEarly(pending.find(id), reply);
   }
 }
 

@@ -3,14 +3,11 @@
  * count as an operation under way, because it must not keep the connection's other requests waiting. Main thread only.
  */
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { WatchRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
-import type { Guard } from "./guard.ts";
-import type { PendingRequests } from "./pending-requests.ts";
+import type { SessionParts } from "./pending-requests.ts";
 import { failure, readRetry } from "./replies.ts";
-import type { ReplySink } from "./reply-sink.ts";
 
 const WATCHES_MAX = 10_000;
 /** Of the keys of all of them. */
@@ -28,43 +25,41 @@ interface OpenWatch {
 }
 
 export class ClientWatches {
-  readonly #coordinator: Coordinator;
-  readonly #pending: PendingRequests;
-  readonly #sink: ReplySink;
-  readonly #guard: Guard;
+  readonly #session: SessionParts;
   readonly #watches = new Map<number, OpenWatch>();
   /** Those that wait until the client reads its replies. */
   readonly #paused = new Set<OpenWatch>();
   #keyBytes = 0;
 
-  constructor(coordinator: Coordinator, pending: PendingRequests, sink: ReplySink, guard: Guard) {
-    this.#coordinator = coordinator;
-    this.#pending = pending;
-    this.#sink = sink;
-    this.#guard = guard;
+  constructor(session: SessionParts) {
+    this.#session = session;
   }
 
   start(id: number, asked: WatchRequest, deadlineMs: number): void {
     const isFull = this.#watches.size >= WATCHES_MAX || this.#keyBytes + asked.key.length > KEY_BYTES_MAX;
     const problem = bucketNameProblem(asked.bucket) ?? (isFull ? TOO_MANY : null);
-    if (problem !== null) return this.#sink.reply(id, problem);
+    if (problem !== null) return this.#session.sink.reply(id, problem);
     const request = { ...asked, key: asked.key.slice() };
-    const running = this.#coordinator.changes.watch(this.#coordinator.buckets.ref(request.bucket), request, {
-      mayLeave: () => this.#mayLeave(watch),
-      page: (changes, token) => {
-        // The user may have lost the right since the watch began.
-        const objection = this.#guard.objection(request);
-        if (objection !== null) return this.#end(id, objection);
-        watch.credits -= 1;
-        this.#sink.reply(id, { type: "changes", token, changes });
+    const running = this.#session.coordinator.changes.watch(
+      this.#session.coordinator.buckets.ref(request.bucket),
+      request,
+      {
+        mayLeave: () => this.#mayLeave(watch),
+        page: (changes, token) => {
+          // The user may have lost the right since the watch began.
+          const objection = this.#session.guard.objection(request);
+          if (objection !== null) return this.#end(id, objection);
+          watch.credits -= 1;
+          this.#session.sink.reply(id, { type: "changes", token, changes });
+        },
+        failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
       },
-      failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
-    });
+    );
     const watch: OpenWatch = { running, credits: request.credits };
     this.#watches.set(id, watch);
     this.#keyBytes += request.key.length;
-    const pending = this.#pending.beginOther(id, deadlineMs, false);
-    this.#pending.end(pending.tag);
+    const pending = this.#session.pending.beginOther(id, deadlineMs, false);
+    this.#session.pending.end(pending.tag);
     pending.stop = () => {
       this.#watches.delete(id);
       this.#paused.delete(watch);
@@ -94,13 +89,13 @@ export class ClientWatches {
   }
 
   #mayLeave(watch: OpenWatch): boolean {
-    if (!this.#sink.isFull) return watch.credits > 0;
+    if (!this.#session.sink.isFull) return watch.credits > 0;
     this.#paused.add(watch);
     return false;
   }
 
   #end(id: number, reply: ErrorReply): void {
-    const pending = this.#pending.find(id);
-    if (pending !== null && this.#pending.answer(pending)) this.#sink.reply(id, reply);
+    const { pending } = this.#session;
+    pending.answerEarly(pending.find(id), reply);
   }
 }

@@ -4,7 +4,7 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
-import type { LoginOutcome } from "../access/access.ts";
+import { type LoginOutcome, TOKEN_USER, tooManyLogins } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
@@ -42,7 +42,6 @@ export const OWN_PROCESS: Guard = {
   sessionOwner: "",
 };
 
-const TOKEN_USER = "token";
 const LOGIN_NEEDED = failure("UNAUTHENTICATED", "this node wants to know who it is: a hello with credentials");
 const WRONG = failure("BAD_CREDENTIALS", "a wrong name, password or token, or one that is no longer good");
 const NOT_KNOWN_YET = failure("UNAVAILABLE", "who may come in is not known to this node yet");
@@ -121,9 +120,7 @@ function problemOf(outcome: LoginOutcome): ErrorReply | null {
       return WRONG;
     case "unknown":
       return NOT_KNOWN_YET;
-    default: {
-      const seconds = Math.ceil(outcome.waitMs / 1_000);
-      return failure("RATE_LIMITED", `too many failed logins, try again in ${seconds} s`);
-    }
+    default:
+      return failure("RATE_LIMITED", tooManyLogins(outcome.waitMs));
   }
 }

@@ -29,9 +29,8 @@ import {
   WriteCommand,
   type WriteOperation,
 } from "./key-commands.ts";
-import type { PendingRequest, PendingRequests } from "./pending-requests.ts";
+import type { PendingRequest, PendingRequests, ReplySink, SessionParts } from "./pending-requests.ts";
 import { failure, formOf, operationReply, type ReplyForm, writtenReply } from "./replies.ts";
-import type { ReplySink } from "./reply-sink.ts";
 
 /** Reads are gathered while their expected size is below this. Large values are sent one by one. */
 const GATHERED_BYTES_MAX = 256 * 1024;
@@ -48,12 +47,6 @@ const WRITE = new Write();
 
 /** The part of a request that concerns writes. */
 type WriteRequest = Pick<OperationRequest, "once" | "tellsVersion"> & Pick<BatchRequest, "buckets">;
-
-interface KeyServices {
-  readonly coordinator: Coordinator;
-  readonly clock: Clock;
-  readonly limits: BinaryLimits;
-}
 
 export class KeyRequests implements Waiter {
   readonly ordering: Ordering;
@@ -74,7 +67,7 @@ export class KeyRequests implements Waiter {
   #staleMs = 0;
   #batch: BatchRun | null = null;
 
-  constructor({ coordinator, clock, limits }: KeyServices, pending: PendingRequests, sink: ReplySink, guard: Guard) {
+  constructor({ coordinator, clock, limits, pending, sink, guard }: SessionParts) {
     this.#coordinator = coordinator;
     this.#clock = clock;
     this.#limits = limits;
@@ -237,7 +230,7 @@ export class KeyRequests implements Waiter {
       forms: pending.forms,
       problemAt: (place) => problemWith(operations[place]!, this.#limits, false),
       submit,
-      done: (results) => this.#pending.finish(pending, this.#sink, { type: "results", results }),
+      done: (results) => this.#pending.finish(pending, { type: "results", results }),
     };
     const run = new BatchRun(work, this.#clock, this.#reads, this.#replyBytesMax);
     this.#batch = run;

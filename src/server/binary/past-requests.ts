@@ -1,17 +1,15 @@
 /** Executes one client's requests about snapshots, and its counts and versions of the past. Main thread only. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
 import { unreachable } from "../../core/assert.ts";
 import { stampNumber, stampOfNumber } from "../../core/stamp.ts";
 import type { Done, Result } from "../../record/result.ts";
-import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { PastRequest } from "../../wire/binary-request-format.ts";
 import { INVALID_LEASE, isLease, VERSIONS_OF_PAGE_MAX, viewAt } from "../scan/past-points.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { detachedRange } from "./client-scans.ts";
 import { problemWith } from "./key-commands.ts";
-import type { PendingRequest, PendingRequests } from "./pending-requests.ts";
+import type { PendingRequest, SessionParts } from "./pending-requests.ts";
 import { failure, readRetry } from "./replies.ts";
-import type { ReplySink } from "./reply-sink.ts";
 import { replyEntry } from "./scan-stream.ts";
 
 /** Counts and pages of versions that one connection may have under way; each is much work or memory. */
@@ -22,26 +20,20 @@ const TOO_MANY = failure(
 );
 
 export class PastRequests {
-  readonly #coordinator: Coordinator;
-  readonly #limits: BinaryLimits;
-  readonly #pending: PendingRequests;
-  readonly #sink: ReplySink;
+  readonly #session: SessionParts;
   #walkCount = 0;
 
-  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink) {
-    this.#coordinator = coordinator;
-    this.#limits = limits;
-    this.#pending = pending;
-    this.#sink = sink;
+  constructor(session: SessionParts) {
+    this.#session = session;
   }
 
   /** `owner`: the user to whom the client's snapshots belong. */
   handle(id: number, request: PastRequest, deadlineMs: number, owner: string): void {
     const problem = this.#problem(request);
-    if (problem !== null) return this.#sink.reply(id, problem);
-    const { moments } = this.#coordinator;
-    const pending = this.#pending.beginOther(id, deadlineMs, false);
-    const done: Done = (result) => this.#pending.finish(pending, this.#sink, replyOf(result));
+    if (problem !== null) return this.#session.sink.reply(id, problem);
+    const { moments } = this.#session.coordinator;
+    const pending = this.#session.pending.beginOther(id, deadlineMs, false);
+    const done: Done = (result) => this.#session.pending.finish(pending, replyOf(result));
     switch (request.type) {
       case "takeSnapshot":
         return this.#take(pending, request.leaseMs, owner);
@@ -63,14 +55,15 @@ export class PastRequests {
     if (this.#walkCount >= WALKS_MAX) return TOO_MANY;
     const key = request.type === "versions" ? request.key : request.prefix;
     return (
-      bucketNameProblem(request.bucket) ?? problemWith({ type: "get", key, versioned: false }, this.#limits, false)
+      bucketNameProblem(request.bucket) ??
+      problemWith({ type: "get", key, versioned: false }, this.#session.limits, false)
     );
   }
 
   #take(pending: PendingRequest, leaseMs: number, owner: string): void {
-    const { moments } = this.#coordinator;
-    const node = this.#coordinator.status.nodeName;
-    const answer = (reply: BinaryReply): void => this.#pending.finish(pending, this.#sink, reply);
+    const { moments } = this.#session.coordinator;
+    const node = this.#session.coordinator.status.nodeName;
+    const answer = (reply: BinaryReply): void => this.#session.pending.finish(pending, reply);
     moments.take({ leaseMs, owner }, (taken) => {
       // At a limit, waiting does not help: the program has to release snapshots.
       if ("kind" in taken)
@@ -81,7 +74,7 @@ export class PastRequests {
   }
 
   #walk(request: Extract<PastRequest, { readonly bucket: string }>, owner: string, done: Done): void {
-    const { moments } = this.#coordinator;
+    const { moments } = this.#session.coordinator;
     const bucket = { name: request.bucket };
     const resolve = (_: number, result: Result): void => {
       this.#walkCount -= 1;

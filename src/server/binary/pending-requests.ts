@@ -7,9 +7,11 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import type { ReplyForm } from "./replies.ts";
-import type { ReplySink } from "./reply-sink.ts";
+import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.ts";
+import { type ReplyForm, failure, readRetry } from "./replies.ts";
+import type { CompressionName } from "../../wire/binary-messages.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Guard } from "./guard.ts";
 
 /** Deadlines with a smaller distance are handled together. */
 const DEADLINE_GRAIN_MS = 5;
@@ -29,11 +31,21 @@ export interface PendingRequest {
   stop: (() => void) | null;
 }
 
+/** The parts of a session that the handlers of all requests use. */
+export interface SessionParts {
+  readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  readonly limits: BinaryLimits;
+  readonly pending: PendingRequests;
+  readonly sink: ReplySink;
+  readonly guard: Guard;
+}
+
 const NO_FORMS: readonly ReplyForm[] = [];
 
 export class PendingRequests {
   readonly #clock: Clock;
-  readonly #expired: (pending: PendingRequest) => void;
+  readonly #sink: ReplySink;
   readonly #byTag: (PendingRequest | null)[] = [];
   readonly #freeTags: number[] = [];
   readonly #byId = new Map<number, PendingRequest>();
@@ -41,10 +53,9 @@ export class PendingRequests {
   #timer: Timer | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
 
-  /** `expired` is called for a request after its deadline, and answers it. */
-  constructor(clock: Clock, expired: (pending: PendingRequest) => void) {
+  constructor(clock: Clock, sink: ReplySink) {
     this.#clock = clock;
-    this.#expired = expired;
+    this.#sink = sink;
   }
 
   /** Operations under way, including those of requests that were answered early. */
@@ -109,10 +120,25 @@ export class PendingRequests {
   }
 
   /** Ends a request and sends its reply, unless it has been answered early. */
-  finish(pending: PendingRequest, sink: ReplySink, reply: BinaryReply): void {
+  finish(pending: PendingRequest, reply: BinaryReply): void {
     this.end(pending.tag);
-    if (this.answer(pending)) sink.reply(pending.id, reply);
-    else sink.eased();
+    if (this.answer(pending)) this.#sink.reply(pending.id, reply);
+    else this.#sink.eased();
+  }
+
+  /** Sends the last reply of a request whose operations may continue. Does nothing if it has been answered. */
+  answerEarly(pending: PendingRequest | null, reply: BinaryReply): void {
+    if (pending !== null && this.answer(pending)) this.#sink.reply(pending.id, reply);
+  }
+
+  cancel(id: number): void {
+    const pending = this.find(id);
+    if (pending !== null) this.#giveUp(pending, "CANCELLED", "it was cancelled");
+  }
+
+  #giveUp(pending: PendingRequest, code: "DEADLINE_EXCEEDED" | "CANCELLED", message: string): void {
+    const text = pending.mayWrite ? `${message}; it may have been executed` : message;
+    this.answerEarly(pending, failure(code, text, pending.mayWrite ? "unknown" : readRetry(code)));
   }
 
   /** The client has disconnected; nothing is answered any more. */
@@ -140,10 +166,23 @@ export class PendingRequests {
       else if (pending.deadlineMs < nextMs) nextMs = pending.deadlineMs;
     }
     if (nextMs !== Number.POSITIVE_INFINITY) this.#arm(nextMs);
-    for (const pending of due) this.#expired(pending);
+    for (const pending of due) this.#giveUp(pending, "DEADLINE_EXCEEDED", "the deadline has passed");
   }
 }
 
 function weightOf({ forms }: PendingRequest): number {
   return Math.max(1, forms.length);
+}
+
+/** The receiver of a session's replies: a connection, or the program in which the database runs. */
+export interface ReplySink {
+  reply(id: number, reply: BinaryReply): void;
+  /** The agreed compression of bodies, or null. It applies to replies after the welcome. */
+  agreed(compression: CompressionName | null): void;
+  /** Reads may be waiting for others: `executeReads` of the coordinator must be called by the end of the turn. */
+  gathering(): void;
+  /** Operations of requests that were answered early have returned, so there may be room for more. */
+  eased(): void;
+  /** The client does not read its replies: scans wait for `resume`. */
+  readonly isFull: boolean;
 }

@@ -10,7 +10,7 @@ import { finishQuery, type Query } from "../../keys/query.ts";
 import { NIL, type Result, type StampedResult, type VersionResult, type WrittenResult } from "../../record/result.ts";
 import type { ErrorReply, KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
 import { fieldOf, type PathStep, parsePath } from "../../core/text/json-path.ts";
-import { calledRow, type CallOperation, parsedCall } from "./calls.ts";
+import { type CallOperation, calledRow, parsedCall } from "./calls.ts";
 
 export interface ReplyForm {
   readonly isWrite: boolean;

@@ -10,7 +10,7 @@ import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Keys } from "../../cluster/coordinator.ts";
 import { PageMerge } from "../../core/key-merge.ts";
 import { stampNumber } from "../../core/stamp.ts";
-import type { EntriesResult, Result, ScanEntry } from "../../record/result.ts";
+import type { EntriesResult, Result, ScanEntry, ErrorResult } from "../../record/result.ts";
 import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 
@@ -19,8 +19,6 @@ const PAGE_ENTRIES_MAX = 10_000;
 const PAGE_BYTES = 256 * 1024;
 const SHARD_PAGE_BYTES = 64 * 1024;
 
-type Failure = Extract<Result, { readonly kind: "error" }>;
-
 /** The present, or a view of the past. */
 export type ScanSource = Pick<Keys, "scan"> & { readonly shardCount: number };
 
@@ -28,7 +26,7 @@ interface ScanEvents {
   /** Whether a page may be sent now; otherwise `resume` is called later. */
   mayLeave(): boolean;
   page(entries: readonly ScanReplyEntry[], isLast: boolean): void;
-  failed(error: Failure): void;
+  failed(error: ErrorResult): void;
   /** It needs a credit, and no more will come. */
   starved(): void;
   /** Called once, when the scan has ended and no shard owes it an answer. */
@@ -62,10 +60,6 @@ export class ScanStream implements Waiter {
     this.#credits = scan.credits;
   }
 
-  start(): void {
-    this.#pump();
-  }
-
   /** Memory of unsent entries. */
   get heldBytes(): number {
     return this.#merge.byteCount + this.#pageBytes;
@@ -82,7 +76,7 @@ export class ScanStream implements Waiter {
     this.#pump();
   }
 
-  /** Continues after the output was full. */
+  /** Starts the scan, or continues it after the output was full. */
   resume(): void {
     this.#pump();
   }

@@ -2,7 +2,6 @@
  * The interactive transactions of one client of the binary protocol, by the numbers that it has given them. The session has checked
  * rights and deadlines. A transaction that has failed stays until its time is over, so that it can be repeated. Main thread only.
  */
-import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ownedSession } from "../../core/sessions.ts";
@@ -11,14 +10,12 @@ import { type Done, OK, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_MS_MAX, TRANSACTIONS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { KeyOperation, Once, OperationReply } from "../../wire/binary-messages.ts";
-import type { BinaryLimits, BinaryReply } from "../../wire/binary-reply-format.ts";
-import type { TransactionRequest } from "../../wire/binary-request-format.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import type { TransactionRequest, RequestOf } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
-import type { Guard } from "./guard.ts";
 import { isVersionedRead, problemWith, transactionCondition, transactionPart, WriteCommand } from "./key-commands.ts";
-import type { PendingRequests } from "./pending-requests.ts";
+import type { SessionParts } from "./pending-requests.ts";
 import { failure, formOf, operationReply, type ReplyForm } from "./replies.ts";
-import type { ReplySink } from "./reply-sink.ts";
 
 /** With one value of the largest size behind them, the results of a step fit into a frame. */
 const RESULT_BYTES_MAX = 100 * 1024;
@@ -31,22 +28,12 @@ const NO_VERSIONS = failure("INVALID_ARGUMENT", "a transaction reads no versions
 const BAD_TIMEOUT = failure("INVALID_ARGUMENT", `timeoutMs of a transaction is 1 to ${TRANSACTION_MS_MAX}`);
 const COMMAND = new WriteCommand();
 
-type RequestOf<Type> = Extract<TransactionRequest, { readonly type: Type }>;
-
 export class TransactionRequests {
-  readonly #coordinator: Coordinator;
-  readonly #limits: BinaryLimits;
-  readonly #pending: PendingRequests;
-  readonly #sink: ReplySink;
-  readonly #guard: Guard;
+  readonly #session: SessionParts;
   readonly #open = new Map<number, InteractiveTransaction>();
 
-  constructor(coordinator: Coordinator, limits: BinaryLimits, pending: PendingRequests, sink: ReplySink, guard: Guard) {
-    this.#coordinator = coordinator;
-    this.#limits = limits;
-    this.#pending = pending;
-    this.#sink = sink;
-    this.#guard = guard;
+  constructor(session: SessionParts) {
+    this.#session = session;
   }
 
   get heldBytes(): number {
@@ -57,12 +44,16 @@ export class TransactionRequests {
 
   handle(id: number, request: TransactionRequest, deadlineMs: number): void {
     const problem = this.#problemWith(request);
-    if (problem !== null) return this.#sink.reply(id, problem);
-    const pending = this.#pending.beginOther(id, deadlineMs, request.type === "commit" || request.type === "step");
+    if (problem !== null) return this.#session.sink.reply(id, problem);
+    const pending = this.#session.pending.beginOther(
+      id,
+      deadlineMs,
+      request.type === "commit" || request.type === "step",
+    );
     const forms = request.type === "step" ? request.operations.map(formOf) : [];
     this.#carryOut(request, (result) => {
       const results = result.kind === "results" ? result.results.map((one, i) => stepReply(forms[i]!, one)) : null;
-      this.#pending.finish(pending, this.#sink, results === null ? replyTo(result) : { type: "results", results });
+      this.#session.pending.finish(pending, results === null ? replyTo(result) : { type: "results", results });
     });
   }
 
@@ -77,7 +68,7 @@ export class TransactionRequests {
   }
 
   #carryOut(request: TransactionRequest, done: Done): void {
-    if (request.type === "settle") return this.#coordinator.interactive.settle(this.#owned(request.once), done);
+    if (request.type === "settle") return this.#session.coordinator.interactive.settle(this.#owned(request.once), done);
     if (request.type === "begin") return this.#begin(request).start(done);
     const number = request.transaction;
     const transaction = this.#open.get(number);
@@ -108,11 +99,11 @@ export class TransactionRequests {
   #begin({ transaction: number, timeoutMs }: RequestOf<"begin">): InteractiveTransaction {
     const terms: TransactionTerms = {
       timeoutMs,
-      owner: this.#guard.sessionOwner,
-      mayLock: (bucket, key) => this.#guard.mayLock(bucket, key),
+      owner: this.#session.guard.sessionOwner,
+      mayLock: (bucket, key) => this.#session.guard.mayLock(bucket, key),
       expired: () => this.#open.delete(number),
     };
-    const transaction = this.#open.get(number)?.repeated(terms) ?? this.#coordinator.interactive.begin(terms);
+    const transaction = this.#open.get(number)?.repeated(terms) ?? this.#session.coordinator.interactive.begin(terms);
     this.#open.set(number, transaction);
     return transaction;
   }
@@ -124,11 +115,11 @@ export class TransactionRequests {
     if (request.type === "commit") return null;
     let problem: BinaryReply | null = bucketNameProblem(request.bucket);
     for (const key of request.type === "lock" ? request.keys : [])
-      problem ??= problemWith({ type: "persist", key }, this.#limits, false);
+      problem ??= problemWith({ type: "persist", key }, this.#session.limits, false);
     for (const operation of request.type === "step" ? request.operations : []) {
       problem ??= isVersionedRead(operation)
         ? NO_VERSIONS
-        : problemWith(operation, this.#limits, operation.type === "check");
+        : problemWith(operation, this.#session.limits, operation.type === "check");
     }
     return problem;
   }
@@ -136,7 +127,7 @@ export class TransactionRequests {
   #beginProblem({ transaction, timeoutMs }: RequestOf<"begin">): BinaryReply | null {
     if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX) return BAD_TIMEOUT;
     // Requests that wait for locks must not stall the connection of the holder.
-    const countMax = Math.min(TRANSACTIONS_OF_CONNECTION_MAX, this.#limits.requestsInflightMax);
+    const countMax = Math.min(TRANSACTIONS_OF_CONNECTION_MAX, this.#session.limits.requestsInflightMax);
     if (this.#open.size < countMax || this.#open.has(transaction)) return null;
     return failure("OVERLOADED", `a connection has at most ${countMax} transactions at a time`);
   }
@@ -144,8 +135,8 @@ export class TransactionRequests {
   #groupOf(bucket: string, operation: KeyOperation): Transaction {
     const { key } = operation;
     const condition = transactionCondition(operation);
-    const ref = this.#coordinator.buckets.ref(bucket);
-    const nowMs = this.#coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
+    const ref = this.#session.coordinator.buckets.ref(bucket);
+    const nowMs = this.#session.coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     return {
       conditions: condition === null ? [] : [condition],
       operations: [transactionPart(operation, nowMs, COMMAND)],
@@ -153,7 +144,7 @@ export class TransactionRequests {
   }
 
   #owned({ session, sequence }: Once): Once {
-    return { session: ownedSession(this.#guard.sessionOwner, session), sequence };
+    return { session: ownedSession(this.#session.guard.sessionOwner, session), sequence };
   }
 }
 

@@ -6,7 +6,7 @@ import { Random } from "../../../src/core/random.ts";
 import { metricsOf } from "../../../src/server/monitor/metrics.ts";
 import { acceptedFormat, encodeMetrics } from "../../../src/server/monitor/metrics-format.ts";
 import { BUCKET_SERIES_MAX, OperationSeries } from "../../../src/server/monitor/operation-series.ts";
-import { RunsById } from "../../../src/server/monitor/runs-by-id.ts";
+import { RunsById } from "../../../src/server/binary/request-timer.ts";
 import { TimedRun } from "../../../src/server/monitor/timed-run.ts";
 import { codeIn, rowsUnder } from "../../docs/pages.ts";
 import { newSeed } from "../../seed.ts";

@@ -13,7 +13,7 @@ import type { BinaryPort } from "../../binary/binary-connection.ts";
 import { BinarySession } from "../../binary/binary-session.ts";
 import { LoginGuard } from "../../binary/guard.ts";
 import { bytesIn, failure, formOf } from "../../binary/replies.ts";
-import type { ReplySink } from "../../binary/reply-sink.ts";
+import type { ReplySink } from "../../binary/pending-requests.ts";
 import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 import type { PortClient } from "../../connection/connection-port.ts";
